@@ -11,7 +11,6 @@ namespace KvStore.Node;
 /// </summary>
 public interface IKvNode
 {
-    /// <summary>The last status that the Consensus lane published.</summary>
     NodeStatus Status { get; }
 
     /// <summary>The part of this member that makes no progress, as of the last tick. Null if all of them do.</summary>
@@ -27,12 +26,12 @@ public interface IKvNode
     AuthTable Auth { get; }
 
     /// <summary>
-    /// True if reads that <paramref name="table"/> allowed may be answered from the views opened so far. This is so if
-    /// users and roles have not changed in between, or if authentication was disabled all the time (N-7).
+    /// True if a permission check against <paramref name="table"/> is still valid for the views opened so far: users
+    /// and roles have not changed since, or authentication was disabled all the time (N-7).
     /// </summary>
     bool IsCurrent(AuthTable table);
 
-    /// <summary>The limits by prefix after the last commit.</summary>
+    /// <summary>The limits on key prefixes after the last commit.</summary>
     LimitTable Limits { get; }
 
     /// <summary>
@@ -59,14 +58,14 @@ public interface IKvNode
     bool TryPropose(RequestId id, ReadOnlyMemory<byte> command);
 
     /// <summary>
-    /// Proposes several commands in order, as one message. The node keeps the array. False if it is overloaded; then
-    /// none has a reply.
+    /// Proposes several commands in order, as one message. The node keeps the array. False if the node is overloaded;
+    /// then no command gets a reply.
     /// </summary>
     bool TryPropose(Proposal[] group);
 
     /// <summary>
-    /// Sends any other request; each request documents its reply. False if the node is overloaded; then there is no
-    /// reply.
+    /// Sends a request that is not a command for the log; each request documents its reply. False if the node is
+    /// overloaded; then there is no reply.
     /// </summary>
     bool TryAsk(RequestId id, NodeRequest request);
 
@@ -83,5 +82,4 @@ public interface IKvNode
     void MergeStore();
 }
 
-/// <summary>An encoded command, and the ID of its reply.</summary>
 public readonly record struct Proposal(RequestId Id, ReadOnlyMemory<byte> Command);

@@ -61,8 +61,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         var applyTo = new ApplyOutboxes();
         var backgroundTo = new BackgroundOutboxes();
         var logTo = new Outbox<ConsensusMessage>();
-        // A member with data ignores the plan: after a restore from a snapshot, it may belong to another cluster than
-        // its flags say.
+        // Use the plan's members only if the plan matches the data. After a restore from a snapshot, the member may
+        // belong to another cluster than its flags say.
         var isPlanned = (plan.Cluster, plan.Self) == (restored.Identity.Cluster, self);
         var peers = new PeerTable(platform.Network, self, isPlanned ? plan.Members : [], restored.Applier.Cluster);
         var consensusLane = new ConsensusLane(
@@ -157,7 +157,6 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         consensusLane.Begin();
     }
 
-    /// <summary>What the start found in the data directory.</summary>
     public OpenedData Opened { get; }
 
     public NodeStatus Status => _status.Status;
@@ -227,15 +226,16 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
 
     /// <summary>
-    /// The caller's thread never waits for a file here: it may be a health check, or a renewal that must go on to the
-    /// next leader.
+    /// Never lets the caller's thread wait for a file: the call may be a health check, or a lease renewal that must
+    /// move on to the next leader.
     /// </summary>
     public bool TryAsk(RequestId id, NodeRequest request) =>
         request.Lane switch
         {
             NodeLane.Consensus => _consensus.TryPost(ConsensusMessage.Ask(id, request), PostingThread.Shared),
             NodeLane.Apply => _apply.TryPost(new ApplyMessage.Ask(id, request), PostingThread.Shared),
-            // A closed node accepts requests without a caller: it has already closed the copies that they would return.
+            // After Dispose, report success for requests without an ID: the store copies that they would give back are
+            // closed already.
             _ => _background.TryPost(new BackgroundMessage.Ask(id, request)) || (_isClosed && id.IsNone),
         };
 

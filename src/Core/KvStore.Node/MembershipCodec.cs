@@ -15,11 +15,13 @@ namespace KvStore.Node;
 /// </summary>
 internal static class MembershipCodec
 {
-    /// <summary>The limit of learners is part of the change, so that all members check the same limit.</summary>
+    /// <summary>
+    /// Builds the log command for a change. It carries the limit on learners, so that all members check the same limit.
+    /// </summary>
     public static MembershipCommand Of(RequestId request, MembershipRequest change, int learnersMax)
     {
-        // To replace a voter, one joint change adds the new one and removes the old one. So there are never fewer
-        // voters than before.
+        // A replacement adds the new voter and removes the old one in one joint change, so the number of voters never
+        // drops.
         var isReplacement = change.Kind == MembershipRequestKind.Promote && !change.Replaces.IsNone;
         var record = new MemberRecord
         {
@@ -49,8 +51,8 @@ internal static class MembershipCodec
     }
 
     /// <summary>
-    /// Decodes an entry from a peer, with all fields that are checked (no addresses). Null if <see cref="Of"/> cannot
-    /// have created the entry.
+    /// Decodes a peer's membership entry, with only the fields that the leader checks (no URLs). Null if
+    /// <see cref="Of"/> cannot have created the entry.
     /// </summary>
     public static MembershipRequest? TryDecode(ReadOnlySpan<byte> entry)
     {
@@ -91,9 +93,9 @@ internal static class MembershipCodec
     }
 
     /// <summary>
-    /// Returns the entry for the state machine and raft. An unknown kind of change is replaced by an empty entry,
-    /// because the member table and raft could apply it differently. So a new kind of step may be logged only when
-    /// every member supports it; otherwise older members would continue with other voters.
+    /// Returns the entry, or an empty one in place of an unknown kind of membership change, which the member table and
+    /// raft could apply differently. So a new kind of step may be logged only when every member supports it; otherwise
+    /// older members would continue with other voters.
     /// </summary>
     public static LogEntry OrNothing(in LogEntry entry) =>
         entry.Kind != LogEntryKind.Membership || entry.Data.IsEmpty || TryDecode(entry.Data.Span) is not null
@@ -130,8 +132,8 @@ internal static class MembershipCodec
     }
 
     /// <summary>
-    /// C3: raft's membership is always computed from the member table, which is written together with the entry that
-    /// changed it.
+    /// Computes raft's membership from the member table. That is its only source, because the table is stored together
+    /// with the entry that changed it (C3).
     /// </summary>
     public static Membership MembershipOf(MemberTable table)
     {
@@ -161,7 +163,8 @@ internal static class MembershipCodec
     }
 
     /// <summary>
-    /// Raft only counts votes. So a promoted learner is a new voter, and changed addresses or settings have no effect.
+    /// Maps a step to raft's change. Raft only counts votes, so a promotion adds a voter, and new addresses or settings
+    /// have no effect.
     /// </summary>
     private static SingleChangeKind VotesAfter(StepKind kind) =>
         kind switch

@@ -13,7 +13,6 @@ public sealed record MembershipRequest() : NodeRequest(NodeLane.Consensus)
     /// </summary>
     public required MemberId Member { get; init; }
 
-    /// <summary>The peer URLs of an added or updated member.</summary>
     public IReadOnlyList<string> PeerUrls { get; init; } = [];
 
     /// <summary>
@@ -22,18 +21,18 @@ public sealed record MembershipRequest() : NodeRequest(NodeLane.Consensus)
     public IReadOnlySet<MemberId>? Active { get; init; }
 
     /// <summary>
-    /// For an added or adopted learner: the leader promotes it by itself when it has started and caught up.
+    /// For AddLearner and Adopt: the leader promotes the learner by itself once it has started and caught up.
     /// </summary>
     public bool AutoPromote { get; init; }
 
     /// <summary>
-    /// For an added or adopted learner: it is a read replica. All members must know
+    /// For AddLearner and Adopt: the learner is a read replica. All members must know
     /// <see cref="Platform.PeerFeatures.ReadReplicas"/>.
     /// </summary>
     public bool IsReadReplica { get; init; }
 
     /// <summary>
-    /// For an added or adopted learner: the voter that it will replace. For a promotion: the voter that the same joint
+    /// For AddLearner and Adopt: the voter that the learner will replace. For Promote: the voter that the same joint
     /// change removes; the leader sets it from the learner's record.
     /// </summary>
     public MemberId Replaces { get; init; }

@@ -44,19 +44,19 @@ public sealed record NodeOptions
     public bool PreVote { get; init; } = true;
 
     /// <summary>
-    /// Do not wait an election timeout after the start. With <see cref="PreVote"/>, this disturbs no leader.
+    /// If true, the member campaigns without waiting an election timeout after its start. With <see cref="PreVote"/>,
+    /// this disturbs no leader.
     /// </summary>
     public bool ElectsEarly { get; init; }
 
     /// <summary>
-    /// The maximum time that a proposal waits for a leader, and a read for its confirmation: 5 s for the work and two
-    /// elections (etcd's request timeout). A longer time would only collect calls whose clients have given up.
+    /// The maximum time that a proposal waits for a leader, or a read for its confirmation: 5 s plus two election
+    /// timeouts, as in etcd. A longer time would only collect calls whose clients have given up.
     /// </summary>
     public TimeSpan RequestTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 
     public TimeSpan ElectionTimeout => TickInterval * ElectionTicks;
 
-    /// <summary>The time after which a read is tried again if there was no leader.</summary>
     public TimeSpan ReadRetryInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
@@ -67,12 +67,11 @@ public sealed record NodeOptions
     /// <summary>The maximum time for a requested transfer of leadership. After it, the caller gets an error.</summary>
     public TimeSpan TransferTimeout => RequestTimeout;
 
-    /// <summary>The time between two attempts to publish the member's name and client URLs.</summary>
     public TimeSpan PublishRetryInterval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The time that a lane may need for each step of its batch (<see cref="WorkMeter"/>), on top of an election
-    /// timeout, before it counts as stalled. Several times what a key costs in memory, and a disk of 50 MB/s.
+    /// Extra time for each step of a lane's batch (<see cref="WorkMeter"/>), on top of an election timeout, before the
+    /// lane counts as stalled. It is several times the cost of a key in memory, and allows for a disk of 50 MB/s.
     /// </summary>
     public TimeSpan StepAllowance { get; init; } = TimeSpan.FromMicroseconds(10);
 
@@ -99,8 +98,8 @@ public sealed record NodeOptions
     public int HeldProposalsMax { get; init; } = 16_384;
 
     /// <summary>
-    /// The maximum size in bytes of all proposals that wait for a leader. The followers share as much for what they
-    /// have forwarded.
+    /// The maximum bytes of all proposals that wait for a leader. The followers divide the same amount among them for
+    /// forwarded commands.
     /// </summary>
     public long HeldBytesMax { get; init; } = 64L << 20;
 
@@ -120,17 +119,17 @@ public sealed record NodeOptions
     public int WaitingReadsMax { get; init; } = 1 << 17;
 
     /// <summary>
-    /// The maximum number of open questions for a read index. Reads that arrive in the meantime share the next
-    /// question. Each question costs a message to and from every member (on a follower two more), however many reads
-    /// share it. etcd also sends one at a time.
+    /// The maximum number of pending read index requests; reads that arrive meanwhile share the next one. Each request
+    /// costs a message to and from every member (on a follower two more), however many reads share it. etcd also sends
+    /// one at a time.
     /// </summary>
     public int ReadQuestionsMax { get; init; } = 1;
 
     // Lanes: the maximum number of waiting messages, and of messages in one batch
 
     /// <summary>
-    /// Client calls or groups of them, messages from peers, and events. More than the calls that a member can have
-    /// open, so a refusal means overload.
+    /// How many messages may wait for the Consensus lane: client calls, peer messages and events. It exceeds the calls
+    /// that a member can have open, so a full inbox means overload.
     /// </summary>
     public int ConsensusInboxMax { get; init; } = 65_536;
 
@@ -140,10 +139,13 @@ public sealed record NodeOptions
     /// </summary>
     public int ConsensusBatchMax { get; init; } = 1_024;
 
-    /// <summary>Batches of entries that wait for the disk. One sync covers all waiting batches.</summary>
+    /// <summary>How many batches of entries may wait for the disk. One sync covers all of them.</summary>
     public int LogInboxMax { get; init; } = 4_096;
 
-    /// <summary>Batches of committed entries, lease calls, and steps of the compaction sweep.</summary>
+    /// <summary>
+    /// How many messages may wait for the Apply lane: batches of committed entries, lease calls, and steps of the
+    /// compaction sweep.
+    /// </summary>
     public int ApplyInboxMax { get; init; } = 16_384;
 
     /// <summary>
@@ -152,14 +154,17 @@ public sealed record NodeOptions
     public int ApplyBatchMax { get; init; } = 256;
 
     /// <summary>
-    /// Requests of watch streams, credits and commits. If the lane is full, it reads the events of the commit from
-    /// history later.
+    /// How many messages may wait for the Watch lane: stream requests, credits and commits. The events of a commit that
+    /// does not fit are read from the store later.
     /// </summary>
     public int WatchInboxMax { get; init; } = 65_536;
 
     public int WatchBatchMax { get; init; } = 1_024;
 
-    /// <summary>Parts of snapshots (limited by their windows) and a few other requests.</summary>
+    /// <summary>
+    /// How many messages may wait for the Background lane: snapshot parts (limited by their windows) and a few
+    /// requests.
+    /// </summary>
     public int BackgroundInboxMax { get; init; } = 1_024;
 
     // Log and store
@@ -170,19 +175,21 @@ public sealed record NodeOptions
 
     public ApplierOptions Applier { get; init; } = new();
 
-    /// <summary>The limits of the Watch lane. Its random generator comes from the member.</summary>
+    /// <summary>
+    /// The limits of the Watch lane. The member replaces the random generator with one from its own seed.
+    /// </summary>
     public WatchLaneOptions Watch { get; init; } = new() { Prng = new Prng(0) };
 
     /// <summary>
-    /// The bytes of the log that need no free space and no member that lacks them; at least half of it is always kept.
-    /// So a member that was disconnected for a moment needs no snapshot, however full the disk is.
-    /// <see cref="LogTrimmer"/> keeps more if that helps.
+    /// The log may keep this many bytes even if the disk is tight and no follower needs them; at least half is always
+    /// kept. So a briefly disconnected member needs no snapshot. <see cref="LogTrimmer"/> keeps more for members that
+    /// are behind.
     /// </summary>
     public long CatchUpBytes { get; init; } = 64L << 20;
 
     /// <summary>
-    /// Above this many bytes of entries in memory, a leader frees even those that a follower is waiting for, and reads
-    /// them again.
+    /// Above this many bytes of entries in memory, a leader unloads even entries that a follower still needs, and reads
+    /// them from disk later.
     /// </summary>
     public long LoadedLogBytesMax { get; init; } = 16L << 20;
 
@@ -194,20 +201,19 @@ public sealed record NodeOptions
 
     /// <summary>
     /// The number of applied entries to keep, if the operator sets it and the disk has room. The receiver of a snapshot
-    /// still gets all later entries. Null: the members that are behind decide, except on a lone member
-    /// (<see cref="LoneCatchUpEntries"/>).
+    /// still gets all later entries. Null: keep what lagging members need, or <see cref="LoneCatchUpEntries"/> in a
+    /// cluster of one.
     /// </summary>
     public ulong? CatchUpEntries { get; init; }
 
     /// <summary>
-    /// Replaces a missing <see cref="CatchUpEntries"/> in a cluster of one member, where nobody can be absent: etcd's
-    /// default until the log is cut for the first time. After that, zero applies, because a new member needs a snapshot
-    /// anyway.
+    /// The default of <see cref="CatchUpEntries"/> in a cluster of one member (etcd's number). It applies until the log
+    /// is first compacted; after that no entries are kept, because a new member needs a snapshot anyway.
     /// </summary>
     public ulong LoneCatchUpEntries { get; init; } = 5_000;
 
     /// <summary>
-    /// The number of applied entries above <see cref="CatchUpEntries"/> before entries are removed again.
+    /// The log is compacted only when it has this many applied entries more than <see cref="CatchUpEntries"/>.
     /// </summary>
     public ulong CompactLogEvery { get; init; } = 1_000;
 
@@ -216,18 +222,21 @@ public sealed record NodeOptions
     /// </summary>
     public TimeSpan FlushInterval { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Flush earlier after this many applied entries. Applying them again takes about a second.</summary>
+    /// <summary>
+    /// The store is flushed early after this many applied entries. A restart replays them in about a second.
+    /// </summary>
     public ulong FlushAfterEntries { get; init; } = 100_000;
 
     /// <summary>
-    /// Flush earlier after this many bytes of applied entries. A restart applies all of them again, and 100,000 puts of
-    /// 10 KB would be a gigabyte. This is twice the amount that the store buffers before it flushes by itself, so
-    /// ordinary loads do not flush more often.
+    /// The store is flushed early after this many bytes of applied entries, because a restart replays them, and 100,000
+    /// puts of 10 KB would be a gigabyte. It is twice what the store buffers before it flushes by itself, so ordinary
+    /// loads do not flush more often.
     /// </summary>
     public long FlushAfterBytes { get; init; } = 128L << 20;
 
     /// <summary>
-    /// Replaces <see cref="FlushAfterBytes"/> for the first flush after the start: eight of the smallest memory tables.
+    /// Replaces <see cref="FlushAfterBytes"/> for the first flush after the start. It equals eight memtables of the
+    /// smallest size.
     /// </summary>
     public long FirstFlushAfterBytes { get; init; } = 32L << 20;
 
@@ -238,15 +247,15 @@ public sealed record NodeOptions
     public int SweepVersionsMax { get; init; } = 256;
 
     /// <summary>
-    /// The pause between two steps of the sweep. With it, removing a million versions takes 17 s, half of etcd's time,
-    /// and calls are as fast as at other times (measured). Without pauses it takes one second, in which the 99th
-    /// percentile of puts is two to three times as high.
+    /// The pause between two steps of the compaction sweep. With it, removing a million versions takes 17 s, half of
+    /// etcd's time, and does not slow calls (measured). Without it the sweep takes one second, but the 99th percentile
+    /// of puts is two to three times as high.
     /// </summary>
     public TimeSpan SweepPause { get; init; } = TimeSpan.FromMilliseconds(4);
 
     /// <summary>
-    /// A longer pause is split into parts of this length. A timer cannot wait for months, and the timer of a pause that
-    /// was cut short should not stay for hours.
+    /// A longer <see cref="SweepPause"/> is split into timers of this length: a timer cannot wait for months, and the
+    /// timer of an interrupted pause should not linger for hours.
     /// </summary>
     public static TimeSpan SweepPauseSlice { get; } = TimeSpan.FromSeconds(10);
 
@@ -256,11 +265,14 @@ public sealed record NodeOptions
     public int HashRevisionsMax { get; init; } = 4_096;
 
     /// <summary>
-    /// The bytes of values in one step of a hash. So many revisions of the largest values would take seconds.
+    /// The maximum bytes of values in one step of a hash. With the largest values, a step limited only by revisions
+    /// would take seconds.
     /// </summary>
     public int HashBytesMax { get; init; } = 16 << 20;
 
-    /// <summary>Hashes that wait for their turn. Tools ask for one at a time, and each reads the whole store.</summary>
+    /// <summary>
+    /// The maximum number of queued hash requests. Tools ask for one at a time, and each reads the whole store.
+    /// </summary>
     public int WaitingHashesMax { get; init; } = 1_024;
 
     /// <summary>How long a store that a snapshot replaced stays open for calls that were about to read it.</summary>
@@ -274,8 +286,8 @@ public sealed record NodeOptions
     // Leases
 
     /// <summary>
-    /// How long the time of leases runs on when renewals are no longer answered. A probe needs up to two ticks, and one
-    /// more is for late ticks. The shortest lease has five times as much.
+    /// How long leases keep aging after the leader stops answering renewals. A renewal probe needs up to two ticks, and
+    /// a third allows for late ticks. The shortest TTL is five times as long.
     /// </summary>
     public TimeSpan LeaseClockCreditMax => TickInterval * Math.Max(3, ElectionTicks * 3 / 10);
 
@@ -300,14 +312,13 @@ public sealed record NodeOptions
     /// </summary>
     public bool StrictReconfigCheck { get; init; } = true;
 
-    /// <summary>Read replicas do not count.</summary>
+    /// <summary>The maximum number of learners, not counting read replicas.</summary>
     public int LearnersMax { get; init; } = 1;
 
-    /// <summary>This member's <see cref="LeaderPriority"/>.</summary>
     public int Priority { get; init; } = LeaderPriority.Default;
 
     /// <summary>
-    /// How long a leader that came by a transfer keeps the leadership from members of a higher priority.
+    /// How long a member that got the leadership by a transfer keeps it, although another member has a higher priority.
     /// </summary>
     public TimeSpan TransferHold { get; init; } = TimeSpan.FromMinutes(5);
 
@@ -324,9 +335,9 @@ public sealed record NodeOptions
     public int PromotePercent { get; init; } = 90;
 
     /// <summary>
-    /// The maximum number of missing entries for an automatic promotion, in addition to <see cref="PromotePercent"/>.
-    /// The learner must keep up with the quorum at once. A thousand entries are a tenth of a second at 10,000 small
-    /// writes per second.
+    /// A learner is promoted automatically only if it lacks at most this many entries (and meets
+    /// <see cref="PromotePercent"/>), because it must keep up with the quorum at once. A thousand entries are 0.1 s at
+    /// 10,000 small writes per second.
     /// </summary>
     public ulong AutoPromoteLagEntriesMax { get; init; } = 1_000;
 
@@ -342,7 +353,6 @@ public sealed record NodeOptions
     /// </summary>
     public int StoreCopiesMax { get; init; } = StoreCopiesDefault;
 
-    /// <summary>The default of <see cref="StoreCopiesMax"/>.</summary>
     public const int StoreCopiesDefault = 4;
 
     /// <summary>
@@ -352,9 +362,8 @@ public sealed record NodeOptions
     public int SnapshotChunkBytes { get; init; } = 512 * 1024;
 
     /// <summary>
-    /// The maximum size of a chunk in bytes. The rest of a longer record is sent in the next chunk, so records of any
-    /// length are possible. The value is the largest frame that older members accept; they cannot join the parts of a
-    /// record.
+    /// The maximum size of a chunk in bytes; a longer record continues in the next chunk. The value fills the largest
+    /// frame that older members accept, because they cannot join a split record.
     /// </summary>
     public int SnapshotChunkBytesMax { get; init; } =
         RequestSizes.FormerFrameBytesMax - PeerCodec.AroundOneEntryBytesMax;
@@ -365,7 +374,6 @@ public sealed record NodeOptions
     /// </summary>
     public int SnapshotWindowChunks { get; init; } = 8;
 
-    /// <summary>The time without an acknowledgement after which unacknowledged chunks are sent again.</summary>
     public TimeSpan SnapshotResendInterval { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
@@ -375,7 +383,7 @@ public sealed record NodeOptions
     public TimeSpan SnapshotRetryInterval { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The time without progress after which a snapshot is stalled. It then gives way to any other one.
+    /// A snapshot transfer without progress for this long is stalled, and any other transfer may evict it.
     /// </summary>
     public TimeSpan SnapshotStallTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
@@ -396,7 +404,8 @@ public sealed record NodeOptions
     public string MemberDirectory => DataDirectory + "/member";
 
     /// <summary>
-    /// Exists if the leader has found that the data of this member, which had no vote then, differs from the voters'.
+    /// The path of a file that exists if the leader has found that this member's data differs from the voters', while
+    /// this member had no vote.
     /// </summary>
     public string DiffersMarker => MemberDirectory + "/differs";
 

@@ -23,8 +23,8 @@ public sealed record NodePlatform
     public required ITraceSink Trace { get; init; }
 
     /// <summary>
-    /// Called with the stored facts at the start, and then by the Apply lane after each entry or snapshot that may have
-    /// changed them.
+    /// Called with the members, alarms and auth state at the start, and then by the Apply lane after each entry or
+    /// snapshot that may have changed them.
     /// </summary>
     public Action<ClusterFacts>? OnClusterFacts { get; init; }
 
@@ -34,17 +34,18 @@ public sealed record NodePlatform
     /// </summary>
     public Action<AppliedEntry>? OnApplied { get; init; }
 
-    /// <summary>Null unless the member has an archive.</summary>
+    /// <summary>Receives the store's changes for the archive. Null if the member has no archive.</summary>
     public IChangeObserver? Changes { get; init; }
 
     /// <summary>
-    /// Called before this run's first vote or entry, by the Log lane, and before each installed snapshot, by the
-    /// Background lane. May wait for the disk. An exception stops the member.
+    /// Called by the Log lane before this process writes its first vote or entry, and by the Background lane before
+    /// each snapshot is installed. May wait for the disk. An exception stops the member.
     /// </summary>
     public Action? BeforePromise { get; init; }
 
     /// <summary>
-    /// Called before each installed snapshot, after <see cref="BeforePromise"/> and by the same rules.
+    /// Called before each snapshot is installed, after <see cref="BeforePromise"/>. It too may wait for the disk, and
+    /// an exception stops the member.
     /// </summary>
     public Action? BeforeAdopt { get; init; }
 
@@ -55,8 +56,8 @@ public sealed record NodePlatform
     public required Func<Instant> Now { get; init; }
 
     /// <summary>
-    /// Replaces the member's own clock of leases. The test server moves only this clock, so that leases expire but
-    /// waiting calls do not time out.
+    /// If set, leases age by this clock. The test server advances only this clock, so that leases expire but waiting
+    /// calls do not time out.
     /// </summary>
     public Func<Instant>? LeaseClock { get; init; }
 

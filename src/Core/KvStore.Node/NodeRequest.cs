@@ -39,12 +39,14 @@ public abstract record NodeRequest(NodeLane Lane)
     public sealed record KeepAlive(LeaseId Lease, Caller Caller = default) : OfLease;
 
     /// <summary>
-    /// Renews leases together. The answer is a LeaseTtls. It never waits for one of the leases: a renewal that would
-    /// wait or be refused gets <see cref="AskAlone"/>.
+    /// Renews several leases at once; the answer is a LeaseTtls. A renewal that would have to wait, or be refused, gets
+    /// <see cref="AskAlone"/> instead of delaying the group.
     /// </summary>
     public sealed record KeepAlives(IReadOnlyList<KeepAlive> Renewals) : OfLease
     {
-        /// <summary>In place of a TTL: send this renewal as a <see cref="KeepAlive"/>.</summary>
+        /// <summary>
+        /// Returned in place of a TTL: the caller must send this renewal as a single <see cref="KeepAlive"/>.
+        /// </summary>
         public const long AskAlone = -1;
     }
 
@@ -66,7 +68,10 @@ public abstract record NodeRequest(NodeLane Lane)
     /// </summary>
     public sealed record TransferLeadership(MemberId Target) : NodeRequest(NodeLane.Consensus);
 
-    /// <summary>Null ends a suspension. There is no answer; the status shows it from the next tick on.</summary>
+    /// <summary>
+    /// Suspends this non-voting member, or resumes it if the argument is null. There is no answer; the status shows the
+    /// change from the next tick on.
+    /// </summary>
     public sealed record Suspend(Suspension? Suspension) : NodeRequest(NodeLane.Consensus);
 
     /// <summary>
@@ -83,8 +88,8 @@ public abstract record NodeRequest(NodeLane Lane)
     public sealed record CopyStore(StoreCopy Copy) : NodeRequest(NodeLane.Background);
 
     /// <summary>
-    /// Returns a copy that the caller no longer needs or waits for. There is no answer; if the lane is full, send the
-    /// request again.
+    /// Releases a store copy that the caller no longer needs or waits for. There is no answer; retry if the lane is
+    /// full.
     /// </summary>
     public sealed record GiveBackCopy(StoreCopy Copy) : NodeRequest(NodeLane.Background);
 
@@ -92,8 +97,8 @@ public abstract record NodeRequest(NodeLane Lane)
     public sealed record SendStore(MemberId To, Term Term) : NodeRequest(NodeLane.Background);
 
     /// <summary>
-    /// The next store from the repair's source is not offered to raft, but kept for the repair. Null ends this. There
-    /// is no answer.
+    /// Keeps the next snapshot from the repair's source for the repair, instead of offering it to raft. Null cancels
+    /// this. There is no answer.
     /// </summary>
     public sealed record ExpectStore(StoreRepair? Repair) : NodeRequest(NodeLane.Background);
 
@@ -104,7 +109,6 @@ public abstract record NodeRequest(NodeLane Lane)
     public sealed record AwaitSweepRequest() : NodeRequest(NodeLane.Apply);
 }
 
-/// <summary>The lanes that answer requests.</summary>
 public enum NodeLane
 {
     Consensus = 0,

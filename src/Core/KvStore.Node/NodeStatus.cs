@@ -17,7 +17,6 @@ public sealed record NodeStatus
 
     public NodeRole Role { get; init; }
 
-    /// <summary>The current leader, or none.</summary>
     public MemberId Leader { get; init; }
 
     public Term Term { get; init; }
@@ -35,24 +34,24 @@ public sealed record NodeStatus
     public IReadOnlyCollection<MemberId> RemovedMembers { get; init; } = [];
 
     /// <summary>
-    /// The ID of the history, if the applied log has one. Not every log has: ask <see cref="Acquaintances.History"/>.
+    /// The ID of the cluster's history as applied from the log, or 0. Not every log has one, so use
+    /// <see cref="Acquaintances.History"/>.
     /// </summary>
     public ulong History { get; init; }
 
     /// <summary>The version that all members support, as set by the leader. Empty until then.</summary>
     public string ClusterVersion { get; init; } = "";
 
-    /// <summary>The target version of a downgrade; empty if there is none.</summary>
     public string DowngradeTarget { get; init; } = "";
 
     /// <summary>
-    /// The time when this member learned of the current leader, on the clock of the ticks. Used for "possibly due to
-    /// previous leader failure".
+    /// When this member learned of the current leader, on the clock of the ticks. It decides whether a timeout is
+    /// reported as "possibly due to previous leader failure".
     /// </summary>
     public Instant LeaderSince { get; init; }
 
     /// <summary>
-    /// The time when the last leader was lost, on the same clock. Null while there is a leader, and before the first
+    /// When the last leader was lost, on the clock of the ticks. Null while there is a leader, and before the first
     /// one.
     /// </summary>
     public Instant? LeaderLostAt { get; init; }
@@ -61,12 +60,11 @@ public sealed record NodeStatus
     public IReadOnlyList<PeerStatus> Peers { get; init; } = [];
 
     /// <summary>
-    /// On a leader: the members that are behind. On such a member: itself. A member that has caught up stays for a
-    /// moment, with <see cref="CatchUpStage.Done"/>.
+    /// The progress of lagging members: a leader has all reports, and a lagging member its own. A member that has
+    /// caught up stays listed briefly, with <see cref="CatchUpStage.Done"/>.
     /// </summary>
     public IReadOnlyList<CatchUp> CatchUpReports { get; init; } = [];
 
-    /// <summary>The reports of the members that are still behind.</summary>
     public IEnumerable<CatchUp> CatchingUp => CatchUpReports.Where(static report => report.Stage != CatchUpStage.Done);
 
     /// <summary>True if entries or a vote wait for a sync of the log.</summary>
@@ -95,7 +93,6 @@ public sealed record NodeStatus
     /// </summary>
     public bool IsLeaving { get; init; }
 
-    /// <summary>True if the member refuses new calls.</summary>
     public bool IsStopping { get; init; }
 
     /// <summary>
@@ -111,23 +108,25 @@ public sealed record NodeStatus
     /// </summary>
     public bool AnswersAlone { get; init; }
 
-    /// <summary>True for a learner that serves every call.</summary>
+    /// <summary>True if this member is a read replica: a learner that serves every call.</summary>
     public bool IsReadReplica { get; init; }
 
-    /// <summary>Null unless this member has no vote and cannot do its work.</summary>
+    /// <summary>Why this non-voting member has stopped serving; null if it has not.</summary>
     public Suspension? Suspension { get; init; }
 
-    /// <summary>The counters of the member since its start.</summary>
     public NodeCounters Counters { get; init; }
 
     public bool IsLeader => Role == NodeRole.Leader;
 
     public bool IsLearner => Role == NodeRole.Learner;
 
-    /// <summary>False also for a member that joins, until it has applied its own addition.</summary>
+    /// <summary>
+    /// True if the applied member list has this member as a voter. A joining member is none until it has applied its
+    /// own addition.
+    /// </summary>
     public bool IsVoter => Members.Any(member => member.Id == Self && !member.IsLearner);
 
-    /// <summary>True for a learner as etcd has them, which refuses most calls.</summary>
+    /// <summary>True for a learner that is not a read replica. As in etcd, it refuses most calls.</summary>
     public bool IsPlainLearner => IsLearner && !IsReadReplica;
 
     public bool HasLeader => !Leader.IsNone;
@@ -153,13 +152,11 @@ public readonly record struct NodeCounters
     /// <summary>The number of proposals that were refused or expired before raft accepted them.</summary>
     public long ProposalsFailed { get; init; }
 
-    /// <summary>The number of proposals that wait for a leader now.</summary>
     public int ProposalsHeld { get; init; }
 
     /// <summary>How often a leader has become known since the start, including the first one.</summary>
     public long LeaderChanges { get; init; }
 
-    /// <summary>The number of linearizable reads that ended with an error.</summary>
     public long ReadsFailed { get; init; }
 
     /// <summary>The number of linearizable reads that a quorum did not confirm within the request timeout.</summary>
@@ -177,10 +174,10 @@ public readonly record struct NodeCounters
 /// </summary>
 /// <param name="Alarms">The active alarms.</param>
 /// <param name="RetainedBytes">
-/// The size of all stored pairs in bytes, including old versions that no compaction has removed.
+/// The size of all stored pairs, including old versions that no compaction has removed.
 /// </param>
 /// <param name="Leases">
-/// The number of leases. They count for the size, or a client that leaks them would never reach the quota.
+/// The number of leases. They count toward the quota, or a client that leaks them would never reach it.
 /// </param>
 public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedBytes, int Leases)
 {
@@ -196,7 +193,6 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
 
     public Mvcc.IndexMemory Index { get; init; }
 
-    /// <summary>The memory of the leases.</summary>
     public long LeaseBytes { get; init; }
 
     /// <summary>See <see cref="Lessor.LargestKeyBytes"/>.</summary>
@@ -206,6 +202,9 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
 
     public bool IsNamedCorrupt(MemberId member) => AlarmTable.Names(Alarms, member);
 
-    /// <summary>True if the member must not pass its data on: see <see cref="AlarmTable.Suspects"/>.</summary>
+    /// <summary>
+    /// True if a CORRUPT alarm casts doubt on the member's data, so it must not pass that data on
+    /// (<see cref="AlarmTable.Suspects"/>).
+    /// </summary>
     public bool IsSuspected(MemberId member) => AlarmTable.Suspects(Alarms, member);
 }

@@ -16,8 +16,8 @@ internal sealed class Outbox<TMessage>
     public int Waiting => _waiting.Count;
 
     /// <summary>
-    /// Call this once, before the lanes start. Lanes that send to each other cannot get their targets when they are
-    /// created.
+    /// Sets the target. Call this once, before the lanes start. Lanes that send to each other cannot get their targets
+    /// in their constructors.
     /// </summary>
     public void Attach(ILane<TMessage> lane) => _lane = lane;
 
@@ -28,10 +28,11 @@ internal sealed class Outbox<TMessage>
             _waiting.Enqueue(message);
     }
 
-    /// <summary>Sends a message that may be dropped. It never waits, and never overtakes a waiting one.</summary>
+    /// <summary>
+    /// Sends the message, or drops it and returns false if the other lane is full or earlier messages still wait.
+    /// </summary>
     public bool TryPost(TMessage message) => _waiting.Count == 0 && _lane!.TryPost(message);
 
-    /// <summary>Sends the waiting messages until the other lane is full again.</summary>
     public void Flush()
     {
         while (_waiting.TryPeek(out var message) && _lane!.TryPost(message))
@@ -39,7 +40,6 @@ internal sealed class Outbox<TMessage>
     }
 }
 
-/// <summary>The messages from the Consensus lane to other lanes.</summary>
 internal sealed class ConsensusOutboxes
 {
     public Outbox<LogMessage> Log { get; } = new();
@@ -56,7 +56,6 @@ internal sealed class ConsensusOutboxes
     }
 }
 
-/// <summary>The messages from the Apply lane to other lanes.</summary>
 internal sealed class ApplyOutboxes
 {
     public Outbox<ConsensusMessage> Consensus { get; } = new();
@@ -73,7 +72,6 @@ internal sealed class ApplyOutboxes
     }
 }
 
-/// <summary>The messages from the Background lane to other lanes.</summary>
 internal sealed class BackgroundOutboxes
 {
     public Outbox<ConsensusMessage> Consensus { get; } = new();

@@ -3,8 +3,8 @@ using KvStore.Protocol;
 namespace KvStore.Node;
 
 /// <summary>
-/// A reason to refuse a call for load. Clients get etcd's one error for all of them, so the cause is named only in the
-/// metrics and the log.
+/// A reason to refuse a call because of load. Clients get etcd's "too many requests" for every reason, so only the
+/// metrics and the log name the cause.
 /// </summary>
 public sealed class Overload
 {
@@ -100,16 +100,14 @@ public sealed class Overload
         SlowClient,
     ];
 
-    /// <summary>The metric's label.</summary>
+    /// <summary>The cause as a metric label.</summary>
     public string Cause { get; }
 
     /// <summary>What is wrong and what to do, for the log.</summary>
     public string Advice { get; }
 
-    /// <summary>Equal to <see cref="EtcdErrors.TooManyRequests"/>, but it also carries the cause.</summary>
     public EtcdError Error { get; }
 
-    /// <summary>Null for any other error.</summary>
     public static Overload? Of(EtcdError error)
     {
         for (var i = 0; i < All.Count; i++)

@@ -44,20 +44,17 @@ internal sealed class StoreCatalog
         _directory = directory;
     }
 
-    /// <summary>The path of the member's current store.</summary>
     public string Current => Path(_current);
 
-    /// <summary>True if there was no catalog: the member has no store yet.</summary>
     public bool WasEmpty { get; private set; }
 
     /// <summary>
-    /// The entry after which the log must start. Set before the store goes beyond the end of the log, and cleared when
-    /// a start has found a matching log. While it is set, the store may be ahead of the whole log. At any other time,
-    /// this would mean that entries of the log are lost.
+    /// The entry after which the log must start. It is set before the store moves past the end of the log, and cleared
+    /// when a start has found a matching log. Only while it is set may the store be ahead of the whole log; otherwise
+    /// that means lost entries.
     /// </summary>
     public (LogIndex Index, Term Term)? LogBegins { get; private set; }
 
-    /// <summary>Reads the catalog, or creates one.</summary>
     public static StoreCatalog Open(IFileSystem files, IOrderedStoreProvider stores, string directory)
     {
         var catalog = new StoreCatalog(files, stores, directory);
@@ -65,15 +62,15 @@ internal sealed class StoreCatalog
         if (catalog.WasEmpty)
             catalog.Save();
         else
-            // The process that wrote the file may have failed to sync after the rename. Then the disk still has the old
-            // file or none (D5).
+            // The process that wrote the catalog may have ended before it synced the rename, so the name may not be
+            // durable yet (D5).
             files.SyncDirectory(directory);
         return catalog;
     }
 
     /// <summary>
     /// Removes stores that earlier runs left behind. While <see cref="LogBegins"/> is set, call this only after the
-    /// start has checked the current store.
+    /// current store has been checked against the log.
     /// </summary>
     public void RemoveLeftBehind()
     {
@@ -124,10 +121,6 @@ internal sealed class StoreCatalog
         return Path(name);
     }
 
-    /// <summary>Creates and opens a store, either empty or as a copy of another.</summary>
-    /// <exception cref="StorageException">
-    /// The store was not created. With <see cref="StorageFailure.NoSpace"/>, nothing of it is left.
-    /// </exception>
     public (string Path, IOrderedStore Store) BeginStore(IOrderedStore? copied = null)
     {
         var path = Begin();
@@ -143,7 +136,6 @@ internal sealed class StoreCatalog
         }
     }
 
-    /// <summary>Copies a store into a new one. Null if there is not enough disk space.</summary>
     public (string Path, IOrderedStore Store)? TryCopy(IOrderedStore store)
     {
         try
@@ -173,7 +165,7 @@ internal sealed class StoreCatalog
     }
 
     /// <summary>
-    /// Call this before the store goes beyond the end of the log. The log must then start after this entry.
+    /// Records that the log must start after this entry. Call this before the store moves past the end of the log.
     /// </summary>
     public void BeginLog(LogIndex index, Term term)
     {
@@ -181,7 +173,10 @@ internal sealed class StoreCatalog
         Save();
     }
 
-    /// <summary>Call this when the log is known to contain the store's last entry, or to start after it.</summary>
+    /// <summary>
+    /// Clears <see cref="LogBegins"/>. Call this when the log is known to contain the store's last entry, or to start
+    /// after it.
+    /// </summary>
     public void LogHasBegun()
     {
         if (LogBegins is null)
@@ -190,7 +185,6 @@ internal sealed class StoreCatalog
         Save();
     }
 
-    /// <summary>Removes a closed store that is not the member's current one.</summary>
     public void Discard(string path)
     {
         Check.That(path != Current, "the member's store is never removed");

@@ -13,7 +13,6 @@ public readonly ref struct AppliedEntry
 
     public Reply Reply { get; init; }
 
-    /// <summary>The keys that the entry has put or deleted.</summary>
     public ReadOnlySpan<KeyEvent> Changes { get; init; }
 
     /// <summary>
@@ -22,8 +21,8 @@ public readonly ref struct AppliedEntry
     public ReadOnlySpan<bool> Branches { get; init; }
 
     /// <summary>
-    /// True if this process led the entry's term. So it is true on one member at most, and never in a replay after a
-    /// restart.
+    /// True if this process was the leader in the entry's term. That holds on at most one member, and never in a replay
+    /// after a restart.
     /// </summary>
     public bool WasLedHere { get; init; }
 }
@@ -31,7 +30,8 @@ public readonly ref struct AppliedEntry
 /// <summary>Reports applied entries to an observer. Owned by the Apply lane.</summary>
 internal sealed class AppliedEntries(Action<AppliedEntry> observer)
 {
-    // A member may lead again before the entries of its earlier term are applied.
+    // The terms in which this process led. There can be several, because it may lead again before the entries of its
+    // earlier term are applied.
     private readonly Queue<Term> _led = new();
 
     public void OnLeadership(Term term, bool leads)

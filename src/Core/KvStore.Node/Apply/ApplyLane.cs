@@ -6,19 +6,20 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The Apply lane: only it changes the state machine and writes to the store. All waiting entries form one batch. For
-/// each batch it writes to the store once, including the consistent index (M1), then publishes the new state, then the
+/// The Apply lane, the only writer of the state machine and the store. All waiting entries form one batch. For each
+/// batch it writes to the store once, including the consistent index (M1), then publishes the new state, then the
 /// events, then the answers.
 /// </summary>
 /// <remarks>
-/// N-5: a command is answered after its batch is published, so a client that has its answer can read the result. N-6:
-///   the Consensus lane learns a new membership before it learns that its entry is applied, so raft never counts votes
-///   by an old one.
+/// N-5: a command is answered after its batch is published, so a client that has its answer can read the result.
+/// N-6: the Consensus lane learns a new membership before it learns that its entry is applied, so raft never counts
+///   votes by an old membership.
 /// </remarks>
 internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
 {
     /// <summary>
-    /// To estimate the keys of a store that is not loaded yet: about the least that one takes in its files.
+    /// About the fewest bytes that a key takes in the store's files. It estimates the number of keys in a store that is
+    /// not loaded yet.
     /// </summary>
     private const int StoredKeyBytes = 64;
 
@@ -108,7 +109,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _now = _clock();
         foreach (var message in batch)
             Handle(message);
-        // Commit posts only after it has written the store, so only short work follows a post (see PostsLast).
+        // From here on, only short work follows a post, as PostsLast promises: Commit posts only after it has written
+        // the store.
         _endsBatch = true;
         Commit();
         ContinueSweep();
@@ -282,7 +284,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _sweepWaits = false;
         _leases.Tick(_now);
         _leases.RetryWaiting(_now);
-        // Report the index once per tick, not once per batch. The next flush will cover it.
+        // The Background lane learns the applied index once per tick, not per batch. Commit first, so that its next
+        // flush covers that index.
         Commit();
         if (_last.Index == _reportedToBackground)
             return;
@@ -294,10 +297,10 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     // Compaction
 
     /// <summary>
-    /// Continues the sweep, usually after a pause. Without pauses, the sweep would use one processor and the store's
-    /// threads another, which slows down calls on a small machine. There is no pause if another compaction is waiting,
-    /// because the sweep must keep up with the writes. There is none either if writes are refused for lack of space, or
-    /// if a defragmentation is waiting. A pause that has already started is then cut short.
+    /// Schedules the next step of the compaction sweep, usually after a pause. Without pauses, the sweep would use one
+    /// processor and the store's threads another, which slows calls on a small machine. The pause is skipped, or cut
+    /// short, if another compaction waits (the sweep must keep up with writes), if writes are refused for lack of
+    /// space, or if a defragmentation waits.
     /// </summary>
     private void ContinueSweep()
     {
@@ -338,7 +341,10 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
             _replies.Complete(request, reply);
     }
 
-    /// <summary>Any thread. If the lane is full, it has more urgent work, so this tries again later.</summary>
+    /// <summary>
+    /// Posts the next sweep step. If the lane is full, it has more urgent work, so this retries a tick later. Any
+    /// thread.
+    /// </summary>
     private void PostSweep(ulong generation)
     {
         if (!_self!.TryPost(new ApplyMessage.Sweep(generation), PostingThread.Shared))
@@ -357,7 +363,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         var sweep = _store.Current.Mvcc.Sweep;
         // The sweep writes to the store itself, which must not happen within a batch of entries.
         Commit();
-        // An old view is open, so there is nothing to do before the next tick.
+        // If an old view blocks the sweep, it waits for the next tick.
         _meter.Count(_options.SweepVersionsMax);
         _sweepWaits = sweep.Next(_options.SweepVersionsMax) == SweepProgress.WaitingForViews;
         _store.Publish(_applier);
@@ -366,7 +372,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     }
 
     /// <summary>
-    /// Answers the finished requests. Also removes requests without a waiting caller, so that the sweep pauses again.
+    /// Answers the requests whose sweep has finished. Also drops requests whose callers have gone, so that the sweep
+    /// may pause again.
     /// </summary>
     private void AnswerSwept(List<Reply> waiting, Revision finished)
     {

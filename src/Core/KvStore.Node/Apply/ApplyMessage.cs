@@ -4,7 +4,6 @@ using KvStore.Raft;
 
 namespace KvStore.Node;
 
-/// <summary>A message to the Apply lane.</summary>
 internal abstract record ApplyMessage
 {
     /// <summary>Committed entries, in order, which directly follow the previous ones.</summary>
@@ -21,7 +20,9 @@ internal abstract record ApplyMessage
         public static readonly LeasesDue Next = new();
     }
 
-    /// <summary>This member could answer renewals for this much more time, so leases may age by it (N-11).</summary>
+    /// <summary>
+    /// The leader could have answered renewals during this further time, so leases may age by it (N-11).
+    /// </summary>
     public sealed record Renewable(TimeSpan Time) : ApplyMessage;
 
     /// <summary>This member has become the leader in this term, or is not the leader.</summary>
@@ -32,12 +33,11 @@ internal abstract record ApplyMessage
     /// <summary>A request about a lease. A quorum has confirmed that this member is the leader.</summary>
     public sealed record Lease(RequestId Id, NodeRequest.OfLease Request, Term Term) : ApplyMessage;
 
-    /// <summary>The store of a snapshot replaces the member's store: continue with it.</summary>
     public sealed record InstallSnapshot(SnapshotMetadata Snapshot, string Path, IOrderedStore Store) : ApplyMessage;
 
-    /// <summary>Sent by the lane to itself: continue the compaction sweep after the waiting messages.</summary>
-    /// <param name="Generation">
-    /// The number of the request. An older number belongs to a pause that was cut short, and is ignored.
-    /// </param>
+    /// <summary>
+    /// Sent by the lane to itself: continue the compaction sweep after the waiting messages. A message with an old
+    /// generation comes from a pause that was cut short, and is ignored.
+    /// </summary>
     public sealed record Sweep(ulong Generation) : ApplyMessage;
 }

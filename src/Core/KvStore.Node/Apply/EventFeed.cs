@@ -4,9 +4,9 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// Sends the events of each batch to the Watch lane, unless that lane is full or stands still: waiting events keep
-/// their values in memory. The Watch lane notices a gap, and reads those events from the store. Owned by the Apply
-/// lane.
+/// Sends the events of each batch to the Watch lane, or drops them if that lane is full or stalled, because queued
+/// events keep their values in memory. The Watch lane notices the gap, and reads those events from the store. Owned by
+/// the Apply lane.
 /// </summary>
 internal sealed class EventFeed(NodeOptions options, Outbox<WatchMessage> watch, WorkMeter watchMeter)
 {

@@ -4,25 +4,25 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Sees what each entry writes to the store. The start and then the Apply lane call it, in the order of the log. It
-/// must not block or throw.
+/// Observes what each entry writes to the store. It is called in log order, first during startup and then by the Apply
+/// lane. It must not block or throw.
 /// </summary>
 public interface IChangeObserver
 {
     /// <summary>
-    /// The time in microseconds since 1970. A leader with an observer dates each command (<see cref="CommandDates"/>).
-    /// Any thread.
+    /// The time in microseconds since 1970, with which a leader stamps each command (<see cref="CommandDates"/>). Any
+    /// thread.
     /// </summary>
     long NowMicros { get; }
 
     /// <summary>
-    /// The member goes on from this store: at the start, when the lanes begin, and after a snapshot has replaced its
-    /// store.
+    /// Names the store that the following entries change. Called at startup, when the lanes begin, and after a snapshot
+    /// has replaced the store.
     /// </summary>
     void OnStore(IOrderedStore store, LogIndex applied, Revision current);
 
     /// <summary>
-    /// The rows are those that the entry has added to the batch, and the revision is the store's after it.
+    /// Called after each entry, with the rows that it added to the batch and the store's revision after it.
     /// </summary>
     void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision);
 

@@ -3,13 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// The time of leases on a leader. N-11: it stands still while renewals cannot be answered, so no lease ends because
-/// the leader's disk hung, its process was stopped, or its quorum was silent. It never runs faster than the process's
-/// clock (LS-1). Owned by the Apply lane.
+/// The clock by which leases age on a leader. It stands still while renewals cannot be answered (N-11), so no lease
+/// expires because the leader's disk hung, its process was stopped, or its quorum was silent. It never runs faster than
+/// the process's clock (LS-1). Owned by the Apply lane.
 /// </summary>
 /// <remarks>
-/// Running uses up credit, and <see cref="RenewalProbes"/> give it back. The credit has a limit, so lost time is not
-/// made up for.
+/// The clock runs only while it has credit, which <see cref="RenewalProbes"/> refill. The credit is capped, so the
+/// clock never makes up for lost time.
 /// </remarks>
 internal sealed class LeaseClock(NodeOptions options, Func<Instant> processClock)
 {

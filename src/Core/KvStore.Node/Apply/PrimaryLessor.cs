@@ -24,7 +24,6 @@ internal sealed class PrimaryLessor(
     Action<TimeSpan> wakeAfter
 )
 {
-    // Field numbers of the lease responses.
     private const int IdField = 2;
     private const int TtlField = 3;
     private const int GrantedTtlField = 4;
@@ -48,7 +47,7 @@ internal sealed class PrimaryLessor(
     private Lessor Leases => _applier!.Leases;
 
     /// <summary>
-    /// Call this for a new state machine, at the start or after a snapshot. This member is not the primary in it yet.
+    /// Switches to a new state machine, at startup or after a snapshot. Its lessor is not the primary yet.
     /// </summary>
     public void Reset(Applier applier)
     {
@@ -70,7 +69,8 @@ internal sealed class PrimaryLessor(
     }
 
     /// <summary>
-    /// L1: when an entry of the leader's own term is applied, all entries of earlier terms are applied too.
+    /// Makes the leader's lessor the primary once an entry of its own term is applied, because all entries of earlier
+    /// terms are then applied too (L1).
     /// </summary>
     public void OnApplied(Term applied, Instant now)
     {
@@ -80,8 +80,8 @@ internal sealed class PrimaryLessor(
             Leases.Promote(now, _options.ElectionTimeout);
         }
 
-        // Revocations are applied in the order of their proposal. After the last one of a group, the next group can
-        // follow.
+        // Revocations are applied in the order of their proposal, so the next group can follow once the last lease of
+        // this group is gone.
         if (_lastOfSlice != default && Leases.IsPrimary && !Leases.Contains(_lastOfSlice))
             RevokeExpired(now);
     }
@@ -97,7 +97,7 @@ internal sealed class PrimaryLessor(
             Propose(CommandWriter.LeaseCheckpoints(_checkpoints.AsSpan(0, due)));
     }
 
-    /// <summary>Call this when the requested time has passed.</summary>
+    /// <summary>Revokes expired leases. Call this when the timer that was set with <c>wakeAfter</c> fires.</summary>
     public void Wake(Instant now)
     {
         _wakesAt = default;
@@ -127,7 +127,6 @@ internal sealed class PrimaryLessor(
         if (_wakesAt > now || Leases.NextExpiry is not { } next)
             return;
         var wait = next - now > _options.LeaseExpiryInterval ? next - now : _options.LeaseExpiryInterval;
-        // Otherwise the next tick comes first.
         if (wait >= _options.TickInterval)
             return;
         _wakesAt = now + wait;
@@ -153,8 +152,8 @@ internal sealed class PrimaryLessor(
     }
 
     /// <summary>
-    /// Tries waiting keep-alives again after entries were applied or the leadership ended. They wait for an expired
-    /// lease to be revoked, or for a checkpoint.
+    /// Retries the keep-alives that wait for a checkpoint, or for an expired lease to be revoked. Call this after
+    /// entries were applied or the leadership ended.
     /// </summary>
     public void RetryWaiting(Instant now)
     {
@@ -169,9 +168,7 @@ internal sealed class PrimaryLessor(
             _resets.Clear();
     }
 
-    /// <summary>
-    /// The list contains every lease, so the caller needs read permission for the keys of all leases.
-    /// </summary>
+    /// <summary>Lists all leases. The caller needs read permission for the keys of every lease.</summary>
     public void List(RequestId request, Caller caller)
     {
         if (!_options.Applier.IsAwaitedHere(request))
@@ -271,7 +268,8 @@ internal sealed class PrimaryLessor(
     }
 
     /// <summary>
-    /// Proposes the checkpoint only once for each lease with waiting callers, and again if the proposal was lost.
+    /// Proposes a checkpoint that resets the lease's remaining TTL: once for all waiting keep-alives, and again if the
+    /// proposal seems lost.
     /// </summary>
     private void ProposeReset(LeaseId lease, Instant now)
     {

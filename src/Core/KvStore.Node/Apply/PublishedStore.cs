@@ -46,7 +46,10 @@ internal sealed class PublishedStore(OpenStore store)
 
     public bool IsCurrent(LimitTable table) => ReferenceEquals(_announcedLimits, table);
 
-    /// <summary>Apply lane: call this before readers can open a view of the applier's new state.</summary>
+    /// <summary>
+    /// Apply lane: announces the new auth state and limits. Call this before readers can open a view of the applier's
+    /// new state.
+    /// </summary>
     public void Announce(Applier applier)
     {
         _announced = applier.Auth;
@@ -54,8 +57,8 @@ internal sealed class PublishedStore(OpenStore store)
     }
 
     /// <summary>
-    /// Apply lane: publishes the store of a snapshot. The counters go on, because a counter that falls looks like a
-    /// restart.
+    /// Apply lane: publishes the store of a snapshot. The operation counters carry over, because a metric that falls
+    /// looks like a restart.
     /// </summary>
     public void Replace(OpenStore next, Applier applier)
     {
@@ -83,5 +86,4 @@ internal sealed class PublishedStore(OpenStore store)
     }
 }
 
-/// <summary>An open store with its key space.</summary>
 internal sealed record OpenStore(string Path, IOrderedStore Store, MvccStore Mvcc);

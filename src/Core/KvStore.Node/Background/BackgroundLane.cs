@@ -53,10 +53,9 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
 
     public required WorkMeter Meter { get; init; }
 
-    /// <summary>Called before a received snapshot becomes the member's store.</summary>
     public Action? BeforeAdopt { get; init; }
 
-    /// <summary>Ticks before this time can skip this lane. Any thread.</summary>
+    /// <summary>The lane has no work before this time, so earlier ticks need not wake it. Any thread.</summary>
     public Instant IdleUntil => new(Volatile.Read(ref _idleUntil));
 
     /// <summary>Call this once, before the lanes start.</summary>
@@ -168,7 +167,6 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         CloseReplaced();
     }
 
-    /// <summary>The time of the next tick that will have work here.</summary>
     private Instant NextTick()
     {
         var hasJob = _sender.HasWork || _receiver.HasWork || _hashes.HasWork;
@@ -184,8 +182,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
             _flushDue = _now + _options.FlushInterval;
         _applied = applied.Index;
         _unflushedBytes += applied.Bytes;
-        // The first flush comes early, because a store may wait for it before it merges the files that it was opened
-        // with.
+        // The first flush comes early, because the store may postpone merging its existing files until then.
         var bytesMax =
             _flushed == LogIndex.Zero
                 ? Math.Min(_options.FlushAfterBytes, _options.FirstFlushAfterBytes)
@@ -231,8 +228,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         {
             var (store, ticksLeft) = _replaced[i];
             _replaced[i] = (store, ticksLeft - 1);
-            // Count ticks, not time: if the process was stopped, a call that was about to open a view still has its
-            // grace period afterwards.
+            // The grace period is counted in ticks, not time, so that a call about to open a view still has it after
+            // the process was stopped.
             if (ticksLeft > 0 || store.Mvcc.HasOpenViews)
                 continue;
             store.Store.Dispose();

@@ -3,7 +3,6 @@ using KvStore.Raft;
 
 namespace KvStore.Node;
 
-/// <summary>A message to the Background lane.</summary>
 internal abstract record BackgroundMessage
 {
     public sealed record Tick : BackgroundMessage
@@ -20,10 +19,8 @@ internal abstract record BackgroundMessage
     /// <summary>A peer needs a snapshot. Answer once with SnapshotSendFinished. The term is the leader's.</summary>
     public sealed record SendSnapshot(MemberId To, Term Term, SnapshotRank Rank) : BackgroundMessage;
 
-    /// <summary>A part of a snapshot, or an answer, from a peer.</summary>
     public sealed record SnapshotFrame(MemberId From, SnapshotPart Part) : BackgroundMessage;
 
-    /// <summary>Raft does not need an offered snapshot.</summary>
     public sealed record DropSnapshot(string Path) : BackgroundMessage;
 
     /// <summary>Raft accepted an offered snapshot: its store becomes the member's store.</summary>

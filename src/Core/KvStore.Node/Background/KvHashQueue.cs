@@ -7,16 +7,15 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Hashes of the key space that clients or members requested (HashKV). They are computed one after the other, in small
+/// Computes the hashes of the key space that clients or members request (HashKV), one after the other and in small
 /// steps.
 /// </summary>
 /// <remarks>
-/// No compaction ends while an older view is open. So a hash opens its view only when its turn comes, and ends when its
-/// caller leaves.
+/// An open view keeps a later compaction from finishing. So a hash opens its view only when it starts, and is abandoned
+/// when its caller leaves.
 /// </remarks>
 internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
 {
-    // Field numbers of HashKVResponse.
     private const int HashField = 2;
     private const int CompactRevisionField = 3;
     private const int HashRevisionField = 4;
@@ -40,7 +39,6 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
         replies.Prolong(request);
     }
 
-    /// <summary>Continues the first hash by one step.</summary>
     public void Advance(MvccStore store)
     {
         if (_running is not null && !options.Applier.IsAwaitedHere(_running.Request))
@@ -60,7 +58,6 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
 
     public void Close() => EndRunning();
 
-    /// <summary>Null if the request was refused.</summary>
     private Job? Begin(RequestId request, NodeRequest.HashKv hash, MvccStore store)
     {
         var at = hash.At;

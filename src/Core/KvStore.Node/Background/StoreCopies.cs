@@ -12,7 +12,8 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
 
     public void Make(RequestId request, StoreCopy copy, OpenStore of)
     {
-        // A copy takes several syncs. The archive asks without an ID.
+        // A copy takes several syncs, so skip it if the caller has gone. The archive's requests have no ID, and are
+        // always served.
         if (!request.IsNone && !options.Applier.IsAwaitedHere(request))
             return;
         if (_out.Count >= options.StoreCopiesMax)
@@ -32,7 +33,9 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
         replies.Complete(request, Reply.Done(request));
     }
 
-    /// <summary>Call this for a refused copy too: every caller returns its copy.</summary>
+    /// <summary>
+    /// Closes and deletes a copy. Every caller gives its copy back, so this also accepts one that was refused.
+    /// </summary>
     public void GiveBack(StoreCopy copy)
     {
         if (!_out.Remove(copy))
@@ -56,6 +59,6 @@ public sealed class StoreCopy
 {
     internal string Path { get; set; } = "";
 
-    /// <summary>Set after the request was answered without an error.</summary>
+    /// <summary>The copied store; null until the request is answered without an error.</summary>
     public IOrderedStore? Store { get; internal set; }
 }

@@ -24,12 +24,9 @@ public sealed record BootstrapPlan
         };
 
     /// <summary>
-    /// Starts a new cluster. The ids depend only on the addresses and the token, so all founding members compute the
-    /// same ones.
+    /// Starts a new cluster. The IDs depend only on the peer URLs and the token, so all founding members compute the
+    /// same ones. The token tells apart clusters with the same URLs.
     /// </summary>
-    /// <param name="initialCluster">The name and peer URLs of each founding member.</param>
-    /// <param name="token">Distinguishes clusters with the same addresses.</param>
-    /// <param name="selfName">The name of this member in the list.</param>
     public static BootstrapPlan Found(
         IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> initialCluster,
         string token,
@@ -64,7 +61,9 @@ public sealed record BootstrapPlan
             IsFounder = false,
         };
 
-    /// <summary>Continues with existing data. Starting without any breaks an invariant.</summary>
+    /// <summary>
+    /// The plan for a member that already has data. Using it on an empty directory fails an assertion.
+    /// </summary>
     public static BootstrapPlan Restart { get; } =
         new()
         {
@@ -85,7 +84,7 @@ public sealed record BootstrapPlan
     public required bool IsFounder { get; init; }
 
     /// <summary>
-    /// For a restore that keeps the cluster's ID: its former members, which stop when they hear that they were removed.
+    /// The former members of a restored cluster that keeps its ID. They stop when they hear that they were removed.
     /// </summary>
     public IReadOnlyCollection<MemberId> Removed { get; init; } = [];
 
@@ -93,8 +92,8 @@ public sealed record BootstrapPlan
 }
 
 /// <summary>
-/// The start of a new cluster's log: one committed entry for each founding member, the same on all of them. So a member
-/// that joins later learns of the founding members from the log, like of all other members.
+/// Writes the start of a new cluster's log: one committed entry for each founding member, identical on all of them. So
+/// a member that joins later learns the founders from the log, as it does all other members.
 /// </summary>
 internal static class FoundingLog
 {

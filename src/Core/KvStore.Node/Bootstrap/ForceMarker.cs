@@ -7,9 +7,9 @@ namespace KvStore.Node;
 /// members that were added since, and with them the writes that only they had.
 /// </summary>
 /// <remarks>
-/// The empty file <c>member/forced</c> says that the flag is spent. Earlier releases do not write it. But the last of
-/// them counts in the identity file the members that it has removed by force. Such a number N means spent, too, unless
-/// there is a file <c>member/armed-N</c>.
+/// The empty file <c>member/forced</c> says that the flag has acted (is spent). Earlier releases do not write it, but
+/// the last of them stores in the identity file the number N of members removed by force. A number N also means spent,
+/// unless the file <c>member/armed-N</c> exists.
 /// </remarks>
 public sealed class ForceMarker(IFileSystem files, NodeOptions options)
 {
@@ -23,7 +23,10 @@ public sealed class ForceMarker(IFileSystem files, NodeOptions options)
 
     public bool IsSpent => files.Exists(_forced) || (Armed is { } armed && !files.Exists(armed));
 
-    /// <summary>The file that <see cref="Arm"/> leaves. Null if it needs none.</summary>
+    /// <summary>
+    /// The path of the file with which <see cref="Arm"/> overrides the identity file's count of forced removals. Null
+    /// if there is no such count.
+    /// </summary>
     public string? Armed
     {
         get
@@ -36,15 +39,15 @@ public sealed class ForceMarker(IFileSystem files, NodeOptions options)
             }
             catch (StorageException failed) when (failed.Failure == StorageFailure.Corrupt)
             {
-                // The start refuses this file later, with its remedy.
+                // A later step of the startup reports the damaged identity file, with its remedy.
                 return null;
             }
         }
     }
 
     /// <summary>
-    /// Call this when the forced cluster is durable, and before the member serves. Until then, forcing again does no
-    /// harm.
+    /// Records that the flag has acted. Call this when the forced cluster is durable, and before the member serves;
+    /// until then, forcing again does no harm.
     /// </summary>
     public void Spend()
     {
@@ -54,7 +57,7 @@ public sealed class ForceMarker(IFileSystem files, NodeOptions options)
         files.SyncDirectory(options.MemberDirectory);
     }
 
-    /// <summary>The next start with the flag forces a new cluster.</summary>
+    /// <summary>Lets the next start with --force-new-cluster force a new cluster again.</summary>
     public void Arm()
     {
         if (!IsSpent)

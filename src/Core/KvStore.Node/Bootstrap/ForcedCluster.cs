@@ -112,9 +112,9 @@ internal static class ForcedCluster
         return change;
     }
 
-    /// <summary>The old cluster at the end of the log.</summary>
-    /// <param name="Last">The last entry.</param>
-    /// <param name="Members">They include this member.</param>
-    /// <param name="HadOthers">False if this member was already alone.</param>
+    /// <summary>
+    /// The old cluster at the end of the log: its last entry, and its members including this one. HadOthers is false if
+    /// this member was already alone.
+    /// </summary>
     public sealed record Former(AppliedState Last, MemberTable Members, bool HadOthers);
 }

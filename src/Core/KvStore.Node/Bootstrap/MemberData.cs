@@ -14,10 +14,8 @@ public static class MemberData
 {
     /// <summary>
     /// True if the member has run here before. It then continues with its log and needs no bootstrap information.
+    /// Writes nothing, and the directories need not exist.
     /// </summary>
-    /// <param name="files">The disk.</param>
-    /// <param name="stores">Opens the store to read its last entry. Nothing is written.</param>
-    /// <param name="options">The paths of the member's directories, which need not exist.</param>
     /// <exception cref="StorageException">
     /// The log is missing but the store exists, or restoring a snapshot was interrupted.
     /// </exception>
@@ -28,7 +26,10 @@ public static class MemberData
             return $"data up to entry {MetaRecords.ReadConsistent(store).Index}";
         });
 
-    /// <summary>The same without opening the store, which would change its files.</summary>
+    /// <summary>
+    /// True if the member has run here before. Unlike the other overload, it never opens the store, which would change
+    /// its files.
+    /// </summary>
     public static bool HasLog(IFileSystem files, NodeOptions options) => HasLog(files, options, static () => "data");
 
     private static bool HasLog(IFileSystem files, NodeOptions options, Func<string> describeStore)

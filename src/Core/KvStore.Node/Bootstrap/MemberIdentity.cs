@@ -22,7 +22,6 @@ public static class MemberIdentity
     public static MemberId OfAdded(IReadOnlyList<string> peerUrls, ulong drawn) =>
         Of(peerUrls, drawn.ToString(CultureInfo.InvariantCulture));
 
-    /// <summary>The id of a cluster: a hash of the ids of its founding members.</summary>
     public static ClusterId OfCluster(IEnumerable<MemberId> founders)
     {
         var ordered = new SortedSet<MemberId>(founders);

@@ -3,8 +3,8 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// All locks that a running member may have, also one of etcd: no member starts while a tool holds them. It takes only
-/// those whose files exist, so it changes nothing, and works on damaged data.
+/// Holds all file locks that a running KvStore or etcd member would hold, so that no member starts while a tool works.
+/// It locks only existing files, so it changes nothing and works on damaged data.
 /// </summary>
 public sealed class MemberLocks : IDisposable
 {
@@ -29,7 +29,7 @@ public sealed class MemberLocks : IDisposable
             ];
             foreach (var path in paths)
                 locks.Add(files, path, files.Lock);
-            // The locks of the stores show a member whose log is elsewhere than the caller thinks.
+            // Lock the stores too. That detects a running member whose log is not where the caller thinks.
             foreach (var directory in new[] { given.StoreDirectory, converted.StoreDirectory })
             {
                 foreach (var store in files.List(directory))

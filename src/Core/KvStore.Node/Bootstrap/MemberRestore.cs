@@ -19,7 +19,10 @@ namespace KvStore.Node;
 /// </remarks>
 internal sealed record MemberRestore
 {
-    /// <summary>Entries are read from disk in steps of this size, which die young.</summary>
+    /// <summary>
+    /// Entries are read from disk in pieces of this size, so that the garbage collector frees them while they are
+    /// young.
+    /// </summary>
     private const int ReadBytes = 256 << 10;
 
     public required WalIdentity Identity { get; init; }
@@ -37,10 +40,11 @@ internal sealed record MemberRestore
     /// <summary>True if there was no log before this start.</summary>
     public required bool IsNew { get; init; }
 
-    /// <summary>Null unless this start has forced a new cluster.</summary>
+    /// <summary>
+    /// The cluster as it was before --force-new-cluster; null unless this start has forced a new one.
+    /// </summary>
     public required ForcedCluster.Former? Former { get; init; }
 
-    /// <summary>True if --force-new-cluster has removed other members.</summary>
     public bool WasForced => Former is { HadOthers: true };
 
     public static MemberRestore Open(
@@ -58,8 +62,8 @@ internal sealed record MemberRestore
         IOrderedStore? ordered = null;
         try
         {
-            // A new member creates its log first (MemberData). And if an existing log has entries, there must be a
-            // store.
+            // If there is no store yet, wait for the log: it must exist before the catalog (see MemberData), and must
+            // not have entries.
             if (!platform.Files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
                 openedLog();
             var catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
@@ -78,8 +82,8 @@ internal sealed record MemberRestore
             }
 
             ordered = platform.Stores.Open(catalog.Current);
-            // The store may be new. The log will be truncated because the store has its entries, so the store's name
-            // must be durable too (D5).
+            // Sync the directory, in case the store is new (D5): the log will be truncated on the assumption that the
+            // store is durable.
             platform.Files.SyncDirectory(options.StoreDirectory);
             var store = new OpenStore(catalog.Current, ordered, MvccStore.Open(ordered, options.Mvcc, platform.Trace));
             var applier = makeApplier(store);
@@ -88,7 +92,8 @@ internal sealed record MemberRestore
             var isBeforeMark = applier.State.Index < log.Mark;
             ApplyUnloaded(log, recovered, starting, options);
             recovered = OfStore(recovered, applier.State, log);
-            // The store was replaced by an older one. The entries before the mark may now be removed at any time (N-1).
+            // The store was replaced by an older one, and has just replayed entries that the log may now remove at any
+            // time. So flush it (N-1).
             if (isBeforeMark)
                 ordered.Flush();
             ForcedCluster.Former? former = null;
@@ -127,7 +132,8 @@ internal sealed record MemberRestore
         files.CreateDirectory(options.StoreDirectory);
         files.SyncDirectory(options.MemberDirectory);
         files.SyncDirectory(options.DataDirectory);
-        // The catalog is written after this, so if it exists, the names of the parent directories are on disk.
+        // Only needed without a catalog: the catalog is written later, so its existence proves that the parent
+        // directories were synced.
         if (!files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
             SyncNamesAbove(files, options.DataDirectory, options.WalDirectory);
     }
@@ -166,8 +172,8 @@ internal sealed record MemberRestore
         };
 
     /// <summary>
-    /// Starts to open the log and locks it at once, which keeps other processes away from all data here (D12). Call the
-    /// result to wait for the log.
+    /// Locks the log at once, which keeps other processes away from all of the member's data (D12), and starts opening
+    /// it in parallel. Call the result to wait for the log.
     /// </summary>
     private static Func<(WriteAheadLog Log, WalRecovery Recovered)> BeginLog(
         StartPlatform platform,
@@ -203,8 +209,8 @@ internal sealed record MemberRestore
     }
 
     /// <summary>
-    /// Removes entries of the founding term if nothing is committed. They come from a torn first write: of the founding
-    /// entries, which are committed in the same write, or of a first append. No other member knows of them. If they
+    /// Drops entries of the founding term if nothing is committed. They come from a torn first write, either of the
+    /// founding entries (which the same write commits) or of a first append, and no other member knows of them. If they
     /// stayed, this member could become the only voter of a membership that never existed. Every elected leader has a
     /// higher term.
     /// </summary>
@@ -255,7 +261,10 @@ internal sealed record MemberRestore
         }
     }
 
-    /// <summary>Removes entries that do not follow the last entry of the store.</summary>
+    /// <summary>
+    /// Drops the log's entries if they do not continue the store's last entry. Throws if entries between store and log
+    /// are missing.
+    /// </summary>
     private static WalRecovery OfStore(WalRecovery recovered, AppliedState store, WriteAheadLog log)
     {
         if (store.Index < recovered.Start.Index)
@@ -306,7 +315,8 @@ internal sealed record MemberRestore
             );
         }
 
-        // This member has acknowledged nothing in that term, so it cannot have voted in it.
+        // The store's term is newer than the log's. This member has acknowledged nothing in that term, so it cannot
+        // have voted in it.
         if (state.Term < term)
             state = new HardState(term, MemberId.None, applied);
         log.MarkSnapshot(applied, term);
@@ -323,7 +333,6 @@ internal sealed record MemberRestore
         };
     }
 
-    /// <summary>True if the log contains the last entry of the store.</summary>
     private static bool Reaches(WalRecovery recovered, LogIndex applied, Term term)
     {
         if (applied == recovered.Start.Index)
@@ -333,7 +342,9 @@ internal sealed record MemberRestore
     }
 }
 
-/// <summary>The parts of <see cref="NodePlatform"/> that opening a member's data needs. Tools have no others.</summary>
+/// <summary>
+/// The parts of <see cref="NodePlatform"/> that are needed to open a member's data. Offline tools have only these.
+/// </summary>
 internal sealed record StartPlatform(
     IFileSystem Files,
     IOrderedStoreProvider Stores,

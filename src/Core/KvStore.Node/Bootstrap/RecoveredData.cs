@@ -6,14 +6,12 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// All that a stopped member has, as the source of a new cluster: its store, with every entry of its log applied as by
-/// <see cref="ForcedCluster"/>. Opening changes the files, so give it a copy.
+/// A stopped member's data, as the source of a new cluster: its store, with every entry of its log applied as by
+/// <see cref="ForcedCluster"/>. Opening changes the files, so pass a copy.
 /// </summary>
 public sealed class RecoveredData : IDisposable
 {
-    /// <summary>
-    /// The size of one write. Large enough to make writes cheap, and small compared to a memory table.
-    /// </summary>
+    /// <summary>The size of one write: large enough to be cheap, and small compared to a memtable.</summary>
     private const int BatchBytes = 1 << 20;
 
     private readonly MemberRestore _restored;
@@ -27,7 +25,6 @@ public sealed class RecoveredData : IDisposable
 
     public Member Self => _former.Members.Find(_restored.Identity.Member)!;
 
-    /// <summary>The members of the old cluster, with this one.</summary>
     public IReadOnlyCollection<Member> Members => _former.Members.Members;
 
     /// <summary>
@@ -40,7 +37,8 @@ public sealed class RecoveredData : IDisposable
     public IReadOnlyList<Alarm> Alarms => _restored.Applier.Alarms.Alarms;
 
     /// <summary>
-    /// The cluster of this member alone. It keeps the IDs, so that a former member that returns is told of its removal.
+    /// The plan for a cluster of only this member. It keeps the cluster and member IDs, so that a former member that
+    /// returns is told of its removal.
     /// </summary>
     public BootstrapPlan Plan =>
         BootstrapPlan.Found(Cluster, Self.Id, [Self]) with
@@ -78,10 +76,10 @@ public sealed class RecoveredData : IDisposable
     }
 
     /// <summary>
-    /// Writes keys, leases, users and limits to an empty store, as a restore does. Members and alarms belong to the old
-    /// cluster.
+    /// Copies keys, leases, users and limits to an empty store, as a restore does. Members and alarms belong to the old
+    /// cluster and are left out.
     /// </summary>
-    /// <param name="store">The caller must flush it.</param>
+    /// <param name="store">The target. The caller must flush it.</param>
     /// <param name="revision">
     /// At least <see cref="Revision"/>. If it is higher, all lower revisions are compacted.
     /// </param>
@@ -110,7 +108,7 @@ public sealed class RecoveredData : IDisposable
 
         CopyTable(StateTables.Leases[0], store, onStep);
         CopyTable(StateTables.Orphans[0], store, onStep);
-        // With the roles, the state of authentication and the limits.
+        // This table also holds the roles, the state of authentication and the limits.
         CopyTable(StateTables.Users[0], store, onStep);
         var (scheduled, finished) = StoredRevisions.ReadCompaction(Store);
         StoredRevisions.PutCompaction(_batch, revision > Revision ? revision : scheduled, finished);

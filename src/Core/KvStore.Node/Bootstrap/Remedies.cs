@@ -1,16 +1,20 @@
 namespace KvStore.Node;
 
-/// <summary>The ends of the messages with which a member's data is refused.</summary>
+/// <summary>The advice that ends an error about a member's unusable data.</summary>
 public static class Remedies
 {
     /// <summary>
-    /// The member cannot know whether the others have a majority, and removing it needs one. So this names both ways.
+    /// Gives the advice both with and without a majority. Removing a member needs one, and this member cannot know
+    /// whether the others have it.
     /// </summary>
     public const string Rejoin =
         "remove the member from the cluster and add it again with an empty data directory. If the other members have no majority, "
         + "stop all, and run \"kvctl member recover\" for the one with the newest data (--dry-run shows what each has), or restore a backup";
 
-    /// <summary>For any damage that a start finds. The log and the store know nothing of clusters.</summary>
+    /// <summary>
+    /// Appends the advice to a message about damage found at startup, unless it mentions a restore already. The log and
+    /// the store know nothing of clusters, so they cannot give this advice.
+    /// </summary>
     public static string AddedTo(string damage) =>
         damage.Contains("restore", StringComparison.Ordinal) ? damage : $"{damage}; {Rejoin}";
 }

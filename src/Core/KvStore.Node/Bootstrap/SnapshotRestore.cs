@@ -22,14 +22,11 @@ public static class SnapshotRestore
     /// </summary>
     internal const string Unfinished = ".part";
 
-    /// <param name="files">The disk.</param>
-    /// <param name="stores">Creates the store.</param>
-    /// <param name="trace">Receives the events of the log.</param>
-    /// <param name="source">The snapshot.</param>
-    /// <param name="founding">The new cluster: a plan with its founding members (C4, C11).</param>
-    /// <param name="options">The paths of the member's directories. The data directory must exist and be empty.</param>
-    /// <param name="bump">The number that is added to the revision; see <see cref="SnapshotImport"/>.</param>
-    /// <returns>The revision of the restored data.</returns>
+    /// <summary>
+    /// Restores a snapshot into an existing, empty data directory, for the new cluster that <paramref name="founding"/>
+    /// describes (C4, C11). Returns the restored revision, raised by <paramref name="bump"/> (see
+    /// <see cref="SnapshotImport"/>).
+    /// </summary>
     public static Revision Run(
         IFileSystem files,
         IOrderedStoreProvider stores,
@@ -40,7 +37,6 @@ public static class SnapshotRestore
         long bump
     ) => Run(files, stores, trace, store => Fill(store, source, bump), founding, options);
 
-    /// <summary>Writes a snapshot to an empty store, and returns its revision.</summary>
     public static Revision Fill(IOrderedStore store, SnapshotSource source, long bump) =>
         SnapshotImport.Run(source, store, bump);
 
@@ -51,8 +47,8 @@ public static class SnapshotRestore
         SnapshotImport.Run(source, static _ => { }, bump);
 
     /// <summary>
-    /// The same for data from another source. <paramref name="fill"/> writes it to an empty store, and returns its
-    /// revision.
+    /// Creates the data directory from another source than a snapshot file. <paramref name="fill"/> writes the data to
+    /// an empty store, and returns its revision.
     /// </summary>
     public static Revision Run(
         IFileSystem files,
@@ -77,7 +73,8 @@ public static class SnapshotRestore
             FoundCluster(store, founding, index);
         }
 
-        // A flag that is left from an earlier disaster would split the restored cluster.
+        // Disable --force-new-cluster: if it were still set from an earlier disaster, it would split the restored
+        // cluster.
         if (founding.Members.Count > 1)
             new ForceMarker(files, options).Spend();
         catalog.Adopt(path);
@@ -130,8 +127,8 @@ public static class SnapshotRestore
             log.Sync();
         }
 
-        // Between these two steps there is no log. The unfinished directory keeps a member from starting a new cluster
-        // (MemberData).
+        // Between the deletion and the rename there is no log. After a crash there, the unfinished directory keeps the
+        // member from founding a new cluster (see MemberData).
         files.DeleteDirectory(options.WalDirectory);
         files.Rename(unfinished, options.WalDirectory);
         files.SyncDirectory(options.WalDirectory[..options.WalDirectory.LastIndexOf('/')]);

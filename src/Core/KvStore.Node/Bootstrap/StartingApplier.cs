@@ -4,7 +4,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Applies entries before the lanes run. The observer of changes sees them as it sees those of the Apply lane.
+/// Applies entries during startup, before the lanes run, and reports them to the change observer as the Apply lane
+/// does.
 /// </summary>
 internal sealed class StartingApplier
 {
@@ -19,7 +20,9 @@ internal sealed class StartingApplier
         changes?.OnStore(store.Store, applier.State.Index, store.Mvcc.Writer.Current);
     }
 
-    /// <summary>For its state only.</summary>
+    /// <summary>
+    /// Only for reading its state. Entries must go through this class, so that the observer sees them.
+    /// </summary>
     public Applier Applier { get; }
 
     public Reply Apply(in LogEntry entry)

@@ -15,7 +15,7 @@ namespace KvStore.Node;
 public static class StoppedMember
 {
     /// <summary>
-    /// The size of one write while copying. Large enough to make writes cheap, and small compared to a memory table.
+    /// The size of one write while copying: large enough to be cheap, and small compared to a memtable.
     /// </summary>
     private const int BatchBytes = 1 << 20;
 

@@ -3,34 +3,31 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// How far a member that is behind has come. The leader measures it, and tells the member. The log, the metrics, the
-/// status and all of kvctl show only these facts. Bytes are counted before compression.
+/// The progress of a lagging member. The leader measures it and tells the member. It is the only source for the log,
+/// the metrics, the status and kvctl. Bytes are counted before compression.
 /// </summary>
 public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
 {
-    /// <summary>Why the member cannot catch up.</summary>
     public CatchUpProblem Problem { get; init; }
 
-    /// <summary>What the member has acknowledged in this stage.</summary>
+    /// <summary>The bytes that the member has acknowledged in the current stage.</summary>
     public long BytesDone { get; init; }
 
-    /// <summary>An estimate of the rest of the snapshot, and of the log after it.</summary>
+    /// <summary>The estimated bytes still to send: the rest of the snapshot, and the log after it.</summary>
     public long BytesLeft { get; init; }
 
-    /// <summary>The committed entries that the member does not have.</summary>
     public long EntriesLeft { get; init; }
 
     public long BytesPerSecond { get; init; }
 
     /// <summary>
-    /// An estimate that includes the writes in the meantime. Null unless the member is getting nearer.
+    /// The estimated time to catch up, allowing for ongoing writes. Null unless the gap is shrinking.
     /// </summary>
     public TimeSpan? TimeLeft { get; init; }
 
-    /// <summary>Since the leader has found the member behind.</summary>
+    /// <summary>The time since the leader found that the member is behind.</summary>
     public TimeSpan Elapsed { get; init; }
 
-    /// <summary>For the label of a metric and the field of a log line.</summary>
     public string StageName =>
         Stage switch
         {
@@ -41,8 +38,8 @@ public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
         };
 
     /// <summary>
-    /// Stage (1) · problem (1) · the numbers as varints. Times are seconds; the time left is one more, and 0 if it is
-    /// unknown.
+    /// Writes stage (1 byte), problem (1 byte), and the numbers as varints. Times are in seconds; the time left is
+    /// stored plus one, so that 0 means unknown.
     /// </summary>
     internal void Write(ByteWriter writer)
     {
@@ -56,7 +53,6 @@ public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
         writer.WriteVarint((ulong)(long)Elapsed.TotalSeconds);
     }
 
-    /// <summary>Null if the stage or the problem is unknown.</summary>
     internal static CatchUp? TryRead(MemberId member, ref FrameReader reader)
     {
         var read = new CatchUp(member, (CatchUpStage)reader.ReadByte())
@@ -75,18 +71,16 @@ public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
     }
 }
 
-/// <summary>What a member that is behind does. The numbers are on the wire.</summary>
+/// <summary>The stage that a lagging member has reached. The numbers are on the wire.</summary>
 public enum CatchUpStage : byte
 {
-    /// <summary>It receives a snapshot, or waits for one.</summary>
+    /// <summary>The member receives a snapshot, or waits for one.</summary>
     Snapshot = 1,
 
-    /// <summary>It has the whole snapshot, and loads it.</summary>
+    /// <summary>The member has the whole snapshot, and loads it.</summary>
     Installing = 2,
 
-    /// <summary>It receives entries.</summary>
     Log = 3,
 
-    /// <summary>It has caught up.</summary>
     Done = 4,
 }

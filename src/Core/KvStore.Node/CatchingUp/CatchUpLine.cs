@@ -5,8 +5,8 @@ using static System.FormattableString;
 namespace KvStore.Node;
 
 /// <summary>
-/// A <see cref="CatchUp"/> in words, as the API sends it: "member ID" and the text. kvctl of any later release reads
-/// the ID and the words "cannot catch up", so they must stay.
+/// A <see cref="CatchUp"/> in words, as the API sends it: "member ID", then the text. Every later kvctl parses the ID
+/// and the words "cannot catch up", so they must not change.
 /// </summary>
 /// <param name="Member">The member that is behind.</param>
 /// <param name="Text">Follows the member's name in a sentence.</param>
@@ -34,7 +34,6 @@ public sealed record CatchUpLine(MemberId Member, string Text)
         );
     }
 
-    /// <summary>Null if this is not such a line.</summary>
     public static CatchUpLine? Parse(string line) =>
         line.Split(' ', 3) is ["member", var id, var text]
         && ulong.TryParse(id, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var member)

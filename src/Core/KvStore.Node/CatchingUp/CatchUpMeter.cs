@@ -10,14 +10,14 @@ namespace KvStore.Node;
 internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes sizes, Instant began)
 {
     /// <summary>
-    /// The distance must shrink by this part of the received bytes. Less is noise, and would take twenty times as long
-    /// as without writes.
+    /// A member counts as gaining only if its gap shrinks by this fraction of the bytes received. Less is noise, and
+    /// would take twenty times as long as without writes.
     /// </summary>
     private const double GainMin = 0.05;
 
     /// <summary>
-    /// A failure is over when the next snapshot has come further by this factor. A full disk does not stop each at the
-    /// same byte.
+    /// A failure is forgotten when the next snapshot gets this many times as far. The margin is needed because a full
+    /// disk does not stop each attempt at the same byte.
     /// </summary>
     private const double BeyondFailure = 1.1;
 
@@ -37,12 +37,13 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
     public static LogIndex PositionOf(in PeerStatus peer) =>
         peer.Match > LogIndex.Zero ? peer.Match : peer.Next.Previous;
 
-    /// <summary>True if the member is down rather than behind.</summary>
+    /// <summary>True if the member has been silent for so long that it counts as down rather than behind.</summary>
     public bool IsAbandoned(Instant now) => _transfer is null && now - _answeredAt >= options.SnapshotStallTimeout;
 
-    /// <param name="index">The last entry in the snapshot.</param>
-    /// <param name="bytes">What the member has acknowledged.</param>
-    /// <param name="storeBytes">The size that a snapshot would have now.</param>
+    /// <summary>
+    /// Records that the member has acknowledged <paramref name="bytes"/> of the snapshot that ends at
+    /// <paramref name="index"/>. <paramref name="storeBytes"/> estimates a snapshot's total size.
+    /// </summary>
     public void OnSnapshotAdvanced(LogIndex index, long bytes, long storeBytes)
     {
         var running = _transfer is { } known && known.Index == index && known.BytesDone <= bytes ? _transfer : null;
@@ -78,14 +79,14 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
         }
     }
 
-    /// <param name="peer">What raft knows of the member.</param>
-    /// <param name="goal">The member has caught up when it has this entry.</param>
-    /// <param name="storeBytes">The size that a snapshot would have now.</param>
-    /// <param name="now">The time of the tick.</param>
+    /// <summary>
+    /// Takes a sample and returns the member's progress. It has caught up when it has the entry
+    /// <paramref name="goal"/>. <paramref name="storeBytes"/> estimates a snapshot's total size.
+    /// </summary>
     public CatchUp Measure(in PeerStatus peer, LogIndex goal, long storeBytes, Instant now)
     {
         var position = PositionOf(peer);
-        // The time without answers says nothing about the rate afterwards.
+        // Drop the samples while the member is silent: that time says nothing about its later rate.
         if (peer.RecentlyActive)
             _answeredAt = now;
         else
@@ -103,7 +104,8 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
             _ => (_logBytesDone, 0, position),
         };
         var logLeft = sizes.BytesAfter(logAfter);
-        // The size of a snapshot is an estimate, so its rest may be negative. The trend is right nevertheless.
+        // The snapshot's size is an estimate, so snapshotLeft may be negative. The differences between samples are
+        // still right.
         var last = new Sample(now, done, snapshotLeft + logLeft);
         var first = Remember(last);
         var seconds = (now - first.Time).TotalSeconds;
@@ -152,7 +154,6 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
         _position = position;
     }
 
-    /// <summary>Returns the oldest sample that counts.</summary>
     private Sample Remember(Sample sample)
     {
         _samples.Enqueue(sample);
@@ -168,7 +169,7 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
             return CatchUpProblem.NoAnswer;
         if (_stage == CatchUpStage.Snapshot && _failure is { Problem: not CatchUpProblem.None and var failure })
             return failure;
-        // Nothing flows while a member loads its snapshot, or waits until those of others are sent.
+        // No data is expected to flow while the member loads its snapshot, or waits for other members' snapshots.
         var flows = _stage == CatchUpStage.Log || (_stage == CatchUpStage.Snapshot && _transfer is not null);
         if (flows && isJudged && (received == 0 || !isGaining))
             return received == 0 ? CatchUpProblem.NoProgress : CatchUpProblem.TooSlow;

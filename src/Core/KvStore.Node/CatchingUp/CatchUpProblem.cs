@@ -17,10 +17,8 @@ public enum CatchUpProblem : byte
     LogGone = 9,
 }
 
-/// <summary>The words for each <see cref="CatchUpProblem"/>.</summary>
 public static class CatchUpProblems
 {
-    /// <summary>For the label of a metric and the field of a log line.</summary>
     public static string Name(this CatchUpProblem problem) =>
         problem switch
         {
@@ -37,7 +35,6 @@ public static class CatchUpProblems
             _ => throw new ArgumentOutOfRangeException(nameof(problem)),
         };
 
-    /// <summary>What is wrong, and what to do.</summary>
     public static string Text(this CatchUpProblem problem) =>
         problem switch
         {

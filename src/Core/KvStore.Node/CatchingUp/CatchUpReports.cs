@@ -4,24 +4,24 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// The one source of every <see cref="CatchUp"/>. A leader measures the members that are behind once a second, and
-/// sends each its result. Any other member repeats what its leader has sent. Owned by the Consensus lane.
+/// Produces every <see cref="CatchUp"/>. Once a second, a leader measures the lagging members and sends each its
+/// result. A follower publishes what its leader has sent. Owned by the Consensus lane.
 /// </summary>
 /// <remarks>
 /// A member is behind if it answers, and needs a snapshot or lacks entries that were committed two samples ago. It has
-/// caught up when it has those of the last sample.
+/// caught up when it has the entries committed at the last sample.
 /// </remarks>
 internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSender sender, PublishedStore store)
 {
     /// <summary>
-    /// What a version needs in a snapshot beside its pair and a second copy of its key: two revisions, a row of the
-    /// index and lengths.
+    /// The overhead of one version in a snapshot, besides its key-value pair and a second copy of its key: two
+    /// revisions, an index row and lengths.
     /// </summary>
     private const int VersionBytes = 48;
 
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>A member forgets a report when several have failed to come.</summary>
+    /// <summary>A follower drops its last report after this time without a new one.</summary>
     private static readonly TimeSpan _reportLife = 5 * _interval;
 
     private readonly SortedDictionary<MemberId, CatchUpMeter> _meters = [];
@@ -50,7 +50,6 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
     public void OnSnapshotFinished(MemberId to, LogIndex index, CatchUpProblem outcome) =>
         MeterOf(to)?.OnSnapshotFinished(index, outcome);
 
-    /// <returns>The value of <see cref="NodeStatus.CatchUpReports"/>.</returns>
     public IReadOnlyList<CatchUp> Tick(Instant now, IReadOnlyList<PeerStatus> peers)
     {
         _now = now;
@@ -85,7 +84,7 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
                 running.Add((peer.Member, meter));
         }
 
-        // This also forgets removed members.
+        // Rebuilding the table also drops the meters of removed members.
         _meters.Clear();
         foreach (var (member, meter) in running)
             _meters.Add(member, meter);
@@ -104,7 +103,7 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
         return meter;
     }
 
-    /// <summary>An estimate, because only a scan of the whole store could count the bytes of its records.</summary>
+    /// <summary>Estimates the size of a snapshot. The exact size would need a scan of the whole store.</summary>
     private long StoreBytes()
     {
         var applied = store.Applied;

@@ -3,13 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Estimates the bytes of the committed entries after an index, without reading the log. It keeps the running total at
-/// a limited number of samples, and takes the entries between two samples to be of equal size. Owned by the Consensus
-/// lane.
+/// Estimates the bytes of the committed entries after an index, without reading the log. It samples the running total
+/// at a limited number of indexes, and assumes that the entries between two samples have equal size. Owned by the
+/// Consensus lane.
 /// </summary>
 internal sealed class LogSizes
 {
-    /// <summary>The samples are then about a thousandth of the log apart.</summary>
+    /// <summary>With this limit, the samples are about a thousandth of the log apart.</summary>
     private const int SamplesMax = 2048;
 
     private const long StepBytesMin = 16 << 10;
@@ -18,8 +18,10 @@ internal sealed class LogSizes
     private (LogIndex Index, long Total) _last;
     private long _stepBytes = StepBytesMin;
 
-    /// <param name="entries">In the order of the log.</param>
-    /// <param name="first">The first entry that the log still has.</param>
+    /// <summary>
+    /// Call this for all committed entries, in order. <paramref name="first"/> is the first entry that the log still
+    /// has.
+    /// </summary>
     public void OnCommitted(IReadOnlyList<LogEntry> entries, LogIndex first)
     {
         for (var i = 0; i < entries.Count; i++)
@@ -46,7 +48,7 @@ internal sealed class LogSizes
         if (index >= _last.Index)
             return 0;
         var next = _samples.FindIndex(sample => sample.Index > index);
-        // Entries before the first sample count with the average size of all later ones.
+        // Entries before the first sample are assumed to have the average size of all later entries.
         var (from, to) = next switch
         {
             < 0 => (_samples[^1], _last),

@@ -27,7 +27,7 @@ internal sealed class Admission(
     private readonly ForwardedProposals _forwarded = new(options.HeldBytesMax);
     private bool _wasOverloaded;
 
-    // Set if the last proposal was a transaction that must wait until more than this index is applied.
+    // Set if the last proposal was a transaction that can be measured only when the applied index has passed this one.
     private LogIndex? _txnWaitsAt;
     private Instant? _dropLoggedAt;
 
@@ -41,15 +41,14 @@ internal sealed class Admission(
     public EtcdError? Closed { get; private set; }
 
     /// <summary>
-    /// True if the leader was removed and only waits until the other members know this (RAFT-16). It accepts no
-    /// proposals, so they wait here for the next leader.
+    /// True if the leader was removed and leads only until the other members know this (RAFT-16). Such a leader accepts
+    /// no proposals, so they wait here for the next leader.
     /// </summary>
     public bool IsLeaderRemoved { get; set; }
 
     /// <summary>True if proposals wait for room in the leader's log, and another attempt may succeed.</summary>
     public bool MayHaveRoom => IsBackedUp && _txnWaitsAt != _raft.AppliedIndex;
 
-    /// <summary>True if this member leads, and proposals wait until entries are committed or applied.</summary>
     private bool IsBackedUp => _held.Count > 0 && _wasOverloaded && _raft.Role == RaftRole.Leader;
 
     private bool MustWait =>
@@ -76,9 +75,9 @@ internal sealed class Admission(
         CommandFields.TryRead(command, out var fields) && fields.IsKnown && peers.CanTake(command.Length);
 
     /// <summary>
-    /// Passes on a follower's command, or keeps it while no leader takes it. Its caller waits at the follower, and
-    /// would not hear of a refusal. A command for one term is dropped unless this member leads in that term; the
-    /// follower then proposes it again.
+    /// Passes a follower's command to raft, or holds it while no leader accepts it: its caller waits at the follower
+    /// and would not hear of a refusal. A command that is tied to one term is dropped unless this member leads in that
+    /// term; the follower then retries it.
     /// </summary>
     public void ProposeForPeer(MemberId from, ReadOnlyMemory<byte> command, Term onlyIn, Instant now)
     {
@@ -90,7 +89,7 @@ internal sealed class Admission(
     }
 
     /// <summary>
-    /// Call this for all committed entries, in order. Proposes the commands again that an earlier leader has lost
+    /// Call this for all committed entries, in order. Retries the forwarded commands that an earlier leader has lost
     /// (N-12).
     /// </summary>
     public void OnCommitted(IReadOnlyList<LogEntry> entries)
@@ -150,7 +149,8 @@ internal sealed class Admission(
             return Closed;
         if (bytes > _options.CommandBytesMax || !peers.CanTake(bytes))
             return EtcdErrors.RequestTooLarge;
-        // An overloaded leader keeps its room for the commands of followers. One that waits for a transaction has room.
+        // An overloaded leader refuses its own clients, to keep room for the commands of followers. A leader that only
+        // waits to measure a transaction is not overloaded.
         if (IsBackedUp && _txnWaitsAt is null)
             return Overload.Log.Error;
         return _raft.CommitIndex > _raft.AppliedIndex + _options.CommitApplyGapMax ? Overload.Apply.Error : null;
@@ -179,8 +179,8 @@ internal sealed class Admission(
         proposal.OnlyIn != Term.Zero && (proposal.OnlyIn != _raft.Term || _raft.Role != RaftRole.Leader);
 
     /// <summary>
-    /// Null if the proposal was refused for good. A caller at another member does not hear of that, and waits until its
-    /// time is over.
+    /// Offers the proposal to raft. Returns null if it was refused for good; a caller at another member does not hear
+    /// of that, and times out.
     /// </summary>
     private ProposeResult? ToRaft(in HeldProposal proposal)
     {
@@ -225,7 +225,7 @@ internal sealed class Admission(
 
     private void Fail(RequestId request, EtcdError error)
     {
-        // A proposal whose call has ended was counted with that call.
+        // If the caller has already gone, its failure was counted when the call ended.
         Failed += request.IsNone || _options.Applier.IsAwaitedHere(request) ? 1 : 0;
         if (!request.IsNone)
             lane.Refused(request, error);

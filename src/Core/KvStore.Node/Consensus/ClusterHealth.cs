@@ -10,7 +10,9 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class ClusterHealth(MemberId self, LogIndex leaderMatch, IReadOnlyList<PeerStatus> peers)
 {
-    /// <summary>Returns null if this member is not the leader, because only the leader knows this.</summary>
+    /// <summary>
+    /// Returns null unless this member leads, because only the leader knows the health of the others.
+    /// </summary>
     /// <param name="raft">Knows the members that sent messages in the last seconds.</param>
     /// <param name="self">This member.</param>
     /// <param name="answering">The members that have just answered a roll call; null if there was none.</param>
@@ -29,8 +31,8 @@ internal sealed class ClusterHealth(MemberId self, LogIndex leaderMatch, IReadOn
     }
 
     /// <summary>
-    /// The state on a follower that asked the leader: which members answer, but not their progress. Null if the leader
-    /// was not asked.
+    /// The health as a follower learns it from the leader: which members answer, but not their progress. Null if the
+    /// leader was not asked.
     /// </summary>
     public static ClusterHealth? OfAnswers(IReadOnlySet<MemberId>? active, MemberTable members)
     {
@@ -74,7 +76,6 @@ internal sealed class ClusterHealth(MemberId self, LogIndex leaderMatch, IReadOn
         return false;
     }
 
-    /// <summary>The number of entries missing in the member's log. All entries, if the member is unknown.</summary>
     public ulong Lag(MemberId member)
     {
         foreach (var peer in peers)

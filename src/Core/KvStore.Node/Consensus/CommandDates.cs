@@ -4,10 +4,10 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Adds the time to the commands that a leader puts into its log, for the archive. A member may apply an entry much
-/// later, after a crash or an absence. No release decides anything by this field, and earlier ones skip it.
+/// Adds a timestamp for the archive to each command that a leader logs, because a member may apply an entry much later,
+/// after a crash or an absence. No release decides anything by this field, and earlier releases skip it.
 /// </summary>
-/// <param name="archive">Without one, commands stay as they are.</param>
+/// <param name="archive">Null if there is no archive; commands then get no timestamp.</param>
 internal sealed class CommandDates(IChangeObserver? archive)
 {
     public ReadOnlyMemory<byte> Dated(ReadOnlyMemory<byte> command)

@@ -7,12 +7,11 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The Consensus lane: only it uses raft. It handles calls, messages from peers and events in batches, and then passes
-/// on raft's output. New entries go to the Log lane, committed entries to the Apply lane, messages to peers, and read
-/// indexes to waiting reads.
+/// The Consensus lane, the only user of raft. It handles calls, messages from peers and events in batches, and then
+/// passes on raft's output. New entries go to the Log lane, committed entries to the Apply lane, messages to peers, and
+/// read indexes to waiting reads.
 /// </summary>
 /// <remarks>
-/// Invariants.
 /// N-2: a message that promises durable data is sent only after the sync (D4): by the Log lane, or by this lane if all
 ///   is synced already. Messages in MessagesNow do not promise this.
 /// N-3: entries go to the Log lane and to the Apply lane in the order of the Readies.
@@ -84,7 +83,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     }
 
     /// <summary>
-    /// Call this once, before the lanes start. A single member need not wait for an election timeout.
+    /// Call this once, before the lanes start. If this member is the only voter, it campaigns without waiting for an
+    /// election timeout.
     /// </summary>
     public void Begin()
     {
@@ -94,7 +94,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         PublishStatus();
     }
 
-    /// <summary>All work in this lane is short.</summary>
+    /// <summary>True because all work in this lane is short.</summary>
     public bool PostsLast => true;
 
     public void Handle(ReadOnlySpan<ConsensusMessage> batch)
@@ -104,7 +104,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         if (_admission.MayHaveRoom)
             _admission.Release();
         if (!_publisher.IsDone)
-            ProposeOwnAttributes(); // clients are waiting for this
+            ProposeOwnAttributes(); // clients wait until the member is published
         if (_rolls.AreOpen)
             _rolls.Complete(_now);
         _reads.TryAsk(_raft, _now);
@@ -112,7 +112,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         {
             while (_raft.TryTakeReady(out var ready))
                 ProcessReady(ready);
-        } while (_reads.TryAsk(_raft, _now)); // one question was answered, so the next one can be sent
+        } while (_reads.TryAsk(_raft, _now)); // an answered read index request lets the next one go
         ReportUnreachable();
         CompleteTransfer();
         _to.Flush();
@@ -320,8 +320,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void OnPeer(in RaftMessage message)
     {
-        // A removed leader continues to lead until it learns that the other members know of its removal (RAFT-16). So
-        // its messages must be answered.
+        // A removed leader continues to lead until the other members know of its removal (RAFT-16), so its messages
+        // must still be answered.
         if (_peers.Members.IsRemoved(message.From) && message.From != _raft.Leader)
         {
             // C1: the sender does not know yet that it was removed. Its messages are ignored from now on.
@@ -337,8 +337,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     }
 
     /// <summary>
-    /// Raft would drop proposals that it cannot accept now: commands without a leader, and a second membership change.
-    /// It would also log commands that no member can apply. This method keeps the first kind and refuses the second.
+    /// Handles a follower's proposals in place of raft. Raft would drop a command while there is no leader, and a
+    /// membership change while another is pending; here they wait. Raft would also log commands that no member can
+    /// apply; here they are dropped.
     /// </summary>
     private void ProposeForPeer(in RaftMessage message)
     {
@@ -359,14 +360,15 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             _status.HeartbeatsLate++;
         var passed = now - _now;
         _now = now;
-        // Before its first snapshot, a new member is not in its own membership.
+        // Test for a voter rather than a learner: before its first snapshot, a new member is not in its own membership.
         _status.Suspension = _raft.Membership.IsVoter(_self)
             ? null
             : _suspension ?? (_vitals.LacksDisk ? Suspension.ForDisk : null);
         _raft.Fitness = _status.Suspension is null ? _vitals.Fitness : Fitness.Sick;
         _raft.TakesNoEntries = _status.Suspension is { TakesEntries: false };
         _raft.Tick();
-        // If the Apply lane is full, renewals wait as well, so this time is rightly lost.
+        // If the Apply lane is full, this message is dropped and leases do not age. That is right, because renewals
+        // wait too.
         if (_probes.Tick(passed) is { Ticks: > 0 } renewable)
             _to.Apply.TryPost(new ApplyMessage.Renewable(renewable));
         CampaignIfAlone();
@@ -408,7 +410,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _raft.Applied(index);
         _reads.OnApplied(index);
         _retention.OnApplied();
-        // A member that is alone in its cluster becomes the leader as soon as it has applied the entry that says so.
+        // The applied entry may have left this member as the only voter. It then becomes the leader at once.
         CampaignIfAlone();
     }
 
@@ -416,8 +418,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         if (applied.Change is not null)
             _raft.ApplyMembership(applied.Change);
-        // N-8, C3: a restart reads the membership from the table, so raft must use the same one, even in the middle of
-        // a joint change.
+        // A restart reads the membership from the member table, so raft must use the same membership, even during a
+        // joint change (N-8, C3).
         Check.That(
             _raft.Membership == MembershipCodec.MembershipOf(applied.Cluster.Members),
             "raft and the member table have the same voters"
@@ -428,8 +430,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     }
 
     /// <summary>
-    /// Publishes the new members at once, not after the batch: a read in this batch may ask for them, and N-9 depends
-    /// on them.
+    /// Publishes the new members at once, not after the batch: a read in this batch may ask for them, and
+    /// <see cref="NodeStatus.AnswersAlone"/> depends on them (N-9).
     /// </summary>
     private void Learn(ClusterState cluster)
     {
@@ -443,7 +445,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void PublishStatus()
     {
-        // Raft may have given up its leader since the last Ready. Without the time of that loss, calls would be refused
+        // Raft may have lost its leader since the last Ready. Record the time of that loss, or calls would be refused
         // at once.
         _status.OnLeaderChanged(_raft.Leader, _now);
         _status.Publish(_raft, _peers.Cluster, _admission, _publisher.IsDone);
@@ -451,7 +453,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void CampaignIfAlone()
     {
-        // If this member's vote is being written to disk, an election is already in progress.
+        // Only a follower campaigns here. A candidate's election is already in progress, even while its vote is being
+        // written to disk.
         var isLeaderless = _raft.Role == RaftRole.Follower && _raft.Leader.IsNone;
         if (isLeaderless && _raft.Membership is { IsJoint: false, Voters: [var only] } && only == _self)
             _raft.Campaign();
@@ -467,7 +470,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void OnRemovalReported(MemberId by)
     {
-        // Accept this only from a known member. An unknown sender cannot remove this member.
+        // Only a known member may report that this member was removed.
         if (_peers.Members.Find(by) is null)
             return;
         _status.IsRemoved = true;
@@ -484,7 +487,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void OnSnapshotInstalled(ConsensusEvent.SnapshotInstalled installed)
     {
-        // Send this to the Log lane first, because all entries after the snapshot need it.
+        // Tell the Log lane first: it needs the snapshot's mark before any entry that follows the snapshot.
         _to.Log.Post(new LogMessage.MarkSnapshot(installed.Snapshot.Index, installed.Snapshot.Term));
         _admission.OnSnapshotInstalled();
         _raft.SnapshotInstalled(installed.Snapshot);
@@ -554,8 +557,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void ToApply(Ready ready)
     {
-        // N-9: reads must wait from now on. The Apply lane may tell a client about a lease before it has published
-        //   these entries.
+        // Clear AnswersAlone first, so that reads wait for these entries (N-9). The Apply lane may tell a client about
+        // a lease before it has published them.
         if (_status.Status.AnswersAlone)
             PublishStatus();
         _to.Apply.Post(new ApplyMessage.Entries([.. ready.EntriesToApply]));
@@ -591,7 +594,10 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     // Answers
 
-    /// <summary>This member has applied everything that was committed when the wait started.</summary>
+    /// <summary>
+    /// Continues a read or lease request, once this member has applied everything that was committed when the request
+    /// arrived.
+    /// </summary>
     public void Confirmed(in ReadWaiter waiter)
     {
         if (waiter.Lease is null)

@@ -65,92 +65,87 @@ internal readonly record struct ConsensusMessage
 
 internal enum ConsensusMessageKind
 {
-    /// <summary>A client's command: Request, Bytes.</summary>
+    /// <summary>A client's command, in the fields Request and Bytes.</summary>
     Propose = 0,
 
-    /// <summary>A <see cref="NodeRequest"/>: Request, Event.</summary>
+    /// <summary>A <see cref="NodeRequest"/>, in the fields Request and Event.</summary>
     Ask,
 
-    /// <summary>A decoded message from a peer: Event.</summary>
+    /// <summary>A decoded message from a peer, in Event.</summary>
     Peer,
 
-    /// <summary>A tick: Number = ticks of the current time.</summary>
+    /// <summary>A tick: Number = the current time, as <see cref="Instant.Ticks"/>.</summary>
     Tick,
 
-    /// <summary>Number = sequence of the persist mark.</summary>
+    /// <summary>The Log lane has synced a Ready: Number = the sequence of its persist mark.</summary>
     Persisted,
 
-    /// <summary>Number = the last applied index.</summary>
+    /// <summary>The Apply lane has applied entries: Number = the last index.</summary>
     Applied,
 
     /// <summary>
-    /// A command that the member proposes as leader of a term. It is dropped if the member no longer leads in that
-    /// term: Bytes, Number = term.
+    /// A command (Bytes) that this member proposes as the leader of a term (Number). It is dropped if the member no
+    /// longer leads in that term.
     /// </summary>
     ProposeAsLeader,
 
     /// <summary>The last connection to a peer was lost: Number = member.</summary>
     PeerUnreachable,
 
-    /// <summary>A <see cref="ConsensusEvent"/>: Event.</summary>
+    /// <summary>A <see cref="ConsensusEvent"/>, in Event.</summary>
     Event,
 }
 
-/// <summary>
-/// Messages to the Consensus lane that need no struct, because they are rare or stand for many calls.
-/// </summary>
+/// <summary>Messages to the Consensus lane that may be allocated, because they are rare or carry many calls.</summary>
 internal abstract record ConsensusEvent
 {
-    /// <summary>Commands of several clients.</summary>
     public sealed record Proposals(Proposal[] Group) : ConsensusEvent;
 
     /// <summary>An entry of kind Membership was applied. Change is null if the state machine refused it.</summary>
     public sealed record MembershipApplied(MembershipChange? Change, ClusterState Cluster) : ConsensusEvent;
 
     /// <summary>
-    /// The cluster changed in another way: a member published its attributes, or the cluster version changed.
+    /// The cluster state changed without a membership entry: a member published its attributes, or the cluster version
+    /// changed.
     /// </summary>
     public sealed record ClusterChanged(ClusterState Cluster) : ConsensusEvent;
 
-    /// <summary>A complete snapshot was received and stored.</summary>
     public sealed record SnapshotArrived(SnapshotMetadata Snapshot, MemberId From, Term Term, string Path)
         : ConsensusEvent;
 
-    /// <summary>A snapshot has replaced the store.</summary>
     public sealed record SnapshotInstalled(SnapshotMetadata Snapshot, ClusterState Cluster) : ConsensusEvent;
 
-    /// <summary>The Background lane has finished, or failed, to send a snapshot to a member.</summary>
     public sealed record SnapshotSendFinished(MemberId To, LogIndex Index, CatchUpProblem Outcome) : ConsensusEvent
     {
         public bool Delivered => Outcome == CatchUpProblem.None;
     }
 
-    /// <summary>A member has acknowledged so many bytes of the records of a snapshot.</summary>
     public sealed record SnapshotAdvanced(MemberId To, LogIndex Index, long Bytes) : ConsensusEvent;
 
     /// <summary>
-    /// The snapshot has given way to that of another member, and will begin anew. For raft, it is still being sent.
+    /// The transfer was evicted by another member's snapshot, and will restart later. Raft still treats it as in
+    /// progress.
     /// </summary>
     public sealed record SnapshotPostponed(MemberId To) : ConsensusEvent;
 
-    /// <summary>A peer reports how far this member has caught up.</summary>
     public sealed record CatchUpReported(MemberId By, CatchUp Report) : ConsensusEvent;
 
     /// <summary>
-    /// The Log lane has passed appends from disk to the network, which may have refused the last one.
+    /// The Log lane has read entries from disk and sent them to a follower. IsLost: the network refused the last
+    /// append.
     /// </summary>
     public sealed record AppendsSent(RaftMessage First, (LogIndex Last, long Bytes)[] Sent, bool IsLost)
         : ConsensusEvent;
 
     /// <summary>
-    /// The log on disk starts after an index. IsLong: it has more than the usual amount, for members that are behind.
+    /// The log on disk now starts after Start. IsLong: it keeps more than the usual amount, for members that are
+    /// behind.
     /// </summary>
     public sealed record LogTrimmed(LogIndex Start, bool IsLong) : ConsensusEvent;
 
-    /// <summary>The store contains everything up to the index, and it is on disk in files of this size.</summary>
+    /// <summary>The store is durable up to Index, and its files take FileBytes.</summary>
     public sealed record StoreFlushed(LogIndex Index, long FileBytes) : ConsensusEvent;
 
-    /// <summary>A peer reports that this member was removed.</summary>
     public sealed record RemovalReported(MemberId By) : ConsensusEvent;
 }
 

@@ -4,14 +4,13 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The commands of this member's callers that went to the leader of one term, and are not known to be committed. If
-/// that leader freezes or dies, they would be lost, and their callers would wait in vain. Owned by the Consensus lane.
+/// The commands that this follower has forwarded to the leader of one term, and has not seen committed yet. They are
+/// kept for a retry, in case that leader freezes or dies. Owned by the Consensus lane.
 /// </summary>
 /// <remarks>
-/// N-12: a command is proposed again only if it can never be committed. It was forwarded for its term alone (RAFT-21),
-///   and all committed entries up to the first of a later term were seen without it. Commands are forgotten only from
-///   the oldest on, so none is repeated after a later one was applied. The outcome of a forgotten command stays
-///   unknown.
+/// N-12: a command is retried only if its first copy can never be committed. It was forwarded for one term only
+///   (RAFT-21), and was not among the committed entries up to the first of a later term. Commands are forgotten oldest
+///   first, so none is retried after a later one was applied. The outcome of a forgotten command stays unknown.
 /// </remarks>
 internal sealed class ForwardedProposals(long bytesMax)
 {
@@ -27,9 +26,9 @@ internal sealed class ForwardedProposals(long bytesMax)
     public bool AreInDoubt(Term now) => _open.Count > 0 && _term < now;
 
     /// <summary>
-    /// True if further commands must wait. The leader cannot refuse them, and has room for only so many of each member.
-    /// Commands that were lost on their way are forgotten when a later one is committed, so one may go after
-    /// <paramref name="ticksMax"/>.
+    /// True if further commands must wait: the leader cannot refuse forwarded commands, and has room for only a share
+    /// from each member. After <paramref name="ticksMax"/> ticks one command may go anyway, because its commit frees
+    /// the share of commands that were lost in transit.
     /// </summary>
     public bool HaveUsedUpShare(int members, int ticksMax) =>
         _bytes * members > bytesMax && _ticksSinceAdded < ticksMax;
@@ -80,7 +79,9 @@ internal sealed class ForwardedProposals(long bytesMax)
             TakeOldest();
     }
 
-    /// <summary>Call this when a snapshot replaces entries that were not seen.</summary>
+    /// <summary>
+    /// Forgets all commands. Call this when a snapshot is installed, because it may contain any of them.
+    /// </summary>
     public void Forget()
     {
         _open.Clear();

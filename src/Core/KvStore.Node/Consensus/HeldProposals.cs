@@ -3,11 +3,11 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// A command that could not be proposed yet. Without a request id, it came from a peer, where its caller waits.
+/// A command that waits to be proposed. It has no request ID if a peer forwarded it; its caller then waits at that
+/// peer.
 /// </summary>
 internal readonly record struct HeldProposal(RequestId Request, ReadOnlyMemory<byte> Command, Instant Since)
 {
-    /// <summary>The peer that has forwarded the command, or none.</summary>
     public MemberId From { get; init; }
 
     /// <summary>If set, only the leader of this term may append the command (RAFT-21).</summary>
@@ -27,7 +27,7 @@ internal sealed class HeldProposals(int countMax, long bytesMax)
 
     public bool TryHold(in HeldProposal proposal)
     {
-        // One proposal is always accepted, whatever its size. Otherwise a large one would fail whenever there is no
+        // An empty queue accepts a proposal of any size. Otherwise a large proposal would fail whenever there is no
         // leader.
         if (_held.Count >= countMax || (_held.Count > 0 && _bytes + proposal.Command.Length > bytesMax))
             return false;
@@ -37,7 +37,7 @@ internal sealed class HeldProposals(int countMax, long bytesMax)
     }
 
     /// <summary>
-    /// Adds commands that are older than all others. They were admitted before, so the limits do not apply.
+    /// Puts commands at the front of the queue. They were admitted before, so the limits do not apply.
     /// </summary>
     public void HoldFirst(HeldProposal[] proposals)
     {

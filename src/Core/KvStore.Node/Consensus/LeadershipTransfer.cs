@@ -20,11 +20,10 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
     public bool IsUnderWay => !_request.IsNone;
 
     /// <summary>
-    /// True if the last transfer was started because the member is stopping. It accepts any new leader.
+    /// True if the last transfer began because this member is stopping. Any new leader then counts as success.
     /// </summary>
     public bool IsForStop => _target.IsNone;
 
-    /// <summary>Starts a transfer for a client. False if raft refuses the target.</summary>
     public bool TryBegin(RequestId request, MemberId target, Instant now)
     {
         if (target != _self && !_raft.TransferLeadership(target))
@@ -34,8 +33,8 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
     }
 
     /// <summary>
-    /// Starts a transfer because this member is stopping, to the best successor. False if this member is not the
-    /// leader, or no other voter works.
+    /// Starts a transfer to the best successor because this member is stopping. False if this member does not lead, or
+    /// no other voter is able to.
     /// </summary>
     public bool TryBeginStop(RequestId request, Instant now)
     {
@@ -47,8 +46,8 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
     }
 
     /// <summary>
-    /// The connection to a member was lost. If all members stop at the same time, the chosen successor stops too, so do
-    /// not wait for it.
+    /// Ends a stopping leader's wait if the connection to its successor is lost, as happens when all members stop
+    /// together.
     /// </summary>
     public void OnUnreachable(MemberId member, Instant now)
     {
@@ -72,7 +71,9 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
         return (request, isThere);
     }
 
-    /// <summary>Returns the waiting request, or none. Raft may still complete the transfer.</summary>
+    /// <summary>
+    /// Stops waiting for the transfer, and returns its request, if any. Raft may still complete the transfer.
+    /// </summary>
     public RequestId Abandon()
     {
         var request = _request;

@@ -5,13 +5,16 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Promotes learners automatically if their records say so. The records are replicated, so this works with every
-/// leader, even if the command that added the learner was interrupted. Owned by the Consensus lane, which calls this
-/// once per tick.
+/// Promotes the learners whose member records have AutoPromote set. The records are replicated, so any leader can do
+/// this, even if the command that added the learner was interrupted. Owned by the Consensus lane, which calls it once
+/// per tick.
 /// </summary>
 internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, MemberId self)
 {
-    /// <summary>After this many failed transfers, the change itself removes the leader (RAFT-16).</summary>
+    /// <summary>
+    /// After this many failed leadership transfers, a leader that is being replaced proposes its own removal instead
+    /// (RAFT-16).
+    /// </summary>
     private const int HandOversMax = 3;
 
     private readonly Dictionary<MemberId, int> _healthyTicks = [];
@@ -35,8 +38,8 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
         {
             if (!member.IsLearner || !member.AutoPromote || !member.IsStarted)
                 continue;
-            // A learner that has just started, or applied more than it can hold, needs a few ticks to say that it is
-            // sick.
+            // Require an election timeout of health: a learner that has just started, or has applied more than it can
+            // hold, needs a few ticks to report that it is sick.
             var health = ClusterHealth.Of(raft, self)!;
             _healthyTicks[member.Id] = health.IsActive(member.Id)
                 ? Math.Min(_healthyTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks)
@@ -57,9 +60,9 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
     }
 
     /// <summary>
-    /// Before a change removes the leader, it transfers its leadership. Proposals then wait for the new leader, as in
-    /// every transfer, and no follower forwards them to a leader that refuses them. The new leader finds the same
-    /// learner and continues.
+    /// Starts a leadership transfer before a promotion that would remove this leader; false if none was started.
+    /// Proposals then wait for the new leader, instead of being forwarded to a removed leader that refuses them. The
+    /// new leader makes the promotion.
     /// </summary>
     private bool TryHandOver()
     {

@@ -4,13 +4,15 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides for whom the log is kept (ADR 0060). The leader knows where each member goes on, and tells the followers the
-/// earliest such entry. <see cref="LogTrimmer"/> weighs that against the disk. Applied entries stay in memory only
-/// while they are being sent. Owned by the Consensus lane.
+/// Decides which log entries are kept for members that are behind (ADR 0060). The leader knows the first entry that
+/// each member needs, and tells the followers the earliest. <see cref="LogTrimmer"/> weighs that against free disk
+/// space. Applied entries stay in memory only while they are being sent. Owned by the Consensus lane.
 /// </summary>
 internal sealed class LogRetention
 {
-    /// <summary>How soon a long log gives way to other users of the disk, and goes when no member needs it.</summary>
+    /// <summary>
+    /// How often an unusually long log is checked again, to trim it when the disk gets tight or no member needs it.
+    /// </summary>
     private static readonly TimeSpan _trimInterval = TimeSpan.FromSeconds(1);
 
     private readonly NodeOptions _options;
@@ -20,11 +22,11 @@ internal sealed class LogRetention
     private readonly Outbox<LogMessage> _log;
     private readonly List<PeerStatus> _peers = [];
 
-    // Members that have not caught up since their snapshot or since this leader's election, with the entry at which
-    // they go on. Raft's progress does not show that entry before they have answered.
+    // Members that have not caught up since their snapshot or this leader's election, with the first entry that each is
+    // assumed to need. Raft learns that entry only when they answer.
     private readonly Dictionary<MemberId, LogIndex> _catchingUp = [];
 
-    // On a leader: the first entries that members lack, if they answer and if they are away.
+    // On a leader: the earliest entry that active members lack, and the earliest that absent members lack.
     private LogIndex? _forPresent;
     private LogIndex? _forAbsent;
     private Term _electedIn;
@@ -41,18 +43,23 @@ internal sealed class LogRetention
         _store = store;
         _log = log;
         _storeFileBytes = store.Current.Store.Sizes.TotalBytes;
-        // Until a leader says otherwise, the log may have been kept for somebody.
+        // The log may have been kept for another member before this start, so keep all of it until a leader says
+        // otherwise.
         if (options.CatchUpEntries is not { } entries || FirstOfLast(entries) > raft.FirstIndex)
             raft.NeededFrom = raft.FirstIndex;
     }
 
     private LogIndex? NeededFrom => _raft.NeededFrom == LogIndex.Zero ? null : _raft.NeededFrom;
 
-    /// <summary>False until <see cref="OnElected"/>, which comes only after the batch with the last vote.</summary>
+    /// <summary>
+    /// True if this member leads and <see cref="OnElected"/> has run, which happens only after the batch with the
+    /// deciding vote.
+    /// </summary>
     private bool Leads => _raft.Role == RaftRole.Leader && _raft.Term == _electedIn;
 
     /// <summary>
-    /// A new leader does not know which member its predecessor kept the log for, so it assumes that for each.
+    /// A new leader does not know which member its predecessor kept the log for, so it assumes that every member needs
+    /// it.
     /// </summary>
     public void OnElected()
     {
@@ -67,7 +74,9 @@ internal sealed class LogRetention
         Survey();
     }
 
-    /// <summary>The snapshot will have at least what is applied now.</summary>
+    /// <summary>
+    /// Keeps the entries after the applied index for the peer: its snapshot will contain all earlier ones.
+    /// </summary>
     public void OnSnapshotBegun(MemberId peer)
     {
         _catchingUp[peer] = _raft.AppliedIndex.Next;
@@ -85,7 +94,8 @@ internal sealed class LogRetention
     }
 
     /// <summary>
-    /// Frees the memory of entries. If only a number of them is to be kept, removes the others from time to time.
+    /// Unloads applied entries from memory. If the number of kept entries is limited, also compacts the log from time
+    /// to time.
     /// </summary>
     public void OnApplied()
     {
@@ -104,7 +114,6 @@ internal sealed class LogRetention
         Trim();
     }
 
-    /// <summary>The log on disk now starts after <paramref name="start"/>.</summary>
     public void OnTrimmed(LogIndex start, bool isLong)
     {
         _raft.CompactLog(start);
@@ -120,7 +129,7 @@ internal sealed class LogRetention
             return;
         foreach (var peer in Peers())
         {
-            // A member that lacks more than the log has needs a snapshot anyway.
+            // Skip a member that needs entries from before the log's start: it gets a snapshot anyway.
             if (FirstNeededBy(peer) is not { } first || first < _raft.FirstIndex)
                 continue;
             if (peer.RecentlyActive)
@@ -132,7 +141,9 @@ internal sealed class LogRetention
         _raft.NeededFrom = Earliest(_forPresent, _forAbsent) ?? LogIndex.Zero;
     }
 
-    /// <summary>Null if <see cref="NodeOptions.CatchUpEntries"/> decides for this member.</summary>
+    /// <summary>
+    /// The first entry to keep for the peer. Null if only <see cref="NodeOptions.CatchUpEntries"/> applies to it.
+    /// </summary>
     private LogIndex? FirstNeededBy(in PeerStatus peer)
     {
         var first = peer.Match.Next;
@@ -152,7 +163,7 @@ internal sealed class LogRetention
         _log.Post(
             new LogMessage.Trim
             {
-                // The news of a flush may overtake that of its entries.
+                // The report of a flush may arrive before the report that its entries were applied.
                 Flushed = LogIndex.Min(_flushed, _raft.AppliedIndex),
                 Start = _raft.FirstIndex.Previous,
                 NeededFrom = _options.CatchUpEntries is { } entries ? Earliest(needed, FirstOfLast(entries)) : needed,
@@ -172,8 +183,8 @@ internal sealed class LogRetention
     }
 
     /// <summary>
-    /// Null if there are other members. A new member needs the whole log, or a snapshot; so a log without its start
-    /// helps nobody.
+    /// How many applied entries the only member of a cluster keeps; null if there are other members. Zero once the log
+    /// has lost its start, because a new member then needs a snapshot anyway.
     /// </summary>
     private ulong? LoneEntriesMax()
     {

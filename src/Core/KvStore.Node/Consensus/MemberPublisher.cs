@@ -7,8 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Publishes this member's name and client URLs through the log, and repeats this until the log contains them. The
-/// leader also sets the cluster version if it has changed. Owned by the Consensus lane.
+/// Publishes this member's name and client URLs through the log, and retries until the log contains them. The leader
+/// also sets the cluster version if it has changed. Owned by the Consensus lane.
 /// </summary>
 internal sealed class MemberPublisher(NodeOptions options, MemberId self)
 {
@@ -23,8 +23,8 @@ internal sealed class MemberPublisher(NodeOptions options, MemberId self)
     public bool IsDone { get; private set; }
 
     /// <summary>
-    /// The next command to propose, or null. Each of the two commands is repeated separately, so that neither waits for
-    /// the other.
+    /// The next command to propose, or null. Attributes and cluster version have separate retry timers, so that neither
+    /// waits for the other.
     /// </summary>
     public byte[]? Next(ClusterState cluster, RaftCore raft, Instant now)
     {
@@ -34,7 +34,6 @@ internal sealed class MemberPublisher(NodeOptions options, MemberId self)
         IsDone = isAsConfigured && cluster.Version.Length > 0;
         if (raft.Leader.IsNone)
             return null;
-        // The version of the members, or the target version during a downgrade.
         var wanted = cluster.DowngradeTarget.Length > 0 ? cluster.DowngradeTarget : _options.ServerVersion;
         if (raft.Role == RaftRole.Leader && cluster.Version != wanted && IsDue(ref _versionAgain, now))
             return VersionCommand(wanted).ToByteArray();

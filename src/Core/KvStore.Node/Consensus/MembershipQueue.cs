@@ -38,9 +38,6 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
         Propose(members, now);
     }
 
-    /// <summary>
-    /// Proposes waiting changes until raft refuses one, and refuses changes that have waited too long.
-    /// </summary>
     public void Propose(MemberTable members, Instant now)
     {
         while (_waiting.TryPeek(out var next))
@@ -51,7 +48,7 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
                 continue;
             }
 
-            // The leader itself ends a joint membership soon.
+            // Wait during a joint membership: the leader soon leaves it by itself.
             if (raft.Membership.IsJoint)
                 return;
             if (next.Change is null)
@@ -82,7 +79,6 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
         }
     }
 
-    /// <summary>Proposes waiting changes. On the leader, also promotes a learner if its record asks for this.</summary>
     public void Tick(MemberTable members, Instant now)
     {
         Propose(members, now);
@@ -92,8 +88,8 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
 
     private ProposeResult Propose(RequestId request, MembershipRequest change, MemberTable members)
     {
-        // The table counts all learners, as older releases do. So the limit in the command makes room for the replicas;
-        // zero is no limit.
+        // The member table counts read replicas as learners, as older releases do. So raise the command's limit by the
+        // number of replicas; zero means no limit.
         var learnersMax = change.IsReadReplica ? 0 : options.LearnersMax;
         foreach (var member in members.Members)
             learnersMax += member.IsReadReplica && learnersMax is > 0 and < int.MaxValue ? 1 : 0;
@@ -146,7 +142,6 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
             lane.Refused(ended.Request, error);
     }
 
-    /// <summary>A change that was requested here, or the encoded change of a peer.</summary>
     private readonly record struct Waiting(
         RequestId Request,
         MembershipRequest? Change,

@@ -11,13 +11,11 @@ namespace KvStore.Node;
 /// </summary>
 internal static class MembershipRules
 {
-    /// <param name="request">The requested change.</param>
-    /// <param name="members">The members that this member knows.</param>
-    /// <param name="health">
-    /// The reachable members. Null on a follower that did not ask the leader: it answers "not leader" if a check needs
-    /// this.
-    /// </param>
-    /// <param name="options">The limits, and whether checks are strict.</param>
+    /// <summary>Returns the error that refuses the change, or null.</summary>
+    /// <remarks>
+    /// <paramref name="health"/> is null on a follower that did not ask the leader. A check that needs it then fails
+    /// with "not leader".
+    /// </remarks>
     public static EtcdError? Check(
         MembershipRequest request,
         MemberTable members,
@@ -42,7 +40,7 @@ internal static class MembershipRules
         var isFirstGrowth = voters == 1 && started == 1;
         if (isVoter && !isFirstGrowth && started < Quorum(voters + 1))
             return EtcdErrors.MemberNotEnoughStarted;
-        // C7: some members may be down if the others are a quorum of the larger cluster, not counting the new member.
+        // C7: some voters may be down, if the active ones are a quorum of the enlarged cluster without the new member.
         var needed = isVoter && !isFirstGrowth ? Quorum(voters + 1) : Quorum(voters);
         if (health is null)
             return EtcdErrors.NotLeader;
@@ -63,7 +61,8 @@ internal static class MembershipRules
             return EtcdErrors.MemberNotFound;
         if (learner.IsReadReplica)
             return KvStoreErrors.ReplicaIsNotPromoted;
-        // As in etcd, this check comes first. So a voter that is far behind also gets the error "not in sync".
+        // As in etcd, progress is checked before the role. So a voter that is far behind also gets the error "not in
+        // sync".
         if (!health.IsCaughtUp(request.Member, options.PromotePercent))
             return EtcdErrors.LearnerNotReady;
         if (!learner.IsLearner)
@@ -77,7 +76,8 @@ internal static class MembershipRules
     }
 
     /// <summary>
-    /// A joint change needs a majority in both sets of voters, which have the same size. The learner has just answered.
+    /// A replacement is a joint change, so it needs a majority of both the old and the new voters. The sets have equal
+    /// size, and the learner counts as active.
     /// </summary>
     private static EtcdError? CheckReplace(MemberId replaced, int voters, ClusterHealth health)
     {
@@ -99,8 +99,8 @@ internal static class MembershipRules
             return EtcdErrors.MemberNotEnoughStarted;
         if (health is null)
             return EtcdErrors.NotLeader;
-        // A member that is down may be removed while the other members have a quorum. Without a quorum, this member may
-        // be needed to restore it.
+        // The remaining voters must have an active quorum. Otherwise the member to be removed may be needed to restore
+        // one.
         var others = health.ActiveVoters - (health.IsActive(member) ? 1 : 0);
         return others < Quorum(rest) ? EtcdErrors.Unhealthy : null;
     }

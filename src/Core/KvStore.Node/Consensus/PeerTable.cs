@@ -6,15 +6,15 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The current members, and the addresses that the network uses for them. A member that joins uses the addresses from
-/// its start until the log contains them. Owned by the Consensus lane.
+/// The current members, and their addresses in the peer network. A joining member uses the addresses that it was
+/// started with until its log has them. Owned by the Consensus lane.
 /// </summary>
 internal sealed class PeerTable
 {
     /// <summary>How long a removed member stays known to the network, so that it can be told of its removal.</summary>
     private static readonly TimeSpan _removedPeerGrace = TimeSpan.FromMinutes(1);
 
-    /// <summary>A removed member that keeps sending messages gets one answer per second.</summary>
+    /// <summary>A removed member that keeps sending messages is told of its removal at most this often.</summary>
     private static readonly TimeSpan _removalNoticeInterval = TimeSpan.FromSeconds(1);
 
     private readonly IPeerNetwork _network;
@@ -27,10 +27,6 @@ internal sealed class PeerTable
     private IReadOnlyList<string> _ownUrls = [];
     private Instant _now;
 
-    /// <param name="network">Receives the addresses of each peer.</param>
-    /// <param name="self">This member.</param>
-    /// <param name="toldAtStart">The members that were passed to the start.</param>
-    /// <param name="cluster">The restored state of the cluster.</param>
     public PeerTable(IPeerNetwork network, MemberId self, IReadOnlyCollection<Member> toldAtStart, ClusterState cluster)
     {
         _network = network;
@@ -50,12 +46,13 @@ internal sealed class PeerTable
         Know(Members.Members);
         foreach (var removed in Members.Removed)
         {
-            // At an address that another member has got, nobody is left to tell.
+            // Keep a removed member reachable for a while, to tell it of its removal, unless a current member has taken
+            // its address.
             if (_known.TryGetValue(removed, out var urls) && !IsOfAMember(urls))
                 _leaving.TryAdd(removed, _now + _removedPeerGrace);
             else
-                // Also needed after a restart of this member: the network then refuses the removed member's connections
-                // and reports the reason (C1).
+                // Dismiss it also after a restart of this member, so that the network refuses its connections and tells
+                // it why (C1).
                 Dismiss(removed);
         }
     }
@@ -126,7 +123,8 @@ internal sealed class PeerTable
 
     private void Know(Member member)
     {
-        // A joining member reads in the log about the one that had its address before. It would dial itself.
+        // Skip members with this member's own address. A joining member finds its predecessor at that address in the
+        // log, and would dial itself.
         if (member.Id == _self || member.Id.IsNone || member.PeerUrls.Count == 0 || Overlap(member.PeerUrls, _ownUrls))
             return;
         if (_known.TryGetValue(member.Id, out var urls) && AreEqual(urls, member.PeerUrls))

@@ -5,31 +5,32 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Hands the leadership to the sound voter with the highest priority, if that is above this member's (ADR 0071). Each
-/// change of the leader holds writes for a moment and extends all leases, so it is slow to act. Owned by the Consensus
-/// lane, which calls it in each tick, in every role.
+/// Transfers the leadership to the healthy voter with the highest priority, if that is above this member's (ADR 0071).
+/// It is slow to act, because each change of leader pauses writes briefly and extends all leases. Owned by the
+/// Consensus lane, which calls it at each tick, in every role.
 /// </summary>
 internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerNetwork network, PublishedStore store)
 {
-    /// <summary>For so many election timeouts without a break, the successor must have been sound.</summary>
+    /// <summary>The successor must have been healthy for this many election timeouts in a row.</summary>
     private const int HealthyTimeouts = 10;
 
-    /// <summary>The pause after a failed transfer doubles so often: to about ten minutes.</summary>
+    /// <summary>The backoff after a failed transfer doubles at most this many times, to about ten minutes.</summary>
     private const int BackoffDoublingsMax = 6;
 
     private (MemberId Member, Instant Since) _candidate;
 
-    // The candidate must have what was committed at least half an election timeout ago.
+    // Two samples of the commit index, and the time of the next. A candidate must have reached Due, which is at least
+    // half an election timeout old.
     private (LogIndex Due, LogIndex Next, Instant At) _committed;
 
-    // The last two transfers that this member has seen, whoever made them.
+    // The last two leadership transfers that this member has seen, by any leader.
     private (Term Term, Instant At) _transfer;
     private Instant? _transferBefore;
     private int _attempts;
 
     /// <summary>
-    /// Call this after raft has handled the message. The successor sees a transfer as the order to stand, and the other
-    /// voters as a forced election.
+    /// Records leadership transfers. The successor sees one as TimeoutNow, and the other voters as a forced vote
+    /// request. Call this after raft has handled the message.
     /// </summary>
     public void OnStepped(in RaftMessage message, Instant now)
     {
@@ -57,7 +58,6 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
             _attempts++;
     }
 
-    /// <summary>The term that a transfer begins, or zero if the message does not belong to a transfer.</summary>
     private static Term TermOfTransfer(in RaftMessage message)
     {
         if (message.Kind == RaftMessageKind.TimeoutNow)
@@ -69,12 +69,16 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     {
         // Do not undo an operator's `move-leader` at once.
         var wasMovedRecently = _transfer.Term == raft.Term && now - _transfer.At < options.TransferHold;
-        // If the preferred member's link flaps, each new leader is elected, and each would hand over to that member again.
+        // If the preferred member's link flaps, each new leader is elected, and each would hand over to that member
+        // again.
         var isFlapping = _transferBefore is { } before && now - before < 2 * options.TransferHold;
         return wasMovedRecently || isFlapping;
     }
 
-    /// <summary>Among equals the present candidate stays, so that its time counts.</summary>
+    /// <summary>
+    /// The healthy voter with the highest priority above this member's, or none. In a tie the current candidate wins,
+    /// so that it keeps its healthy time.
+    /// </summary>
     private MemberId Best(IReadOnlyList<PeerStatus> peers)
     {
         var best = MemberId.None;
@@ -94,7 +98,9 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
         return best;
     }
 
-    /// <summary>A member that the alarm CORRUPT names would hand the leadership back.</summary>
+    /// <summary>
+    /// True if the peer could lead now. A member that a CORRUPT alarm names cannot: it would hand the leadership back.
+    /// </summary>
     private bool IsHealthy(in PeerStatus peer) =>
         peer is { IsLearner: false, IsPrompt: true, Fitness: Fitness.Fit, State: ReplicationState.Replicate }
         && peer.Match >= _committed.Due

@@ -5,13 +5,13 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Linearizable reads in progress. Some wait to be sent to raft, some wait for the answer with their read index, and
-/// some wait until this member has applied that index. All reads that arrive while a question to raft is open share the
-/// next question.
+/// Linearizable reads in progress. Each waits first to be sent to raft, then for its read index, and then until this
+/// member has applied that index. All reads that arrive while a read index request is pending share the next request.
+/// Owned by the Consensus lane.
 /// </summary>
 /// <remarks>
-/// Each context is used only once per process, and the first one is random. So a late answer to an earlier question,
-/// even from before a restart, never confirms a later read (R2). Owned by the Consensus lane.
+/// Each request has a new context, and the first context is random. So a late answer to an earlier request, even from
+/// before a restart, never confirms a later read (R2).
 /// </remarks>
 internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane lane)
 {
@@ -37,12 +37,12 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
     }
 
     /// <summary>
-    /// Sends one question for all waiting reads. False if there is nothing to send now. Without a leader, the reads
-    /// keep waiting; the question is repeated when a leader is known, and at regular intervals.
+    /// Sends one read index request for all waiting reads. False if nothing was sent. Without a leader the reads keep
+    /// waiting; the request is retried at intervals, and when a leader is known.
     /// </summary>
     public bool TryAsk(RaftCore raft, Instant now)
     {
-        // The previous question may be lost, so after a tick a new one may be sent without waiting for its answer.
+        // A pending request may have been lost, so after a tick a new one may be sent without its answer.
         var mayAsk = _rounds.Count < _options.ReadQuestionsMax || now > _askedAt;
         if (_unasked.Count == 0 || now < _askAgain || !mayAsk)
             return false;
@@ -58,7 +58,7 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
         return true;
     }
 
-    /// <summary>A leader is known: ask at once, without waiting for the next interval.</summary>
+    /// <summary>Ends the retry interval, because a leader may be known now.</summary>
     public void AskSoon() => _askAgain = default;
 
     public void OnReadState(in ReadState state, LogIndex applied)
@@ -72,13 +72,13 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
     }
 
     /// <summary>
-    /// The leader changed, so raft will not answer this question. Its reads go to the next leader (R3).
+    /// The leader changed, so raft will not answer this read index request. Its reads go to the next leader (R3).
     /// </summary>
     public void OnRefused(ulong context)
     {
         if (!_rounds.Remove(context, out var round))
             return;
-        // The list stays in the order of arrival, for ExpireUnasked.
+        // Keep the list in the order of arrival, which ExpireUnasked relies on.
         var later = _unasked.FindIndex(waiter => waiter.Since >= round[^1].Since);
         _unasked.InsertRange(later < 0 ? _unasked.Count : later, round);
         round.Clear();
@@ -86,7 +86,7 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
     }
 
     /// <summary>
-    /// This member does not lead, so it answers no request about a lease. The caller need not wait to learn that.
+    /// Fails the waiting lease requests at once, because only the leader may answer them and this member does not lead.
     /// </summary>
     public void FailLeaseRequests()
     {
@@ -101,14 +101,13 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
             Confirm(_confirmed.Dequeue().Round);
     }
 
-    /// <summary>Refuses reads that have waited longer than the request timeout.</summary>
     public void Expire(Instant now)
     {
         var before = now - _options.RequestTimeout;
         ExpireUnasked(before);
         foreach (var (context, round) in _rounds)
         {
-            // The first read of a round has waited longest.
+            // The first read in the list has waited longest.
             if (round[0].Since < before)
                 _over.Add(context);
         }

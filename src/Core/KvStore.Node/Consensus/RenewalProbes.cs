@@ -4,9 +4,9 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Finds out for which time a leader could answer the renewals of leases. At each tick a probe starts, which waits for
-/// what a renewal would: a quorum answers a round of heartbeats, and all that was committed is applied. It needs no
-/// message of its own. Owned by the Consensus lane, which passes the result to the <see cref="LeaseClock"/>.
+/// Measures the time during which this leader could have answered lease renewals. Each tick starts a probe, which waits
+/// as a renewal would: until a quorum answers a round of heartbeats, and all committed entries are applied. Probes send
+/// no messages. Owned by the Consensus lane, which passes the result to the <see cref="LeaseClock"/>.
 /// </summary>
 internal sealed class RenewalProbes(NodeOptions options, RaftCore raft)
 {
@@ -14,7 +14,8 @@ internal sealed class RenewalProbes(NodeOptions options, RaftCore raft)
     private Term _term;
 
     /// <summary>
-    /// Call this after raft's tick. Returns the time that the probes stand for that have arrived since the last call.
+    /// Starts a probe, and returns the time covered by the probes that have completed since the last call. Call this
+    /// after raft's tick.
     /// </summary>
     public TimeSpan Tick(TimeSpan passed)
     {
@@ -24,7 +25,7 @@ internal sealed class RenewalProbes(NodeOptions options, RaftCore raft)
         if (raft.Role != RaftRole.Leader)
             return TimeSpan.Zero;
         var rounds = raft.HeartbeatRounds;
-        // A renewal gives up after the request timeout, so a longer queue would stand for nothing.
+        // A renewal would give up after the request timeout, so the open probes cover no more time than that.
         if (options.TickInterval * _open.Count < options.RequestTimeout)
             _open.Enqueue(new Probe(rounds.Sent, raft.CommitIndex, passed));
         var renewable = TimeSpan.Zero;

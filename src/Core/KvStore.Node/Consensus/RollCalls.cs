@@ -7,14 +7,14 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Asks all members for an immediate answer before a membership change. An older message does not show that a member is
-/// still alive. Each call ends when every voter has answered, or after an election timeout (3 s at most). Owned by the
-/// Consensus lane.
+/// Before a membership change, asks all members to answer at once, because an older message does not prove that a
+/// member is still alive. A roll call ends when every voter has answered, or after an election timeout (3 s at most).
+/// Owned by the Consensus lane.
 /// </summary>
 internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId self, IReplies<Reply> replies)
 {
     /// <summary>
-    /// The limit for long election timeouts: another member that sent this request waits only five seconds.
+    /// Caps a roll call if the election timeout is long: a follower that asked for it waits only five seconds.
     /// </summary>
     private static readonly TimeSpan _timeoutMax = TimeSpan.FromSeconds(3);
 
@@ -34,7 +34,8 @@ internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId sel
     }
 
     /// <summary>
-    /// Ends finished calls. A later call needs later answers, so it never ends before an earlier one.
+    /// Answers the finished roll calls, oldest first. A later call needs later answers, so it cannot finish before an
+    /// earlier one.
     /// </summary>
     public void Complete(Instant now)
     {
@@ -75,6 +76,6 @@ internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId sel
 /// </summary>
 public sealed class RollCall
 {
-    /// <summary>Includes the leader. Valid after the request was answered without an error.</summary>
+    /// <summary>The members that answered, including the leader. Valid once the request has succeeded.</summary>
     public IReadOnlySet<MemberId> Answering { get; set; } = new HashSet<MemberId>();
 }

@@ -33,12 +33,11 @@ internal sealed class StatusPublisher
 
     public long HeartbeatsLate { get; set; }
 
-    /// <summary>As of the last tick. Empty unless this member leads.</summary>
+    /// <summary>The progress of each member at the last tick. Empty unless this member leads.</summary>
     public IReadOnlyList<PeerStatus> Peers { get; private set; } = [];
 
     public IReadOnlyList<CatchUp> CatchUps { get; set; } = [];
 
-    /// <summary>Any thread.</summary>
     public NodeStatus Status => _status;
 
     public void OnLeaderChanged(MemberId leader, Instant now)
@@ -53,7 +52,7 @@ internal sealed class StatusPublisher
     }
 
     /// <summary>
-    /// Updates the progress of the peers. Once per tick is enough, because only people need it, not calls.
+    /// Copies the peers' progress from raft. Once per tick is enough, because no client call depends on it.
     /// </summary>
     public void OnTick(RaftCore raft)
     {
@@ -111,9 +110,9 @@ internal sealed class StatusPublisher
     }
 
     /// <summary>
-    /// N-9: raft would confirm a read at once, and its index is applied. An entry of this term proves that the commit
-    ///   index covers earlier terms. A learner counts as another member, because it may learn of its promotion before
-    ///   the leader does.
+    /// True if a linearizable read needs no read index (N-9): raft would confirm it at once, and that index is applied.
+    /// A committed entry of this term proves that the commit index covers earlier terms. A learner counts as another
+    /// member, because it may learn of its promotion before the leader does.
     /// </summary>
     private static bool AnswersAlone(RaftCore raft, ClusterState cluster) =>
         raft.Role == RaftRole.Leader

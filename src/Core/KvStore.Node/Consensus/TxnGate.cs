@@ -3,16 +3,16 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Keeps a transaction out of the leader's log if applying it would need too much memory. The member that received it
-/// has measured it, but the values that it rewrites may have grown since. Only the leader knows all entries that come
-/// before it. Owned by the Consensus lane.
+/// Keeps a transaction out of the leader's log if applying it would need too much memory. The member that received the
+/// transaction has measured it, but the values that it rewrites may have grown since, and only the leader knows all
+/// earlier entries. Owned by the Consensus lane.
 /// </summary>
 internal sealed class TxnGate(NodeOptions options, PublishedStore store)
 {
-    /// <param name="command">Any command.</param>
-    /// <param name="unappliedBytes">
-    /// The entries that the store may lack. They cannot make values larger by more than their own size.
-    /// </param>
+    /// <summary>
+    /// Checks any command against the memory limit for transactions. Entries that the store may still lack can enlarge
+    /// values by at most their own size, <paramref name="unappliedBytes"/>.
+    /// </summary>
     public TxnFit FitOf(ReadOnlySpan<byte> command, long unappliedBytes)
     {
         if (
@@ -39,7 +39,7 @@ internal enum TxnFit
 {
     Fits,
 
-    /// <summary>More entries must be applied first.</summary>
+    /// <summary>The transaction can be measured only after more entries are applied.</summary>
     Unknown,
 
     TooLarge,

@@ -4,17 +4,19 @@ using KvStore.Protocol.Identities;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides whether another process is the member that it claims to be, in this member's history (C8, C11; ADR 0039).
-/// The IDs of clusters and members cannot tell, because they are computed from flags. One caller at a time.
+/// Decides whether a peer really is the member that it claims to be, with the right data directory and cluster history
+/// (C8, C11; ADR 0039). Cluster and member IDs cannot tell, because they are computed from flags. One caller at a time.
 /// </summary>
 /// <remarks>
-/// Members introduce themselves with all that they know, so knowledge also reaches members that were down or joined
-/// later. It only grows: the first directory that a history knows for a member stays, and its applied index never
-/// falls. A member of an older release sends no introduction, so it can hardly be checked.
+/// Each introduction carries all that its sender knows, so the knowledge also reaches members that were down or joined
+/// later. Knowledge only grows: a member's first known directory stays, and its applied index never falls. An older
+/// release sends no introduction, so it can hardly be checked.
 /// </remarks>
 public sealed class Acquaintances
 {
-    /// <summary>Far more than a cluster has members. It keeps the introduction small enough for a header.</summary>
+    /// <summary>
+    /// The most peers to remember: far more than a cluster has, yet few enough for an introduction to fit in a header.
+    /// </summary>
     private const int OthersMax = 32;
 
     private readonly Introduction _own;
@@ -22,35 +24,34 @@ public sealed class Acquaintances
     private readonly ulong _run;
 
     /// <summary>
-    /// The peers that were admitted in this run, with their applied index; null for an older release.
+    /// The peers admitted since this process started, with their applied index; null for an older release.
     /// </summary>
     private readonly Dictionary<MemberId, LogIndex?> _heard = [];
 
-    /// <summary>The peers whose last introduction showed another history.</summary>
     private readonly HashSet<MemberId> _foreign = [];
 
     /// <summary>The peers that have refused this member for its cluster, history or directory.</summary>
     private readonly HashSet<MemberId> _refusing = [];
 
-    /// <summary>The value of <see cref="Changes"/> when a member's directory was learned in this run.</summary>
+    /// <summary>
+    /// For each member, the value of <see cref="Changes"/> when this process learned its directory ID.
+    /// </summary>
     private readonly Dictionary<ulong, long> _directoryChanges = [];
 
     private long _historyChange;
 
-    /// <param name="stored">The content of the <see cref="IdentityFile"/>, or null.</param>
-    /// <param name="opened">What the start found.</param>
-    /// <param name="prng">The source of new IDs.</param>
     public Acquaintances(Introduction? stored, OpenedData opened, Prng prng)
     {
         _opened = opened;
         _run = NewId(prng);
-        // The file may be all that is left of an earlier directory at this path.
+        // Use the stored identity only if it matches the data: the file may be left over from an earlier directory at
+        // this path.
         var isOwn =
             stored?.Member == opened.Self.Value
             && !opened.IsNew
             && (opened.RestoredAt == Revision.Zero || opened.RestoredAt.Value == stored.RestoredAt);
         _own = isOwn ? stored!.Clone() : Begin(opened, prng);
-        // The file may be older than etcd's files beside it.
+        // A directory converted from etcd did not begin empty, whatever an older identity file in it says.
         _own.IsFounded &= opened.MembersOfEtcd.Count == 0;
         foreach (var member in opened.MembersOfEtcd)
         {
@@ -58,7 +59,8 @@ public sealed class Acquaintances
                 FindOrAdd(_own, member.Value).HasEtcdDirectory = true;
         }
 
-        // An earlier start may have removed the other members, and died before it wrote the file.
+        // An earlier start with --force-new-cluster may have removed the other members, and died before it wrote the
+        // identity file.
         var wasForced = opened.WasForced || opened.RemovedIfForced > _own.RemovedWhenForced;
         if (wasForced)
             _own.RemovedWhenForced = opened.RemovedIfForced;
@@ -66,27 +68,32 @@ public sealed class Acquaintances
             _own.History = NewId(prng);
     }
 
-    /// <summary>The ID of the cluster's history; 0 until it is known.</summary>
+    /// <summary>
+    /// The random ID of the cluster's history, which a new founding, a restore or --force-new-cluster replaces; 0 until
+    /// it is known.
+    /// </summary>
     public ulong History => _own.History;
 
-    /// <summary>Counts all changes of <see cref="ToStore"/>.</summary>
+    /// <summary>A version number that rises with each change of the data to be stored.</summary>
     public long Changes { get; private set; }
 
-    /// <summary>The value of <see cref="Changes"/> when an ID was last learned.</summary>
+    /// <summary>The value of <see cref="Changes"/> when a history or directory ID was last learned.</summary>
     public long LastNewId { get; private set; }
 
     /// <summary>A random ID, which is never 0.</summary>
     public static ulong NewId(Prng prng) => prng.Below(ulong.MaxValue) + 1;
 
     /// <summary>
-    /// The change that must be stored before the peer is listened to: it has the peer's directory and the history.
+    /// The value of <see cref="Changes"/> that must be on disk before the peer's messages are accepted. It covers the
+    /// peer's directory ID and the history ID.
     /// </summary>
     public long NeededFor(MemberId peer) => Math.Max(_historyChange, _directoryChanges.GetValueOrDefault(peer.Value));
 
     public Introduction ToStore() => _own.Clone();
 
     /// <summary>
-    /// Only the IDs of this member, for calls, which are frequent. It changes only with <see cref="History"/>.
+    /// An introduction with only this member's IDs, for peer calls, which are frequent. It changes only with
+    /// <see cref="History"/>.
     /// </summary>
     public Introduction IntroduceBriefly() =>
         new()
@@ -120,13 +127,12 @@ public sealed class Acquaintances
         return introduction;
     }
 
-    /// <summary>Takes over the history ID from the log, unless one is known.</summary>
     public void Update(NodeStatus status) => LearnHistory(status.History);
 
-    /// <summary>Judges a peer that connects, and learns from it if it is admitted.</summary>
-    /// <param name="from">The member that it claims to be.</param>
-    /// <param name="peer">Null for an older release.</param>
-    /// <param name="status">This member's status.</param>
+    /// <summary>
+    /// Judges a peer that connects and claims to be <paramref name="from"/>, and learns from it if it is admitted. An
+    /// older release sends no introduction, so <paramref name="peer"/> is null.
+    /// </summary>
     public PeerVerdict Meet(MemberId from, Introduction? peer, NodeStatus status)
     {
         Update(status);
@@ -164,7 +170,7 @@ public sealed class Acquaintances
     /// The peer was removed from the cluster
     ///    3  it belongs to another restore                         OtherHistory
     ///    4  its history differs (--force-new-cluster)             Removed
-    ///    5  otherwise; the Consensus lane tells it of its removal Admitted
+    ///    5  otherwise (it is then told of its removal)            Admitted
     /// Any other peer
     ///    6  it knows this member with another directory           OwnDirectoryIsNew if ours is at fault,
     ///                                                             otherwise OtherHistory
@@ -232,7 +238,8 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// Notes how the peer's address has answered. A restore with a new token gives the cluster another ID.
+    /// Records whether the process at the peer's address has refused this member's data, as it does after a restore
+    /// with a new token, which changes the cluster ID.
     /// </summary>
     public void OnAnswer(MemberId peer, bool refusesData)
     {
@@ -258,11 +265,11 @@ public sealed class Acquaintances
         return !status.HasLeader && foreign > 0 && voters - foreign <= voters / 2;
     }
 
-    /// <summary>True if this member leads a history without an ID, and may propose one.</summary>
+    /// <summary>True if this member leads a cluster that has no history ID yet, and may propose one.</summary>
     /// <remarks>
-    /// An older release applies the entry with the ID and forgets it. After an upgrade, such a member must not propose
-    /// a second ID. So unless it has seen the whole history, it waits until every member has applied as much and still
-    /// knows none.
+    /// An older release applies the entry with the ID but forgets the ID. After an upgrade, such a member must not
+    /// propose a second one. So unless this member has seen the whole history, it waits until every member has applied
+    /// as much as it had at its start, and still knows no ID.
     /// </remarks>
     public bool MayProposeHistory(NodeStatus status)
     {
@@ -279,7 +286,8 @@ public sealed class Acquaintances
             allAgree &= applied >= _opened.LogEnd;
         }
 
-        // A founder's first log is not empty, that of a member that joins is.
+        // Only a founding member in its first run has seen everything. Its initial log has entries, whereas a joining
+        // member's is empty.
         var hasSeenAll = !_opened.HasHadLeader && _opened.LogEnd > LogIndex.Zero;
         return !anyIsOlder && (hasSeenAll || allAgree);
     }
@@ -303,8 +311,9 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// The peer knows this member with another directory. True if this one is the mistake. A restore is made on
-    /// purpose, and a cluster that has begun again with other members must not be stopped by a leftover of the old one.
+    /// The peer knows this member with another data directory. True if this member's directory is the wrong one, so it
+    /// must stop. A restore is deliberate, and a cluster that has begun again with other members must not be stopped by
+    /// a leftover of the old one.
     /// </summary>
     private bool IsOwnDirectoryAtFault(Introduction peer) =>
         (History != 0 && History == peer.History) || (_own.RestoredAt == 0 && (History == 0 || _own.Others.Count == 0));
@@ -317,8 +326,8 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// Raft follows a leader that it does not know yet. But that may be a member which the cluster before the restore
-    /// had added.
+    /// True if this member was restored, and the peer is neither listed nor known to share its history. Raft would
+    /// follow such an unknown leader, but it may be a member of the cluster from before the restore.
     /// </summary>
     private bool IsStrangerToRestore(Introduction peer, NodeStatus status) =>
         _own.RestoredAt != 0 && !IsListed(status, peer.Member) && (History == 0 || peer.History != History);
@@ -347,8 +356,8 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// A member that has not taken part yet may have met an emptied member. The history knows which directory is the
-    /// right one.
+    /// Forgets directory IDs that the peer contradicts. Before it took part, this member may have met a member with an
+    /// emptied directory; the peer knows the right IDs from the cluster's history.
     /// </summary>
     private void ForgetConflictsWith(Introduction peer)
     {
@@ -393,7 +402,10 @@ public sealed class Acquaintances
         Changes++;
     }
 
-    /// <summary>If the table is full, forgets the oldest entry that is not a member.</summary>
+    /// <summary>
+    /// True if the member is known or can be added. A full table first evicts its oldest entry that is not a current
+    /// member.
+    /// </summary>
     private bool HasRoomFor(ulong member, NodeStatus status)
     {
         if (_own.Others.Count < OthersMax || Find(_own, member) is not null)
@@ -416,7 +428,8 @@ public sealed class Acquaintances
         known is { Directory: not 0 } && known.Directory != directory;
 
     /// <summary>
-    /// etcd has no IDs of directories. But a member that had one of etcd's cannot be in one that began empty.
+    /// True if the member had a data directory of etcd, but now runs on one that began empty. etcd's directories have
+    /// no IDs to compare.
     /// </summary>
     private static bool LacksEtcdData(Acquaintance? known, Introduction member) =>
         known is { HasEtcdDirectory: true } && member.IsFounded;
@@ -463,27 +476,27 @@ public sealed class Acquaintances
     }
 }
 
-/// <summary>Whether a member may listen to a peer, or why not.</summary>
+/// <summary>Whether a member accepts a peer's messages, or why not.</summary>
 public enum PeerVerdict
 {
     Admitted = 0,
 
-    /// <summary>The peer does not list this joining member yet. It may try again.</summary>
+    /// <summary>The peer does not list this joining member yet. The peer may retry.</summary>
     NotYet,
 
     /// <summary>
-    /// One of the two was restored, founded again, or forced into a new cluster. Neither can tell which the operator
-    /// wants.
+    /// This member or the peer was restored, founded again, or forced into a new cluster. Neither can tell which
+    /// history the operator wants.
     /// </summary>
     OtherHistory,
 
     /// <summary>--force-new-cluster has removed the peer from this history.</summary>
     Removed,
 
-    /// <summary>The peer's member has run with another data directory.</summary>
+    /// <summary>The peer ran with another data directory before.</summary>
     DirectoryIsNew,
 
-    /// <summary>The peer's log lacks entries that its member had applied.</summary>
+    /// <summary>The peer's log lacks entries that it had applied before.</summary>
     DirectoryIsOld,
 
     /// <summary>The peer knows this member with another data directory. This member must stop.</summary>

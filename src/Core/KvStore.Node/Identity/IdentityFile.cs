@@ -15,13 +15,11 @@ public sealed class IdentityFile(IFileSystem files, NodeOptions options)
 {
     private const int SumBytes = 4;
 
-    /// <summary>A member is described in about 50 bytes, so a longer file is damaged.</summary>
+    /// <summary>Each member takes about 50 bytes, so a longer file is damaged.</summary>
     private const int FileBytesMax = 64 * 1024;
 
     public string Path { get; } = options.MemberDirectory + "/identity";
 
-    /// <summary>Null if there is no file.</summary>
-    /// <exception cref="StorageException">The file is damaged.</exception>
     public Introduction? Read()
     {
         if (!files.Exists(Path))
@@ -40,7 +38,7 @@ public sealed class IdentityFile(IFileSystem files, NodeOptions options)
         );
     }
 
-    /// <summary>The file is durable when this returns. After a failure, the old or the new file is there.</summary>
+    /// <summary>Replaces the file durably. After a failure, either the old or the new file exists.</summary>
     public void Write(Introduction known)
     {
         var bytes = new byte[known.CalculateSize() + SumBytes];

@@ -2,12 +2,11 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>What a start found in the data directory, before the member took part in its cluster.</summary>
+/// <summary>What the member found in its data directory at startup, before it took part in its cluster.</summary>
 public sealed record OpenedData
 {
     public required MemberId Self { get; init; }
 
-    /// <summary>The last entry of the log.</summary>
     public LogIndex LogEnd { get; init; }
 
     /// <summary>True if this start created the log.</summary>
@@ -19,7 +18,7 @@ public sealed record OpenedData
     public bool HasHadLeader { get; init; }
 
     /// <summary>
-    /// True if this start begins a history with this member alone, by founding, restoring or --force-new-cluster.
+    /// True if this start begins a new cluster of only this member, by founding, restoring or --force-new-cluster.
     /// </summary>
     public bool BeginsAlone { get; init; }
 
@@ -31,16 +30,17 @@ public sealed record OpenedData
     /// </summary>
     public uint RemovedIfForced { get; init; }
 
-    /// <summary>The revision of a restored snapshot that no leader has added anything to. Otherwise zero.</summary>
+    /// <summary>
+    /// The revision of the restored snapshot, if no leader has added an entry since the restore. Otherwise zero.
+    /// </summary>
     public Revision RestoredAt { get; init; }
 
-    /// <summary>The members of the restored cluster, if <see cref="RestoredAt"/> is set.</summary>
     public IReadOnlyList<MemberId> RestoredMembers { get; init; } = [];
 
     /// <summary>True if this start founded a cluster in an empty directory.</summary>
     public bool HasFounded { get; init; }
 
-    /// <summary>If this start converted etcd's directory: the members that have such a directory too.</summary>
+    /// <summary>If this start converted a data directory of etcd: the members that also have one.</summary>
     public IReadOnlyList<MemberId> MembersOfEtcd { get; init; } = [];
 
     internal static OpenedData Of(MemberRestore restored, BootstrapPlan plan, NodeOptions options)

@@ -6,9 +6,8 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// The Log lane: only it uses the write-ahead log. It writes all waiting entries and syncs once. Only then does it send
-/// the messages that depend on the sync: votes and acknowledgements to peers, and the mark that counts this member's
-/// own disk (D4).
+/// The Log lane, the only user of the write-ahead log. It writes all waiting entries and syncs once. Only then does it
+/// send votes and acknowledgements to peers, and tell raft that this member's own copy is durable (D4).
 /// </summary>
 /// <remarks>
 /// A failed write or sync is final (D3): the exception leaves the lane, no message is sent, and the process ends. The
@@ -23,7 +22,10 @@ internal sealed class LogLane(
     FirstPromise first
 ) : ILaneHandler<LogMessage>
 {
-    /// <summary>All members remove a long log at the same time, and no write is synced meanwhile.</summary>
+    /// <summary>
+    /// The most segments deleted in one batch. No write is synced during a deletion, and all members trim a long log at
+    /// the same time.
+    /// </summary>
     private const int RemovalsPerBatch = 4;
 
     private readonly WriteAheadLog _log = log;
@@ -74,7 +76,7 @@ internal sealed class LogLane(
 
         _log.Sync();
         Release();
-        // Remove the prefix only after the sync: the mark that replaces it must be durable (N-1).
+        // Delete old segments only after the sync, which makes the log's new start durable (N-1).
         if (_isTrimmed)
             _isTrimmed = _log.RemovePrefix(_log.FirstIndex.Previous, RemovalsPerBatch) == RemovalsPerBatch;
         _consensus.Flush();
@@ -110,7 +112,8 @@ internal sealed class LogLane(
     }
 
     /// <summary>
-    /// Empty if the entries are not found yet, or were removed after raft asked for them. Raft then decides again.
+    /// Reads entries for a follower. Empty if they are not located on disk yet, or were removed after raft asked for
+    /// them; raft then decides again.
     /// </summary>
     private LogEntry[] Read(LogIndex from, LogIndex last, long bytesMax)
     {

@@ -3,11 +3,10 @@ using KvStore.Raft;
 
 namespace KvStore.Node;
 
-/// <summary>A message to the Log lane.</summary>
 internal abstract record LogMessage
 {
     /// <summary>
-    /// One Ready: write and sync it, then send the messages that depend on the sync and report the mark.
+    /// The output of one Ready: write and sync it, then send AfterSync to the peers and report Mark to raft.
     /// </summary>
     public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark Mark)
         : LogMessage;
@@ -15,7 +14,6 @@ internal abstract record LogMessage
     /// <summary>Read entries for a member that is behind, and send them. Answer with AppendsSent.</summary>
     public sealed record SendAppends(DiskAppends Request) : LogMessage;
 
-    /// <summary>A snapshot has replaced the log up to an index.</summary>
     public sealed record MarkSnapshot(LogIndex Index, Term Term) : LogMessage;
 
     /// <summary>
@@ -23,17 +21,17 @@ internal abstract record LogMessage
     /// </summary>
     public sealed record Trim : LogMessage
     {
-        /// <summary>The store durably contains everything up to this entry. Later ones always stay (N-1).</summary>
+        /// <summary>The store is durable up to this entry. Later entries are never removed (N-1).</summary>
         public required LogIndex Flushed { get; init; }
 
         /// <summary>Raft has no more use for the entries up to this one.</summary>
         public required LogIndex Start { get; init; }
 
-        /// <summary>Entries from this one on stay if the disk has room.</summary>
+        /// <summary>Entries from this one on are kept if the disk has room.</summary>
         public required LogIndex? NeededFrom { get; init; }
 
         /// <summary>
-        /// Entries from this one on stay if the disk has room, and they are not more than <see cref="SnapshotBytes"/>.
+        /// Entries from this one on stay if the disk has room, and they take no more than <see cref="SnapshotBytes"/>.
         /// </summary>
         public required LogIndex? WantedFrom { get; init; }
 
@@ -42,7 +40,7 @@ internal abstract record LogMessage
         public required long SnapshotBytes { get; init; }
     }
 
-    /// <summary>A tick: messages that another lane refused are sent again.</summary>
+    /// <summary>A tick, at which the lane retries messages that a full lane refused.</summary>
     public sealed record Tick : LogMessage
     {
         public static Tick Next { get; } = new();

@@ -5,14 +5,14 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides which segments of the log stay on disk (ADR 0060). The latest <see cref="NodeOptions.CatchUpBytes"/> always
-/// do. Older ones stay for members that lack them, within <see cref="DiskSpace.SpareBytes"/>. Owned by the Log lane.
+/// Decides which log segments stay on disk (ADR 0060). The newest <see cref="NodeOptions.CatchUpBytes"/> always stay.
+/// Older segments stay for members that lack them, within <see cref="DiskSpace.SpareBytes"/>. Owned by the Log lane.
 /// </summary>
 internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSystem files, ITraceSink trace)
 {
     /// <summary>
-    /// Moves the mark and the start of the log. True if more than the usual amount stays, so that the question must be
-    /// asked again.
+    /// Records the store's flushed index in the log, and advances the log's start. True if more than the usual amount
+    /// stays, so the caller must trim again later.
     /// </summary>
     public bool Trim(LogMessage.Trim trim)
     {
@@ -49,7 +49,8 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
     }
 
     /// <summary>
-    /// Removes all entries before the mark, because some cannot be read. This member does not need them.
+    /// Drops all entries that the flushed store already contains, because some of them cannot be read. Only other
+    /// members needed them.
     /// </summary>
     public void OnDamage(StorageException damage)
     {
@@ -63,7 +64,7 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
     private long SpareBytes(long heldBytes, long storeFileBytes)
     {
         var disk = files.SpaceOf(options.WalDirectory);
-        // Two disks of the same size count as one, which errs on the safe side.
+        // The log counts as sharing the store's disk if both disks have the same size, which errs on the safe side.
         var hasOwnDisk =
             !options.WalDirectory.StartsWith(options.MemberDirectory, StringComparison.Ordinal)
             && files.SpaceOf(options.StoreDirectory).TotalBytes != disk.TotalBytes;

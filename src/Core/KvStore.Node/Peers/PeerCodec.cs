@@ -27,8 +27,8 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
     /// <summary>Term, index, kind and length of the smallest entry, one byte each.</summary>
     private const int EntryBytesMin = 4;
 
-    // The flags of a raft message. Older releases refuse a message with any but the first two. That is the purpose of
-    // InTermFlag: such a member would ignore the term of a forwarded proposal, and might let it be applied twice.
+    // The flags of a raft message. Older releases refuse a message with any but the first two. InTermFlag relies on
+    // that: an older member would ignore the term of a forwarded proposal, which might then be applied twice.
     private const int RejectFlag = 1;
     private const int ForceFlag = 2;
     private const int FullFlag = 4;
@@ -83,7 +83,7 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
 
     public ReadOnlyMemory<byte> EncodeRemoved(MemberId to) => End(Begin(PeerFrameKind.Removed, to, 32));
 
-    /// <summary>Null if the frame is valid; otherwise the reason why not.</summary>
+    /// <summary>Returns null if the frame is valid, and otherwise why it is not.</summary>
     public string? TryDecode(MemberId sender, ReadOnlyMemory<byte> frame, out PeerFrame decoded)
     {
         decoded = default;
@@ -191,8 +191,8 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
     }
 
     /// <summary>
-    /// In an append, the entries must follow its index without a gap, and their terms must not be above its own.
-    /// Proposals have no indexes and terms yet.
+    /// True if the entries suit the message. In an append they must follow its index without a gap, and their terms
+    /// must not exceed its term. Entries of a proposal have no index or term yet.
     /// </summary>
     private static bool EntriesFit(in RaftMessage message)
     {
@@ -243,20 +243,16 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
     }
 }
 
-/// <summary>A decoded frame.</summary>
 internal readonly record struct PeerFrame
 {
     public required PeerFrameKind Kind { get; init; }
 
     public required MemberId From { get; init; }
 
-    /// <summary>Set if the kind is Raft.</summary>
     public RaftMessage Message { get; init; }
 
-    /// <summary>Set if the kind is Snapshot.</summary>
     public SnapshotPart? Part { get; init; }
 
-    /// <summary>Set if the kind is CatchUp.</summary>
     public CatchUp? Report { get; init; }
 }
 
@@ -265,10 +261,8 @@ internal enum PeerFrameKind : byte
 {
     None = 0,
 
-    /// <summary>A raft message.</summary>
     Raft = 1,
 
-    /// <summary>A part of a snapshot, or an answer to one.</summary>
     Snapshot = 2,
 
     /// <summary>

@@ -5,7 +5,7 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Encodes messages and passes them to the network. Several lanes use it, so it has no mutable state.
+/// Encodes messages and passes them to the network. Several lanes share it, so it has no mutable state.
 /// </summary>
 internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
 {
@@ -14,7 +14,10 @@ internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
 
     public bool Knows(MemberId member, PeerFeatures feature) => (_network.FeaturesOf(member) & feature) != 0;
 
-    /// <summary>False if the queue to the member is full or the member is unknown. The message is then lost.</summary>
+    /// <summary>
+    /// Sends a raft message. False if the queue to the member is full or the member is unknown; the message is then
+    /// lost.
+    /// </summary>
     public bool Send(in RaftMessage message)
     {
         var isTooNew = (message.Fitness != Fitness.Fit || message.IsFull) && !Knows(message.To, PeerFeatures.Fitness);

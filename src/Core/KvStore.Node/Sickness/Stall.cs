@@ -5,18 +5,18 @@ namespace KvStore.Node;
 /// <summary>A part of a member that has work, and has made no progress for at least an election timeout.</summary>
 public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
 {
-    /// <summary>True if a lane of this member stands still.</summary>
+    /// <summary>True if a lane of this member is stuck, as opposed to a backlog or a lack of commits.</summary>
     public bool IsHang => Kind is not (StallKind.Backlog or StallKind.Commit);
 
     /// <summary>
-    /// True if another voter is known to get its work done. Members that share their storage stall together.
+    /// True if another voter is known to be healthy. That is not a given: members that share storage stall together.
     /// </summary>
     public bool HasHealthyPeer { get; init; }
 
     /// <summary>
-    /// True if clients would be better served by another member. Otherwise they would only add to the load, as
-    /// Kubernetes does by listing everything again. A member whose Consensus lane stands still knows nothing of the
-    /// others, and is as good as one without a leader. Without commits, no member is better.
+    /// True if clients should move to another member. If none is better, moving only adds load, as when Kubernetes
+    /// lists everything again. A stalled Consensus lane always counts, because the member is then as useless as one
+    /// without a leader. Stalled commits never count, because they affect all members.
     /// </summary>
     public bool SendsClientsAway => Kind == StallKind.Consensus || (HasHealthyPeer && Kind != StallKind.Commit);
 
@@ -33,7 +33,6 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
             _ => "commit",
         };
 
-    /// <summary>For operators, in health checks and in the status.</summary>
     public string Text => string.Create(CultureInfo.InvariantCulture, $"{Cause} for {(long)Duration.TotalSeconds}s");
 
     public string Cause =>
@@ -49,10 +48,12 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
         };
 }
 
-/// <summary>What can stall. If several do, the first is the cause of the later ones.</summary>
+/// <summary>
+/// The parts that can stall. If several stall together, the one listed first is the cause of the later ones.
+/// </summary>
 public enum StallKind
 {
-    /// <summary>This lane touches no file, so only here can a restart help.</summary>
+    /// <summary>The Consensus lane. It touches no file, so this is the only stall that a restart can cure.</summary>
     Consensus,
     Log,
     Apply,

@@ -3,14 +3,14 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Measures how long one part of a member has had work without progress. Owned by <see cref="Vitals"/>.
+/// Measures how long one part of a member has had work without progress. Owned by <see cref="Vitals"/>. The part always
+/// gets <paramref name="extraAllowance"/> on top of the usual limits.
 /// </summary>
-/// <param name="options">The election timeout, and the allowance for each step.</param>
-/// <param name="extraAllowance">Further time that this part always gets.</param>
 internal sealed class StallTimer(NodeOptions options, TimeSpan extraAllowance)
 {
     /// <summary>
-    /// For so many election timeouts, a part that was late counts as slow, unless it does other work in time.
+    /// A part that was late counts as slow for this many election timeouts, or for just one if it has since finished
+    /// work on time.
     /// </summary>
     private const int SlowTimeouts = 10;
 
@@ -19,18 +19,20 @@ internal sealed class StallTimer(NodeOptions options, TimeSpan extraAllowance)
     private TimeSpan? _sinceLate;
     private bool _wasPromptSince;
 
-    /// <summary>The time without progress, if that is too long.</summary>
     public TimeSpan? Stalled => _still - Allowance >= options.ElectionTimeout ? _still : null;
 
     /// <summary>
-    /// True if the part is late, or was so recently. Late is half of stalled. So if all members wait for equally slow
-    /// disks, the leader has heard that the others are slow before it finds itself sick.
+    /// True if the part is late (half the time of a stall without progress), or was recently. So if all disks are
+    /// equally slow, the leader hears that its followers are slow before it finds itself sick.
     /// </summary>
     public bool IsSlow => _sinceLate < options.ElectionTimeout * (_wasPromptSince ? 1 : SlowTimeouts);
 
     private bool IsLate => _still - Allowance >= options.ElectionTimeout / 2;
 
-    /// <summary>One call can follow many steps, and do work for each: a sort, or the write of a batch.</summary>
+    /// <summary>
+    /// The extra time allowed, which grows with the steps counted so far: one later call, such as a sort or a batch
+    /// write, may do work for each step.
+    /// </summary>
     private TimeSpan Allowance => extraAllowance + (options.StepAllowance * _last.Steps);
 
     public void Tick(TimeSpan passed, bool hasWork, (long Batches, long Steps) reading)

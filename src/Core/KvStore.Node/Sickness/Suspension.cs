@@ -1,14 +1,15 @@
 namespace KvStore.Node;
 
 /// <summary>
-/// A member without a vote cannot do its work, and must not stop the cluster for that. It refuses clients, and tells
-/// its leader that it is sick, so it gets no snapshot and no vote. A voter is never suspended: it raises an alarm.
+/// Why a non-voting member has stopped serving, so that its problem does not stop the cluster. It refuses clients and
+/// reports itself as sick, so the leader sends it no snapshot and does not promote it. A voter is never suspended: it
+/// raises an alarm.
 /// </summary>
-/// <param name="Reason">For the operator, with the way out.</param>
-/// <param name="TakesEntries">True if it goes on following the log, which may end the cause.</param>
+/// <param name="Reason">The cause and its remedy, for the operator.</param>
+/// <param name="TakesEntries">True if the member still accepts log entries, which may remove the cause.</param>
 public sealed record Suspension(string Reason, bool TakesEntries)
 {
-    /// <summary>The node finds this cause itself; its host tells it the others.</summary>
+    /// <summary>The only suspension that the node detects itself. The server requests all others.</summary>
     public static Suspension ForDisk { get; } =
         new(
             "the leader's snapshot does not fit on its disk: free space there, or enlarge the disk",

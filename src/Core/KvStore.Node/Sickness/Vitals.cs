@@ -6,22 +6,25 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// The one rule for a member that makes no progress: a part that has work, and does not advance for an election
-/// timeout, is stalled. A member whose Log or Apply lane is stalled is sick. Raft acts on <see cref="Fitness"/>; health
-/// checks, metrics and the log show the stall.
+/// Detects a member that makes no progress. A part that has work, and does not advance for an election timeout, is
+/// stalled. A member whose Log or Apply lane is stalled is sick. Raft acts on <see cref="Fitness"/>; health checks,
+/// metrics and the log show the stall.
 /// </summary>
 /// <remarks>
-/// N-10: the verdict needs no lane. The thread of the ticks makes it from counters, and any thread may read it.
+/// N-10: the verdict needs no lane. The ticking thread computes it from counters, and any thread may read it.
 ///   Consensus, Apply and Watch get every tick, so they always have work.
 /// </remarks>
 internal sealed class Vitals
 {
     /// <summary>
-    /// The last step of receiving a snapshot flushes a whole memory table, and its steps are not counted.
+    /// Receiving a snapshot may stand still for this many election timeouts, because its last step flushes a whole
+    /// memtable without counting progress.
     /// </summary>
     private const int SnapshotTimeouts = 5;
 
-    /// <summary>After a stall of so many election timeouts, even a slow member is better than this one.</summary>
+    /// <summary>
+    /// After this member has stalled for this many election timeouts, even a slow peer is better for clients.
+    /// </summary>
     private const int SlowPeerIsBetterTimeouts = 5;
 
     private readonly NodeOptions _options;
@@ -43,7 +46,9 @@ internal sealed class Vitals
             );
     }
 
-    /// <summary>Set by <see cref="SnapshotRoom"/> while a learner pauses after a snapshot that did not fit.</summary>
+    /// <summary>
+    /// Set by <see cref="SnapshotRoom"/> while a learner backs off after a snapshot that did not fit on its disk.
+    /// </summary>
     public bool LacksDisk
     {
         get => Volatile.Read(ref field);
@@ -63,7 +68,8 @@ internal sealed class Vitals
     public Fitness Fitness => _verdict.Fitness;
 
     /// <summary>
-    /// The thread of the ticks may run the Consensus lane. If that lane never returns, there are no more verdicts.
+    /// The current stall, or null. If ticks have stopped, it reports the Consensus lane: the ticking thread may be
+    /// stuck in that lane, and then makes no more verdicts.
     /// </summary>
     public Stall? StallAt(Instant now)
     {
@@ -71,12 +77,14 @@ internal sealed class Vitals
         return silence > _options.RequestTimeout ? new Stall(StallKind.Consensus, silence) : _verdict.Stall;
     }
 
-    /// <summary>Call this before the part is posted. Any thread.</summary>
+    /// <summary>
+    /// Notes that the Background lane has snapshot work. Call this before posting the snapshot part. Any thread.
+    /// </summary>
     public void OnSnapshotPart() => Volatile.Write(ref _partArrivedAt, Background.Reading.Batches);
 
     public void Tick(Instant now, NodeStatus status)
     {
-        // If the whole process was stopped, the lanes had no chance to advance.
+        // Count a long gap as one tick: if the whole process was stopped, the lanes had no chance to advance.
         var passed = now - new Instant(_tickedAt);
         if (passed > 2 * _options.TickInterval)
             passed = _options.TickInterval;
@@ -95,13 +103,14 @@ internal sealed class Vitals
         var fitness = JudgeFitness();
         var stall = FirstStall();
         Check.That(fitness != Fitness.Sick || stall is { IsHang: true }, "a sick member can say which lane hangs");
-        // A member whose stall makes it only slow must not take the others for better if they are the same.
+        // After a long stall, slow peers count as healthy too, unless this member is itself only slow and so no worse
+        // than they are.
         var worst =
             fitness != Fitness.Slow && stall?.Duration > _options.ElectionTimeout * SlowPeerIsBetterTimeouts
                 ? Fitness.Slow
                 : Fitness.Fit;
-        // Disks that stalled together do not return in the same tick, so another member must have been sound for a
-        // while.
+        // A peer counts only after an election timeout of health, because disks that stalled together do not recover in
+        // the same tick.
         _healthyPeerFor = status.FitnessOfOthers <= worst ? _healthyPeerFor + passed : TimeSpan.Zero;
         if (stall is { } found && _healthyPeerFor >= _options.ElectionTimeout)
             stall = found with { HasHealthyPeer = true };
@@ -111,8 +120,8 @@ internal sealed class Vitals
     private StallTimer Timer(StallKind kind) => _timers[(int)kind];
 
     /// <summary>
-    /// A stalled Watch lane or a backlog harms only this member's own clients. That is a reason not to be chosen, but
-    /// none for an election.
+    /// A stalled Watch lane or a backlog harms only this member's own clients. So it makes the member slow (not chosen
+    /// as leader), but not sick (no election).
     /// </summary>
     private Fitness JudgeFitness()
     {

@@ -7,23 +7,23 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// What the database of an etcd member says about its cluster and its place in the log. A restore from a snapshot
-/// ignores all this.
+/// What an etcd member's database says about its cluster and its position in the log. A restore from a snapshot ignores
+/// all this.
 /// </summary>
 internal sealed record EtcdDatabase
 {
     public required string Path { get; init; }
 
-    /// <summary>True if etcd may be writing to it.</summary>
+    /// <summary>True if etcd may be writing to the database.</summary>
     public required bool IsInUse { get; init; }
 
-    /// <summary>Includes free pages.</summary>
+    /// <summary>The size of the database, including free pages.</summary>
     public required long Bytes { get; init; }
 
     /// <summary>The last applied entry.</summary>
     public required LogIndex Index { get; init; }
 
-    /// <summary>The term of that entry. Zero if no etcd after 3.4 has applied an entry.</summary>
+    /// <summary>The term of the last applied entry. Zero if no etcd newer than 3.4 has applied an entry.</summary>
     public required Term Term { get; init; }
 
     /// <summary>The cluster version. It is 3.0 until etcd has heard from all members.</summary>
@@ -31,7 +31,7 @@ internal sealed record EtcdDatabase
 
     public required bool IsDowngrading { get; init; }
 
-    /// <summary>Before etcd 3.6, these may be outdated.</summary>
+    /// <summary>The members that the database lists. Before etcd 3.6, this list may be outdated.</summary>
     public required List<Member> Members { get; init; }
 
     public required List<MemberId> Removed { get; init; }

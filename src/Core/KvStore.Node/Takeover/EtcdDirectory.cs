@@ -12,13 +12,14 @@ namespace KvStore.Node;
 /// restart.
 /// </summary>
 /// <remarks>
-/// etcd's files are only read. <see cref="TakeoverFiles"/> says where the result goes, and from when it counts.
+/// etcd's files are only read. <see cref="TakeoverFiles"/> says where the result goes, and when it becomes the member's
+/// data.
 /// </remarks>
 public sealed class EtcdDirectory
 {
     /// <summary>
-    /// A guess. Few attempts meet a change of the log's files, because etcd begins a segment every 64 MB, and deletes
-    /// files every 30 s.
+    /// How often the files of a running etcd are read before giving up (a guess). Few attempts collide with a change,
+    /// because etcd begins a segment every 64 MB, and deletes files every 30 s.
     /// </summary>
     private const int AttemptsMax = 8;
 
@@ -41,8 +42,8 @@ public sealed class EtcdDirectory
         }
 
         Tail = tail;
-        // etcd writes entries before the hard state, and may apply them before both. It has not voted in a term that it
-        // has not written.
+        // The hard state may lag, because etcd writes entries before it, and may apply them before writing either. etcd
+        // cannot have voted in a term that it has not written.
         var lastTerm = tail.Count > 0 ? tail[^1].Term : database.Term;
         var state = log.HardState;
         if (state.Term < lastTerm)
@@ -58,10 +59,8 @@ public sealed class EtcdDirectory
 
     public WalIdentity Identity { get; }
 
-    /// <summary>etcd's cluster version: major and minor.</summary>
     public Version Version => _database.Version;
 
-    /// <summary>The size of etcd's database, with its free pages.</summary>
     public long DatabaseBytes => _database.Bytes;
 
     /// <summary>The last entry in etcd's database.</summary>
@@ -72,12 +71,12 @@ public sealed class EtcdDirectory
 
     public HardState HardState { get; }
 
-    /// <summary>The entries after <see cref="Applied"/>, translated.</summary>
+    /// <summary>The entries after <see cref="Applied"/>, translated to KvStore's format.</summary>
     public IReadOnlyList<LogEntry> Tail { get; }
 
     /// <summary>
-    /// The free space that a conversion needs at most: a fifth more than the database, as measured with small keys, and
-    /// a segment.
+    /// The most free space that a conversion needs: the database's size plus a fifth (measured with small keys), and
+    /// one log segment.
     /// </summary>
     public static long SpaceFor(long databaseBytes) =>
         databaseBytes + (databaseBytes / 5) + new WalOptions().SegmentBytes;
@@ -91,7 +90,7 @@ public sealed class EtcdDirectory
             var database = files.Lock(TakeoverFiles.DatabaseOf(etcd));
             try
             {
-                // etcd gives up the first lock for a moment when it replaces its database.
+                // Lock the log too, because etcd briefly releases the database's lock when it replaces the database.
                 return new Locks(database, files.LockContents(EtcdLog.Segments(files, etcd.WalDirectory)[^1]));
             }
             catch
@@ -101,11 +100,10 @@ public sealed class EtcdDirectory
             }
         });
 
-    /// <summary>Reads and checks the log, the members and the version. Changes nothing.</summary>
-    /// <param name="files">The disk.</param>
-    /// <param name="etcd">
-    /// etcd's directories, and its flags for the election timeout and the number of learners.
-    /// </param>
+    /// <summary>
+    /// Reads and checks the log, the members and the version. Changes nothing. <paramref name="etcd"/> has etcd's
+    /// directories, election timeout and limit on learners.
+    /// </summary>
     /// <exception cref="StorageException">The directory cannot be converted. The message has the remedy.</exception>
     public static EtcdDirectory Read(IFileSystem files, NodeOptions etcd) =>
         Explained(etcd, () => Read(files, etcd, isInUse: false));
@@ -129,8 +127,8 @@ public sealed class EtcdDirectory
     }
 
     /// <summary>
-    /// The members that have started, or were restored from a snapshot with keys. Another one may still begin with an
-    /// empty directory.
+    /// The members that must have data, because they have started or were restored from a snapshot with keys. Any other
+    /// member may still begin with an empty directory.
     /// </summary>
     /// <param name="revision">The result of <see cref="Convert"/>.</param>
     public List<MemberId> MembersWithData(Revision revision)
@@ -139,7 +137,8 @@ public sealed class EtcdDirectory
         var members = new List<MemberId>();
         foreach (var member in Members.Members)
         {
-            // Founders have their names from the beginning, but client URLs only after their start.
+            // Client URLs show that a member has started. A name does not, because founding members have one from the
+            // beginning.
             if (member.ClientUrls.Count > 0 || isRestored)
                 members.Add(member.Id);
         }
@@ -176,7 +175,7 @@ public sealed class EtcdDirectory
                 }
                 catch (Exception failed) when (failed is StorageException or OperationCanceledException)
                 {
-                    // etcd needs the space if the operator goes back.
+                    // Free the space, which etcd needs if the operator goes back to it.
                     Remove(own);
                     throw;
                 }
@@ -191,7 +190,8 @@ public sealed class EtcdDirectory
         var log = EtcdLog.Read(files, etcd.WalDirectory, applied, (index, data) =>
             index > applied || EtcdRequests.IsAboutMembersOrV2(data)
         );
-        // etcd has taken a snapshot while its log was read. It saves its database before that.
+        // etcd took a snapshot while its log was being read. It saves its database before a snapshot, so read the
+        // database again.
         if (isInUse && log.Snapshot.Index > applied)
             database = EtcdDatabase.Read(files, database.Path, isInUse);
         if (log.Snapshot.Index > database.Index)
@@ -212,8 +212,8 @@ public sealed class EtcdDirectory
     }
 
     /// <summary>
-    /// A write that is under way, or a file that etcd shortens or deletes, looks like damage. But only damage is the
-    /// same twice.
+    /// Reads the files of a running etcd, with retries. A write in progress, or a file that etcd shortens or deletes,
+    /// looks like damage; only real damage gives the same error twice.
     /// </summary>
     private static EtcdDirectory ReadAllInUse(IFileSystem files, NodeOptions etcd)
     {
@@ -236,7 +236,7 @@ public sealed class EtcdDirectory
         );
     }
 
-    /// <summary>etcd had received a snapshot, and ended before it replaced its database with it.</summary>
+    /// <summary>Reads the database of a snapshot that etcd had received, but not installed before it stopped.</summary>
     private static EtcdDatabase Received(IFileSystem files, NodeOptions etcd, LogIndex index, bool isInUse)
     {
         var path = $"{etcd.StoreDirectory}/{index.Value:x16}.snap.db";
@@ -251,8 +251,8 @@ public sealed class EtcdDirectory
     {
         if (database.Index == LogIndex.Zero)
             throw EtcdRefusals.Unsettled("etcd has not applied any entry yet");
-        // etcd 3.4 applies some entries without saving its index. A directory that a later etcdutl has just restored
-        // has no such entries.
+        // Refuse etcd 3.4, which applies some entries without saving its index. A directory that a later etcdutl has
+        // just restored has no such entries.
         if (
             database.Term == Term.Zero
             || (database.Version == new Version(3, 4) && log.HardState.Term > FoundingLog.Term)
@@ -318,7 +318,9 @@ public sealed class EtcdDirectory
         return SnapshotImport.Run(SnapshotSource.Open(file, _database.Path, _database.IsInUse), write, bump: 0);
     }
 
-    /// <summary>Adds the directory to an error, and the remedy where the failed part cannot know it.</summary>
+    /// <summary>
+    /// Runs an action, and adds to a storage error the directory and the remedy, which the failing code cannot know.
+    /// </summary>
     private static T Explained<T>(NodeOptions etcd, Func<T> act, long databaseBytes = 0)
     {
         try

@@ -11,11 +11,12 @@ namespace KvStore.Node;
 /// </summary>
 internal static class EtcdJson
 {
-    /// <summary>Each directory of the v2 store takes two levels.</summary>
+    /// <summary>Allows deep nesting, because each directory of the v2 store takes two levels of JSON.</summary>
     private static readonly JsonDocumentOptions _deepNesting = new() { MaxDepth = 10_000 };
 
     /// <summary>
-    /// A member, or a part of its fields, as in the bucket, in the v2 store and in a membership change.
+    /// Parses a member, or some of its fields, from the JSON in etcd's members bucket, its v2 store or a membership
+    /// change.
     /// </summary>
     public static (Member Member, bool IsPromotion) ReadMember(MemberId id, byte[] json) =>
         Read(json, $"the record of member {id}", root =>
@@ -34,7 +35,7 @@ internal static class EtcdJson
     public static bool IsDowngrading(byte[] json) =>
         Read(json, "the record of a downgrade", root => Find(root, "enabled")?.GetBoolean() ?? false);
 
-    /// <summary>The members in a snapshot of the v2 store. Refuses a store with keys of users.</summary>
+    /// <summary>The members in a snapshot of the v2 store. Throws if the store has keys that clients wrote.</summary>
     public static (List<Member> Members, List<MemberId> Removed) ReadV2Store(byte[] json) =>
         Read(json, "the v2 store", store =>
         {
@@ -88,7 +89,6 @@ internal static class EtcdJson
         return texts;
     }
 
-    /// <summary>The nodes in a directory of the v2 store; none if it does not exist.</summary>
     private static List<JsonProperty> Children(JsonElement node, params ReadOnlySpan<string> path)
     {
         if (Find(node, "Children") is not { } children)

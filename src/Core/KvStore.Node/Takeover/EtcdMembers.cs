@@ -11,9 +11,9 @@ namespace KvStore.Node;
 /// would count a wrong majority.
 /// </summary>
 /// <remarks>
-/// Since 3.6 the database decides. In 3.5 it may still list removed members, and promoted ones as learners. There the
-/// v2 store decides, which exists only as its last snapshot and the later entries. The database's record "confState" is
-/// never used: after a restore, it names the old cluster.
+/// Since 3.6 the database is authoritative. In 3.5 it may still list removed members, and promoted ones as learners. So
+/// for 3.5 the v2 store is used, rebuilt from its last snapshot and the later entries. The database's record
+/// "confState" is never used: after a restore, it names the old cluster.
 /// </remarks>
 internal static class EtcdMembers
 {
@@ -59,7 +59,10 @@ internal static class EtcdMembers
         return new MemberTable(members, table.Removed);
     }
 
-    /// <summary>The file is protobuf: a CRC-32C (1) of its data (2), which has the v2 store as JSON (1).</summary>
+    /// <summary>
+    /// Reads the members from etcd's .snap file. That is protobuf: field 1 is the CRC-32C of field 2, whose own field 1
+    /// has the v2 store as JSON.
+    /// </summary>
     private static MemberTable OfSnapshot(IFileSystem files, string directory, EtcdSnapshot snapshot)
     {
         if (snapshot.Index == LogIndex.Zero)
@@ -81,7 +84,7 @@ internal static class EtcdMembers
         var (members, removed) = EtcdJson.ReadV2Store(inner.Bytes(1).ToArray());
         if (snapshot.Voters.Count == 0)
             return Table(members, removed);
-        // A learner that got other peer URLs is listed as a voter, but has no vote.
+        // Take the roles from raft: the v2 store lists a learner as a voter once its peer URLs were updated.
         var learners = new HashSet<MemberId>(snapshot.Learners);
         members = members.ConvertAll(member => member with { IsLearner = learners.Contains(member.Id) });
         return Agree(members, snapshot.Voters, snapshot.Learners) ? Table(members, removed) : throw Disagreement();

@@ -28,7 +28,7 @@ internal static class EtcdRefusals
     public static StorageException OfEntry(LogIndex index, string what) =>
         Unsupported($"entry {index} of its log {what}; {Restart}");
 
-    /// <summary>A state that etcd passes through, and leaves when it runs.</summary>
+    /// <summary>The error for a transient state of etcd's data, which etcd resolves when it runs again.</summary>
     public static StorageException Unsettled(string what) => Unsupported($"{what}; {Restart}");
 
     public static StorageException Unsupported(string reasonAndRemedy) =>

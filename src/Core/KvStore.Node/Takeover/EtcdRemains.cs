@@ -4,33 +4,32 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// etcd's files in a directory that KvStore has taken over. They are outdated, and no tool may take them for the
+/// etcd's files in a directory that KvStore has taken over. They are outdated, and no tool may mistake them for the
 /// member's data.
 /// </summary>
 /// <remarks>
-/// A note takes the place of the database (ADR 0068), so a copy of that file cannot be restored. The note stays for
-/// good. Without a file there, an embedded etcd, which ignores the marker, would start a new member and empty the log's
-/// directory. So would a release of KvStore that knows no takeover.
+/// A text note replaces etcd's database file (ADR 0068), so a copy of that file cannot be restored. The note stays for
+/// good. Without a file there, an embedded etcd, which ignores the takeover marker, would start a new member and empty
+/// the log's directory. So would a release of KvStore that cannot take over.
 /// </remarks>
 public static class EtcdRemains
 {
     private const string OldName = "db.before-takeover";
 
-    /// <summary>Earlier releases wrote another note with the same beginning.</summary>
+    /// <summary>Only this beginning identifies the note, because earlier releases continued it differently.</summary>
     private const string NoteStart = "KvStore has taken over this directory";
 
     private const string Note =
         NoteStart
         + ", so this file is no database. Take backups with \"kvctl snapshot save\". Do not delete this file.\n";
 
-    /// <summary>True for the note, also for a copy of it.</summary>
+    /// <summary>True if the file is the note that replaces etcd's database, or a copy of that note.</summary>
     public static bool IsNote(IFile file)
     {
         Span<byte> start = stackalloc byte[NoteStart.Length];
         return Ascii.Equals(start[..file.ReadAt(0, start)], NoteStart);
     }
 
-    /// <summary>True if the note is in the place of the database.</summary>
     public static bool HasNote(IFileSystem files, NodeOptions etcd)
     {
         if (!files.Exists(TakeoverFiles.DatabaseOf(etcd)))
@@ -45,7 +44,6 @@ public static class EtcdRemains
     public static bool IsOutdatedDatabase(IFileSystem files, string directory, string name) =>
         (name == "db" || IsLeftInStore(name)) && TakeoverFiles.WasTaken(files, directory);
 
-    /// <summary>True until <see cref="Remove"/> has ended.</summary>
     public static bool Exist(IFileSystem files, NodeOptions etcd) =>
         Paths(files, etcd.StoreDirectory, IsLeftInStore).Count
             + Paths(files, etcd.WalDirectory, IsLeftInLog).Count
@@ -53,7 +51,7 @@ public static class EtcdRemains
         > 0;
 
     /// <summary>
-    /// Gives the database another name, and puts the note in its place. Call this again after a crash.
+    /// Renames etcd's database, and writes the note under its old name. Call this again after a crash.
     /// </summary>
     internal static void RetireDatabase(IFileSystem files, NodeOptions etcd)
     {
@@ -64,7 +62,7 @@ public static class EtcdRemains
     /// <returns>The size of the deleted files.</returns>
     internal static long Remove(IFileSystem files, NodeOptions etcd)
     {
-        // On a full disk, the note needs the space of the database.
+        // Delete the database before writing the note: on a full disk, the note needs that space.
         SetAside(files, etcd);
         var bytes = Delete(files, etcd.StoreDirectory, IsLeftInStore);
         WriteNote(files, etcd);
@@ -79,7 +77,8 @@ public static class EtcdRemains
     }
 
     /// <summary>
-    /// The end of a remedy that deletes KvStore's files: what else brings etcd's database back, or removes the note.
+    /// The last step of the advice for going back to etcd, after KvStore's files are deleted: rename etcd's database
+    /// back, or delete the note.
     /// </summary>
     internal static string LastStepBack(IFileSystem files, NodeOptions etcd)
     {
@@ -113,7 +112,8 @@ public static class EtcdRemains
     private static string OldDatabaseOf(NodeOptions etcd) => $"{etcd.StoreDirectory}/{OldName}";
 
     /// <summary>
-    /// "db.tmp…" is of an interrupted defragmentation, and "tmp…" of a snapshot that was being received.
+    /// True for etcd's files in its snap directory. "db.tmp…" is left by an interrupted defragmentation, and "tmp…" by
+    /// a partly received snapshot.
     /// </summary>
     private static bool IsLeftInStore(string name) =>
         name == OldName

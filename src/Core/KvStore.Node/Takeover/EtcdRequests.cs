@@ -24,7 +24,6 @@ internal static class EtcdRequests
     private const int AttributesField = 1301;
     private const int DowngradeField = 1302;
 
-    /// <summary>True for a request to the v2 store, and for one that names a member.</summary>
     public static bool IsAboutMembersOrV2(ReadOnlySpan<byte> data) =>
         TryFindOperation(data, out var field, out _) && field is V2Field or AttributesField;
 
@@ -48,8 +47,8 @@ internal static class EtcdRequests
     }
 
     /// <summary>
-    /// etcd also logs changes that it then refuses. They are refused here by the same rules, with the same limit of
-    /// learners.
+    /// Translates a membership change. etcd also logs changes that it then refuses; KvStore refuses them by the same
+    /// rules and limit on learners.
     /// </summary>
     private static MembershipCommand ChangeOf(in EtcdEntry entry, int learnersMax)
     {
@@ -81,7 +80,7 @@ internal static class EtcdRequests
             || !EtcdMessage.TryRead(entry.Data, out var request)
         )
             throw Unreadable(entry);
-        // A request of the v2 API stands alone, with its method in field 2, or is wrapped in that field.
+        // Field 2 is either the method of a bare v2 request, or a whole v2 request that is wrapped.
         if (field == V2Field)
             return CommandOfV2(entry, IsV2Method(operation) ? entry.Data : operation);
         if (
@@ -102,7 +101,8 @@ internal static class EtcdRequests
 
         var caller = new ByteWriter(32);
         new StateMachine.Caller(NameText.Of(header.Bytes(2)), new AuthRevision(header.Number(3))).WriteTo(caller);
-        // A revocation without an ID would count as an expiry, whose permission is not checked.
+        // The ID must not be zero: a revocation without an ID would count as an expiry, which skips the permission
+        // check.
         var id = new RequestId(Math.Max(header.Number(1), 1));
         var command = new ByteWriter(operation.Length + 64);
         CommandWriter.Write(
@@ -113,7 +113,8 @@ internal static class EtcdRequests
             kind switch
             {
                 CommandKind.LeaseGrant => WithLeastTtl(fields, options),
-                // The first field is a name. The second is a role, or a password that is not used.
+                // Respell the names in fields 1 and 2. Field 1 is the user; field 2 is a role, or a password that is
+                // not used.
                 CommandKind.UserAdd
                 or CommandKind.UserChangePassword
                 or CommandKind.UserGrantRole
@@ -139,8 +140,8 @@ internal static class EtcdRequests
     }
 
     /// <summary>
-    /// Reads, a log-in (its token ends, as at any restart), a cancelled downgrade and its test. Also the cluster
-    /// version, which the first leader sets.
+    /// True for requests that need no translation: reads, a login (its token ends, as at any restart), a cancelled
+    /// downgrade, the downgrade test, and the cluster version, which the first leader sets.
     /// </summary>
     private static bool ChangesNothing(int field) =>
         field is 3 or 1012 or 1013 or 1102 or 1106 or 1107 or 1202 or 1300 or DowngradeField or 9900;
@@ -174,14 +175,17 @@ internal static class EtcdRequests
     {
         if (kind is not (CommandKind.UserAdd or CommandKind.UserChangePassword) || request.Bytes(2).IsEmpty)
             return false;
-        // A password is neither hashed nor used if the change brings a hash too, or if the new user has the option "no
+        // etcd ignores the plain password if a password change also has a hash, or if a new user has the option "no
         // password".
         return kind == CommandKind.UserChangePassword
             ? request.Bytes(3).IsEmpty
             : !EtcdMessage.TryRead(request.Bytes(3), out var options) || options.Number(1) == 0;
     }
 
-    /// <summary>etcd raises a short TTL when it applies a grant; KvStore does it before the log.</summary>
+    /// <summary>
+    /// Raises a lease grant's TTL to the minimum. etcd does that when it applies the grant, but KvStore before it logs
+    /// the grant.
+    /// </summary>
     private static byte[] WithLeastTtl(EtcdMessage grant, NodeOptions options)
     {
         var raised = new ByteWriter(24);
@@ -214,8 +218,8 @@ internal static class EtcdRequests
         && Encoding.ASCII.GetString(text) is "PUT" or "POST" or "DELETE" or "QGET" or "SYNC";
 
     /// <summary>
-    /// The v2 store has the cluster's own records under /0, the keys of users under /1, and the v2 API's permissions
-    /// under /2.
+    /// Translates a v2 request. The v2 store has the cluster's own records under /0, clients' keys under /1, and the v2
+    /// API's permissions under /2.
     /// </summary>
     private static byte[]? CommandOfV2(in EtcdEntry entry, ReadOnlySpan<byte> encoded)
     {

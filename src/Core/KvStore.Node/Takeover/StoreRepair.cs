@@ -6,9 +6,9 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// Replaces the store of a member that differs from a majority with that of another member. The running member only
-/// receives the store. It is put in place while the member is stopped, so raft sees a restart, and the log with its
-/// votes and entries stays.
+/// Replaces the store of a member whose data differs from the majority's with another member's store. The running
+/// member only receives the new store, which is installed while the member is stopped. So raft sees a restart, and the
+/// log keeps its votes and entries.
 /// </summary>
 /// <remarks>
 /// The Background lane sets the stage; any thread reads it. After a crash, the next start removes the received store.
@@ -57,8 +57,8 @@ public sealed class StoreRepair(MemberId source)
     }
 
     /// <summary>
-    /// Opening the log has checked only the entries after its mark. The start must not be the first to find damage in
-    /// earlier ones.
+    /// True if the entries up to the log's mark are readable. Opening the log checks only later entries, and damage
+    /// must be found before the store is replaced.
     /// </summary>
     private static bool CanRead(WriteAheadLog log, LogIndex from)
     {
@@ -81,7 +81,7 @@ public sealed class StoreRepair(MemberId source)
 
 public enum RepairStage
 {
-    /// <summary>The source has not begun to send.</summary>
+    /// <summary>The source member has not begun to send its store.</summary>
     Expected = 0,
     Receiving,
     Received,

@@ -27,7 +27,6 @@ public static class TakeoverFiles
     private const string MarkerText =
         "KvStore has taken over this directory. This file keeps etcd from starting on its outdated data: do not delete it.\n";
 
-    /// <summary>The directories of the converted log and store.</summary>
     public static NodeOptions Converted(NodeOptions etcd) =>
         etcd with
         {
@@ -35,21 +34,19 @@ public static class TakeoverFiles
             StoreDirectory = etcd.StoreDirectory + Subdirectory,
         };
 
-    /// <summary>The directory of the converted log.</summary>
     public static string ConvertedLog(string walDirectory) => walDirectory + Subdirectory;
 
     /// <summary>
-    /// The directories that a starting member uses. Call this after <see cref="Find"/>, and after the conversion if one
-    /// is due.
+    /// The directories that a starting member uses. Call this after <see cref="Find"/>, and after any conversion.
     /// </summary>
     public static NodeOptions InUse(IFileSystem files, NodeOptions given) =>
         IsTakenOver(files, given) || (HasStore(files, Converted(given)) && !HasStore(files, given))
             ? Converted(given)
             : given;
 
-    /// <summary>Changes nothing.</summary>
+    /// <summary>Finds out whether etcd or KvStore owns the data directory. Changes nothing.</summary>
     /// <exception cref="StorageException">
-    /// Parts are missing, or belong to different members. The message has the remedy.
+    ///  Parts are missing, or belong to different members. The message has the remedy.
     /// </exception>
     public static DirectoryOwner Find(IFileSystem files, NodeOptions given)
     {
@@ -104,7 +101,6 @@ public static class TakeoverFiles
         };
     }
 
-    /// <summary>True if the member's data is in <see cref="Converted"/>.</summary>
     public static bool IsTakenOver(IFileSystem files, NodeOptions given)
     {
         var own = Converted(given);
@@ -124,7 +120,7 @@ public static class TakeoverFiles
             );
         Ensure(files, MarkerOf(etcd), etcd.DataDirectory);
         Ensure(files, TakenIn(own.StoreDirectory), own.StoreDirectory);
-        // If the log is missing, the start says so.
+        // A missing log is reported later, when the member opens its data.
         if (files.Exists(own.WalDirectory))
             Ensure(files, TakenIn(own.WalDirectory), own.WalDirectory);
         EtcdRemains.RetireDatabase(files, etcd);
@@ -142,8 +138,8 @@ public static class TakeoverFiles
         !IsConverted(files, given) || files.Exists(CopiedOf(given));
 
     /// <summary>
-    /// Call this before a snapshot is installed. The mark stays after the comparison, because another member may
-    /// compare later.
+    /// Records that the member's state is copied from another member. Call this before a snapshot is installed. The
+    /// marker stays after the comparison, because another member may compare later.
     /// </summary>
     public static void MarkCopied(IFileSystem files, NodeOptions given)
     {
@@ -189,17 +185,21 @@ public static class TakeoverFiles
             );
         }
 
-        // The process that created the marker may have ended before it was durable.
+        // Sync the takeover marker first: the process that created it may have ended before it was durable.
         files.SyncDirectory(etcd.DataDirectory);
         return EtcdRemains.Remove(files, etcd);
     }
 
-    /// <summary>The only file of a takeover that is outside of the directories of the log and the store.</summary>
+    /// <summary>
+    /// The path of the takeover marker: the only file of a takeover outside the directories of the log and the store.
+    /// </summary>
     public static string MarkerOf(NodeOptions etcd) => etcd.DataDirectory + "/proxy";
 
     internal static string DatabaseOf(NodeOptions etcd) => etcd.StoreDirectory + "/db";
 
-    /// <summary>For a caller that knows only the directory of etcd's database.</summary>
+    /// <summary>
+    /// True if KvStore has taken over, for a caller that knows only the directory of etcd's database.
+    /// </summary>
     internal static bool WasTaken(IFileSystem files, string storeDirectory) =>
         files.Exists(TakenIn(storeDirectory + Subdirectory));
 
@@ -232,13 +232,14 @@ public static class TakeoverFiles
     private static StorageException Refuse(string reasonAndRemedy) => new(StorageFailure.NotFound, reasonAndRemedy);
 }
 
-/// <summary>Whose data a data directory has.</summary>
 public enum DirectoryOwner
 {
-    /// <summary>It is empty, or KvStore has created it.</summary>
+    /// <summary>The directory is empty, or KvStore has created it.</summary>
     KvStore = 0,
 
-    /// <summary>etcd can start on it. A conversion may be there too, but does not count.</summary>
+    /// <summary>
+    /// etcd can still start on the directory. A converted copy may exist, but is not the member's data yet.
+    /// </summary>
     Etcd,
 
     /// <summary>A converted member has taken part in its cluster, so etcd's files are outdated.</summary>

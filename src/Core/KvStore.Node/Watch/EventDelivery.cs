@@ -4,13 +4,13 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Handles one sequence of events: finds the watched ranges that contain them, and sends frames to their watchers.
-/// Synced and unsynced watchers are handled in the same way, except when a stream has no credit left.
+/// Delivers one sequence of events (a pass): finds the watched ranges that contain them, and sends frames to their
+/// watchers. Synced and unsynced watchers are handled alike, except when a stream has no credit left.
 /// </summary>
 internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
 {
     /// <summary>
-    /// The maximum size of field 1 of a response. The edge adds this header later, so it counts when a response is
+    /// The maximum size of a response's header (field 1). The API layer adds it later, but it counts when a response is
     /// split.
     /// </summary>
     private const int HeaderBytesMax = 46;
@@ -29,8 +29,10 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     /// </summary>
     public IReadOnlyList<WatchedRange> Ranges => _ranges;
 
-    /// <param name="isLive">True for the events of a committed batch.</param>
-    /// <param name="bytesMax">The memory for the encoded events of this pass.</param>
+    /// <summary>
+    /// Starts a pass whose encoded events may take <paramref name="bytesMax"/> of memory. It is live if the events come
+    /// from a committed batch.
+    /// </summary>
     public void Begin(bool isLive, long bytesMax)
     {
         _isLive = isLive;
@@ -39,7 +41,6 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
         _pass++;
     }
 
-    /// <summary>Adds a range to the pass before any event is found for it.</summary>
     public void Include(WatchedRange range)
     {
         if (range.Pass == _pass)
@@ -49,9 +50,8 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     }
 
     /// <summary>
-    /// Finds the ranges that contain the events: all ranges, or only those that were already added. False if several
-    /// ranges share so many events that their runs cannot fit into a pass. It must then end, and be repeated with fewer
-    /// ranges.
+    /// Assigns the events to the ranges that contain them: all watched ranges, or only those already included. False if
+    /// the matches exceed the memory of a pass; the caller must then end the pass, and retry with fewer ranges.
     /// </summary>
     public bool TryDistribute(ReadOnlySpan<KeyEvent> events, bool includeAll)
     {
@@ -111,7 +111,8 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
             position = end;
         }
 
-        // A watcher that starts in the future misses nothing.
+        // Delivery is complete if no events were cut off for lack of memory, or if the watcher starts after all of
+        // them.
         if (run.CutAt == Revision.Zero || watcher.Next > headerRevision)
             return true;
         unsent = run.CutAt > watcher.Next ? run.CutAt : watcher.Next;
@@ -133,7 +134,8 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     }
 
     /// <summary>
-    /// Sends all fragments of a response but the last, which is not marked as one. Returns the first event of the last.
+    /// Sends all fragments of a response except the last, which has no fragment flag. Returns the position of the first
+    /// event left for that last one.
     /// </summary>
     private int SendFragments(in Recipient watcher, EventRun run, int from, int to, Revision headerRevision)
     {

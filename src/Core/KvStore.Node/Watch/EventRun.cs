@@ -3,15 +3,15 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// The events of one pass for one range and one kind of watcher. They are encoded, and can be split between revisions
-/// without copying.
+/// The encoded events of one delivery pass for one range and one combination of watcher options. They can be split
+/// between revisions without copying.
 /// </summary>
 internal sealed class EventRun
 {
     /// <summary>The number of combinations of two filters and prev_kv, each on or off.</summary>
     public const int Variants = 8;
 
-    /// <summary>The place of an event in the three arrays of a run.</summary>
+    /// <summary>The memory of one event's slots in the three arrays of a run.</summary>
     public const int SlotBytes = 32;
 
     private static readonly EventRun _empty = new([], [], [0]);
@@ -22,7 +22,8 @@ internal sealed class EventRun
     // The number of bytes before each event. The last item is the total size.
     private readonly long[] _offsets;
 
-    // The content last made, and its first event. Synced watchers all ask for the same one.
+    // Caches the last response content, and the position of its first event, because all synced watchers ask for the
+    // same one.
     private WatchContent? _content;
     private int _contentFrom;
     private HeldRun? _held;
@@ -41,7 +42,10 @@ internal sealed class EventRun
     /// </summary>
     public Revision CutAt { get; private init; }
 
-    /// <summary>Counts the run while frames of it wait for clients. It does not keep the events in memory.</summary>
+    /// <summary>
+    /// The object that accounts for this run's memory while its frames wait for clients. It does not itself keep the
+    /// events alive.
+    /// </summary>
     public HeldRun Held(bool isLive) =>
         _held ??= new HeldRun(_offsets[^1] + (HeldRun.EventBytes * (Count + 1)), isLive);
 
@@ -81,7 +85,9 @@ internal sealed class EventRun
         return run;
     }
 
-    /// <summary>The first event at or above a revision, or the number of events if there is none.</summary>
+    /// <summary>
+    /// The position of the first event at or above a revision, or the number of events if there is none.
+    /// </summary>
     public int FirstFrom(Revision revision)
     {
         if (_revisions.Length == 0 || _revisions[0] >= revision)

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// The events of one pass, in revision order. Each event is encoded when the first watcher needs it, and a second time
-/// if a watcher needs it with prev_kv. All watchers get the same bytes.
+/// The events of one delivery pass, in revision order. Each event is encoded when the first watcher needs it, and a
+/// second time if a watcher needs it with prev_kv. All watchers get the same bytes.
 /// </summary>
 /// <remarks>
 /// Each event has its own array. So a frame that waits for a slow client keeps only the bytes in memory that its stream
@@ -26,12 +26,13 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
 
     public int Count => events.Length;
 
-    /// <summary>The memory of the events that were encoded so far, with their places in runs.</summary>
+    /// <summary>
+    /// The memory of the events encoded so far, including their slots in each <see cref="EventRun"/>.
+    /// </summary>
     public long EncodedBytes { get; private set; }
 
     public ref readonly KeyEvent this[int position] => ref events.Span[position];
 
-    /// <summary>Call this for each event that is added to a run.</summary>
     public void CountSlot() => EncodedBytes += EventRun.SlotBytes;
 
     public ReadOnlyMemory<byte> Encoded(int position, bool withPrevious)
@@ -57,8 +58,8 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
     }
 
     /// <summary>
-    /// As in etcd, the previous value can be read unless revision r - 1 of the event's revision r is compacted. This
-    /// does not depend on the progress of the sweep.
+    /// As in etcd, an event at revision r has a previous value unless r - 1 is compacted, whether or not the sweep has
+    /// removed that value yet.
     /// </summary>
     private bool TryReadPrevious(in KeyEvent watchEvent, out ReadOnlySpan<byte> previous)
     {

@@ -1,15 +1,15 @@
 namespace KvStore.Node;
 
 /// <summary>
-/// The memory of events that wait for clients. A run counts once, until the last stream that got a part of it has sent
-/// that.
+/// Accounts for the memory of events that wait for clients. An <see cref="EventRun"/> that several streams share counts
+/// once, until the last of them has sent its part.
 /// </summary>
 internal sealed class HeldEvents
 {
-    /// <summary>Events that came from the Apply lane.</summary>
+    /// <summary>The bytes of waiting events that came from the Apply lane.</summary>
     public long LiveBytes { get; private set; }
 
-    /// <summary>Events that were read from the store.</summary>
+    /// <summary>The bytes of waiting events that were read from the store.</summary>
     public long PastBytes { get; private set; }
 
     public void Hold(HeldRun run)
@@ -35,10 +35,11 @@ internal sealed class HeldEvents
     }
 }
 
-/// <summary>The size of an <see cref="EventRun"/>, and how often streams hold it.</summary>
 internal sealed class HeldRun(long bytes, bool isLive)
 {
-    /// <summary>The head of an event's array and its place in the run; also about the run itself.</summary>
+    /// <summary>
+    /// The overhead of one event: its array header and its slots in the run. The run object itself takes about as much.
+    /// </summary>
     public const long EventBytes = 96;
 
     public long Bytes => bytes;

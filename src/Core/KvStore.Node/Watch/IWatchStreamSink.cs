@@ -1,16 +1,17 @@
 namespace KvStore.Node;
 
 /// <summary>
-/// Receives the frames of one stream: a queue from which the edge sends them as fast as the client reads.
+/// Receives the frames of one watch stream into a queue, from which the API layer sends them as fast as the client
+/// reads.
 /// </summary>
 public interface IWatchStreamSink
 {
     /// <summary>
-    /// Adds a frame to the queue. Called on the Watch lane; never blocks. The stream's credit limits the queue: the
-    /// lane sends events only within <see cref="WatchLaneOptions.StreamFramesMax"/> and
-    /// <see cref="WatchLaneOptions.StreamBytesMax"/>. Each frame that was sent returns its credit
-    /// (<see cref="AskForCredit"/>). Answers to the client's requests need no credit, so the edge must stop reading
-    /// requests while its queue is long. False if the stream has ended; the lane then removes it.
+    /// Adds a frame to the queue; false if the stream has ended, and the lane then removes the stream. Called on the
+    /// Watch lane; never blocks. Events are sent only within the stream's credit
+    /// (<see cref="WatchLaneOptions.StreamFramesMax"/>, <see cref="WatchLaneOptions.StreamBytesMax"/>), which sent
+    /// frames return (<see cref="AskForCredit"/>). Answers to requests need no credit, so the API layer must stop
+    /// reading requests while its queue is long.
     /// </summary>
     bool TryWrite(in WatchFrame frame);
 
@@ -21,8 +22,8 @@ public interface IWatchStreamSink
     void Flush();
 
     /// <summary>
-    /// Returns the credit of sent frames that the sink has kept. The credit of the next frames that it sends must come
-    /// in a Credit message, because the lane may wait for it. After that message, the sink may keep credit again.
+    /// Returns the flow-control credit that the sink has collected for sent frames. The sink must post its next credit
+    /// in a Credit message, because the lane may be waiting for it. After that it may collect again.
     /// </summary>
     WatchCredit AskForCredit();
 
@@ -33,19 +34,24 @@ public interface IWatchStreamSink
     void GiveUp();
 }
 
-/// <summary>The frames that a sink has sent, and their <see cref="WatchFrame.Length"/>.</summary>
+/// <summary>
+/// Flow-control credit: the number of frames that a sink has sent, and their total <see cref="WatchFrame.Length"/>.
+/// </summary>
 public readonly record struct WatchCredit(int Frames, long Bytes);
 
 /// <summary>
-/// A sink's side of <see cref="IWatchStreamSink.AskForCredit"/>. Most streams never use up their credit, and a message
-/// for each of their flushes would wake the lane for nothing. One thread at a time.
+/// Collects a sink's credit until the lane calls <see cref="IWatchStreamSink.AskForCredit"/>. Most streams never run
+/// out of credit, so a message for each flush would wake the lane for nothing. One thread at a time.
 /// </summary>
 public struct KeptCredit
 {
     private WatchCredit _kept;
     private bool _isAskedFor;
 
-    /// <summary>False if the lane has asked for credit: then post it in a Credit message.</summary>
+    /// <summary>
+    /// Adds to the collected credit. False if the lane has asked for credit; the caller must then post it in a Credit
+    /// message.
+    /// </summary>
     public bool TryKeep(WatchCredit sent)
     {
         if (_isAskedFor)

@@ -4,8 +4,8 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Finds all watched ranges that contain a key. It is a treap, sorted by <see cref="KeyInterval"/>, in which each node
-/// knows the last end of all ranges below it. Finding h ranges visits O(log n + h log(n/h)) nodes; a change visits
-/// O(log n). This holds for any order of insertion, because priorities are random.
+/// knows the highest end in its subtree. Finding h ranges visits O(log n + h log(n/h)) nodes; a change visits O(log n).
+/// This holds for any order of insertion, because priorities are random.
 /// </summary>
 internal sealed class IntervalTree(Prng prng)
 {
@@ -27,7 +27,6 @@ internal sealed class IntervalTree(Prng prng)
         return null;
     }
 
-    /// <summary>Adds a range that is not in the tree yet.</summary>
     public void Add(WatchedRange item)
     {
         Split(_root, item.Range, out var below, out var above);
@@ -43,7 +42,6 @@ internal sealed class IntervalTree(Prng prng)
         Count--;
     }
 
-    /// <summary>Appends every range that contains the key.</summary>
     public void Stab(ReadOnlySpan<byte> key, List<WatchedRange> hits) => Stab(_root, key, hits);
 
     private static void Stab(Node? node, ReadOnlySpan<byte> key, List<WatchedRange> hits)
@@ -124,7 +122,7 @@ internal sealed class IntervalTree(Prng prng)
 
         public ulong Priority { get; } = priority;
 
-        /// <summary>The range with the last end in this subtree.</summary>
+        /// <summary>The range with the highest end in this subtree.</summary>
         public KeyInterval Furthest { get; private set; } = item.Range;
 
         public void Refresh()

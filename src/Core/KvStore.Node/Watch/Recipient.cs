@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// A copy of what a delivery must know of a watcher. None of it changes while the watcher is synced. A range keeps
-/// these side by side, because fetching each <see cref="WatcherState"/> from its own place in memory would cost more
-/// than making its frame.
+/// A copy of the watcher's fields that a delivery needs; none changes while the watcher is synced. A range keeps these
+/// copies in one array, because a cache miss for each <see cref="WatcherState"/> would cost more than building its
+/// frame.
 /// </summary>
 internal readonly struct Recipient(WatcherState watcher)
 {

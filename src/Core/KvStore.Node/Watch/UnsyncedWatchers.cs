@@ -12,8 +12,8 @@ namespace KvStore.Node;
 internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, WatchLaneOptions options)
 {
     /// <summary>
-    /// One step in this many starts at the watcher that has least to catch up, so that it does not wait for a long
-    /// history of others.
+    /// Once in this many steps, the catch-up starts at the watcher that is least behind, so that it need not wait for
+    /// watchers far in the past.
     /// </summary>
     private const int StepsPerShortcut = 8;
 
@@ -29,14 +29,15 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     public int Count { get; private set; }
 
     /// <summary>
-    /// A watcher of the last step whose next revision does not fit into memory. The lane must cancel it.
+    /// A watcher whose next revision did not fit into memory in the last step, or null. The lane must cancel it.
     /// </summary>
     public WatcherState? Overwhelmed { get; private set; }
 
-    /// <summary>True if a step could send events now.</summary>
     public bool CanAdvance => _ready.Count > 0 && held.PastBytes < options.PastBytesMax;
 
-    /// <summary>True if watchers are ready to catch up, but must wait for clients that do not read.</summary>
+    /// <summary>
+    /// True if watchers are ready to catch up, but the memory for past events is held by clients that do not read.
+    /// </summary>
     public bool IsHeldUp => _ready.Count > 0 && !CanAdvance;
 
     /// <summary>Adds a new or synced watcher that still needs the events from <paramref name="next"/> on.</summary>
@@ -57,7 +58,10 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         Requeue(watcher.Stream);
     }
 
-    /// <summary>Call this when a stream gets credit, or gets unsynced watchers while it has credit.</summary>
+    /// <summary>
+    /// Queues the stream for catching up if it can. Call this when it gets credit, or gets unsynced watchers while it
+    /// has credit.
+    /// </summary>
     public void Wake(WatchStream stream)
     {
         if (stream.Order is null && stream.Unsynced.Count > 0 && stream.TryGetCredit())
@@ -103,7 +107,6 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         stream.Order = null;
     }
 
-    /// <summary>Call this when the unsynced watchers of a stream have changed.</summary>
     private void Requeue(WatchStream stream)
     {
         if (stream.Order is null || stream.Order == stream.Unsynced.Min?.Order)
@@ -114,8 +117,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     }
 
     /// <summary>
-    /// Selects the watchers of a step. The first one defines its start, and the others need revisions that the step may
-    /// reach.
+    /// Selects the watchers for one step. The first defines the starting revision; others join if the step can reach
+    /// their next revision.
     /// </summary>
     private void Select(Revision compacted, List<WatcherState> overtaken)
     {
@@ -165,7 +168,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         );
         var events = _events.ToArray();
         _events.Clear();
-        // A large revision must not hold its memory for ever.
+        // Shrink the list, so that one large revision does not hold its memory for ever.
         _events.Capacity = Math.Min(_events.Capacity, 16 * options.SliceRevisionsMax);
         while (!TryBegin(events))
         {
@@ -174,7 +177,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         }
 
         var sequence = new EventSequence(events, past);
-        // The first watcher has all the memory of the pass. The others get it in a later step.
+        // Only the first watcher has all the memory of the pass, so only it can prove that a revision is too large. The
+        // others get their chance in a later step.
         if (delivery.IsCutAtFirst(_slice[0].Range, new Recipient(_slice[0]), sequence))
             Overwhelmed = _slice[0];
         foreach (var watcher in _slice)
@@ -186,7 +190,10 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         delivery.End();
     }
 
-    /// <summary>Always true for a single watcher.</summary>
+    /// <summary>
+    /// Starts a pass for the selected watchers. False if they need too much memory together, which never happens for a
+    /// single watcher.
+    /// </summary>
     private bool TryBegin(ReadOnlySpan<KeyEvent> events)
     {
         delivery.Begin(isLive: false, options.PassBytesMax);
@@ -214,8 +221,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
 }
 
 /// <summary>
-/// The order in which watchers catch up: by their cursors. At the same cursor, the one that has waited longest comes
-/// first.
+/// The sort key for catching up: the lowest next revision first, and among equals the watcher that has waited longest.
 /// </summary>
 internal readonly record struct CatchUpOrder(Revision Next, long Sequence) : IComparable<CatchUpOrder>
 {

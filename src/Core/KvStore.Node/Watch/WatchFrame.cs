@@ -2,15 +2,12 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>
-/// One WatchResponse without its header: the watcher's id (field 2), and the fields after it. The edge adds the header
-/// (field 1).
-/// </summary>
+/// <summary>One WatchResponse without its header (field 1), which the API layer adds.</summary>
 /// <param name="WatchId">
-/// Not encoded in advance, because loading a few bytes of each watcher from memory costs more than encoding them.
+/// Field 2. It is encoded on demand, because loading pre-encoded bytes for each watcher would cost more.
 /// </param>
 /// <param name="Content">
-/// The same object for all watchers that get the same response, so that a frame is cheap to queue.
+/// The later fields. Watchers that get the same response share this object, so a frame is cheap to queue.
 /// </param>
 public readonly record struct WatchFrame(long WatchId, WatchContent Content)
 {
@@ -33,7 +30,7 @@ public readonly record struct WatchFrame(long WatchId, WatchContent Content)
     internal static int IdBytes(long watchId) => watchId == 0 ? 0 : 1 + Wire.VarintSize((ulong)watchId);
 }
 
-/// <summary>What a WatchResponse says, whichever watcher gets it. Immutable.</summary>
+/// <summary>The part of a WatchResponse that is the same for every watcher that gets it. Immutable.</summary>
 /// <param name="HeaderRevision">
 /// The revision for the header. Zero if the watch is canceled because of a compaction.
 /// </param>
@@ -45,13 +42,10 @@ public sealed record WatchContent(Revision HeaderRevision)
     /// <summary>The encoded events (field 11), each with its tag and length.</summary>
     public ReadOnlyMemory<ReadOnlyMemory<byte>> Events { get; init; }
 
-    /// <summary>The total size of <see cref="Events"/>.</summary>
     public long EventsBytes { get; init; }
 
-    /// <summary>True for a progress notification, which contains only a revision.</summary>
     public bool IsProgress => Head.IsEmpty && Events.IsEmpty;
 
-    /// <summary>True if a new watcher is refused because there are too many.</summary>
     public bool IsOverload => Head.Equals(WatchHead.TooMany);
 }
 

@@ -49,7 +49,6 @@ public interface IWatchHistoryView : IDisposable
     bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
 }
 
-/// <summary>Past events from the multi-version store.</summary>
 public sealed class MvccWatchHistory(MvccStore store) : IWatchHistory
 {
     public Revision Current
@@ -86,7 +85,7 @@ public sealed class MvccWatchHistory(MvccStore store) : IWatchHistory
     }
 }
 
-/// <summary>The history for one pass. It is opened only if an event needs it, which is rare.</summary>
+/// <summary>Opens a view of the store for one delivery pass, but only if an event needs it, which is rare.</summary>
 internal sealed class PassHistory(IWatchHistory history) : IDisposable
 {
     private IWatchHistoryView? _view;

@@ -30,7 +30,10 @@ internal sealed class WatchIndex
         watcher.Range = watched;
     }
 
-    /// <summary>Call this after the watcher is removed from all lists of its range.</summary>
+    /// <summary>
+    /// Removes a watcher, and its range if no other watcher has it. Call this after the watcher has left all lists of
+    /// its range.
+    /// </summary>
     public void Remove(WatcherState watcher)
     {
         var watched = watcher.Range;
@@ -44,7 +47,6 @@ internal sealed class WatchIndex
             _ranges.Remove(watched);
     }
 
-    /// <summary>Appends all watched ranges that contain the key.</summary>
     public void Stab(ReadOnlySpan<byte> key, List<WatchedRange> hits)
     {
         if (_keysBySpan.TryGetValue(key, out var single))

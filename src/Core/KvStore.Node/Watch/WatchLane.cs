@@ -71,14 +71,14 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     public void Attach(ILane<WatchMessage> self) => _self = self;
 
     /// <summary>
-    /// Posts a stream's message. False if the lane is full, or if the keys of waiting requests fill their memory. Any
-    /// thread.
+    /// Posts a stream's message. False if the lane is full, or if the keys of waiting requests exceed their memory
+    /// limit. Any thread.
     /// </summary>
     public bool TryPost(in WatchMessage message)
     {
         var bytes = BytesOf(message);
         var before = Interlocked.Add(ref _requestBytes, bytes) - bytes;
-        // The stream's thread never waits for a file here, so the stream can end if the store hangs.
+        // Posting as a shared thread never waits for a file, so the stream can still end if the store hangs.
         if ((bytes == 0 || before <= _options.RequestBytesMax) && _self!.TryPost(message, PostingThread.Shared))
             return true;
         Interlocked.Add(ref _requestBytes, -bytes);
@@ -222,8 +222,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         var sequence = new EventSequence(batch.Events, past);
         foreach (var range in _delivery.Ranges)
         {
-            // Go backwards: if a watcher becomes unsynced, the last one in the list takes its place, and that one has
-            // already been handled.
+            // Iterate backwards: a watcher that becomes unsynced is replaced by the last in the list, which has already
+            // been handled.
             for (var i = range.Synced.Count - 1; i >= 0; i--)
             {
                 var synced = range.Synced[i];
@@ -237,7 +237,10 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         return true;
     }
 
-    /// <summary>The lane missed the events up to a revision. Synced watchers must read them from history.</summary>
+    /// <summary>
+    /// Advances the lane to a revision whose events it has missed. Synced watchers become unsynced, to read those
+    /// events from the store.
+    /// </summary>
     private void FallBehind(Revision revision)
     {
         var unsyncedBefore = _unsynced.Count;
@@ -381,7 +384,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private static long BytesOf(in WatchMessage message) =>
         message.Request is { } request ? request.Key.Length + request.RangeEnd.Length : 0;
 
-    /// <summary>As if the watcher had its range for itself.</summary>
+    /// <summary>The estimated memory of a watcher, as if it shared its range with no other watcher.</summary>
     private static long BytesOf(in KeyInterval range) => 600 + range.From.Length + range.To.Length;
 
     /// <summary>
@@ -481,8 +484,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     }
 
     /// <summary>
-    /// Adds up to a tenth of the interval, as in etcd, so that streams opened at the same time do not all send at the
-    /// same time.
+    /// Schedules the next progress notification. As in etcd, up to a tenth of the interval is added as jitter, so that
+    /// streams opened together do not all send together.
     /// </summary>
     private void PlanProgress(WatchStream stream)
     {

@@ -2,7 +2,6 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>The limits of the Watch lane.</summary>
 public sealed record WatchLaneOptions
 {
     /// <summary>
@@ -55,8 +54,8 @@ public sealed record WatchLaneOptions
     public long LiveBytesMax { get; init; } = 256 << 20;
 
     /// <summary>
-    /// The maximum number of bytes of events that are encoded at once. Previous values can make them much larger than
-    /// their batch. A watcher is canceled if it needs more for a single revision.
+    /// The maximum bytes of events that are encoded at once. With prev_kv they can be much larger than their batch. A
+    /// watcher that needs more for a single revision is canceled.
     /// </summary>
     public long PassBytesMax { get; init; } = long.MaxValue;
 
@@ -81,13 +80,14 @@ public sealed record WatchLaneOptions
     public TimeSpan ProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// The maximum number of watchers on one member. A guess: they need about 1 GiB. etcd has no limit and runs out of
-    /// memory.
+    /// The maximum number of watchers on one member (a guess; this many need about 1 GiB). etcd has no limit and runs
+    /// out of memory.
     /// </summary>
     public int WatchersMax { get; init; } = 2_000_000;
 
     /// <summary>
-    /// Spreads progress notifications over time, and seeds the hash of the keys, because clients choose the keys.
+    /// Adds jitter to progress notifications, and seeds the hash of watched keys, so that clients cannot force
+    /// collisions.
     /// </summary>
     public required Prng Prng { get; init; }
 }

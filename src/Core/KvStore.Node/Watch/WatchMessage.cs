@@ -79,10 +79,10 @@ public readonly record struct WatchMessage
 
     public static WatchMessage Tick(Instant now) => new() { Kind = WatchMessageKind.Tick, Now = now };
 
-    /// <param name="history">That of the new store.</param>
-    /// <param name="oldView">
-    /// Keeps the old store open, which the lane may read until it gets this message. The lane disposes it.
-    /// </param>
+    /// <summary>
+    /// A snapshot has replaced the store, and <paramref name="history"/> reads the new one. <paramref name="oldView"/>
+    /// keeps the old store open until the lane gets this message and disposes it.
+    /// </summary>
     public static WatchMessage StoreReplaced(IWatchHistory history, IDisposable? oldView = null) =>
         new()
         {
@@ -91,7 +91,9 @@ public readonly record struct WatchMessage
             OldView = oldView,
         };
 
-    /// <summary>The lane calls <paramref name="onListed"/> with all watchers. It must not block.</summary>
+    /// <summary>
+    /// Asks the lane to call <paramref name="onListed"/> with all watchers. The callback must not block.
+    /// </summary>
     public static WatchMessage ListWatchers(Action<ListedWatcher[]> onListed) =>
         new() { Kind = WatchMessageKind.ListWatchers, OnListed = onListed };
 
@@ -103,26 +105,24 @@ public enum WatchMessageKind
     /// <summary>A batch was committed and published. Its events directly follow the previous ones.</summary>
     Committed,
 
-    /// <summary>A new stream.</summary>
     OpenStream,
 
-    /// <summary>A stream has ended; its watchers are removed too.</summary>
     CloseStream,
 
     CreateWatcher,
 
     CancelWatcher,
 
-    /// <summary>The client asks for the progress of its whole stream.</summary>
     RequestProgress,
 
-    /// <summary>Frames of a stream were sent to the client after the lane had asked for their credit.</summary>
+    /// <summary>
+    /// Returns flow-control credit that the lane has asked for: frames of the stream were sent to the client.
+    /// </summary>
     Credit,
 
     /// <summary>A tick: sends progress notifications, finds missed commits and updates the statistics.</summary>
     Tick,
 
-    /// <summary>A snapshot replaced the store. History is read from the new store.</summary>
     StoreReplaced,
 
     /// <summary>Sent by the lane to itself: unsynced watchers can continue.</summary>
@@ -131,11 +131,10 @@ public enum WatchMessageKind
     ListWatchers,
 }
 
-/// <summary>A watcher's stream, and the first key of its range.</summary>
 public readonly record struct ListedWatcher(IWatchStreamSink Sink, ReadOnlyMemory<byte> Key);
 
 /// <summary>
-/// The number of a watch stream on this member. The edge chooses it, and never uses one twice in the same process.
+/// The number of a watch stream on this member. The API layer chooses it, and never reuses it within a process.
 /// </summary>
 public readonly record struct WatchStreamId(long Value)
 {

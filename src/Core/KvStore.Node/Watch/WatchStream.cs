@@ -3,14 +3,10 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// One watch stream: its watchers by id, its credit, and its unsynced watchers in the order in which they will catch
-/// up.
+/// One watch stream: its watchers by ID, its flow-control credit, and its unsynced watchers in the order in which they
+/// will catch up. With new frames, it adds itself to the lane's list <paramref name="unflushed"/>. All streams share
+/// <paramref name="held"/>.
 /// </summary>
-/// <param name="id">The number of the stream.</param>
-/// <param name="sink">Receives the stream's frames.</param>
-/// <param name="unflushed">The lane's list of streams with new frames since their last flush.</param>
-/// <param name="held">Counts the events that wait for the clients of all streams.</param>
-/// <param name="options">The limits of the stream's credit.</param>
 internal sealed class WatchStream(
     WatchStreamId id,
     IWatchStreamSink sink,
@@ -23,7 +19,7 @@ internal sealed class WatchStream(
         static (left, right) => left.Order.CompareTo(right.Order)
     );
 
-    // Each run, with the value of BytesWritten after its frame.
+    // The event runs that wait for the client, each with the value of BytesWritten after its frame.
     private readonly Queue<(HeldRun Run, long End)> _runs = new();
     private int _pastRuns;
     private bool _isUnflushed;
@@ -39,31 +35,29 @@ internal sealed class WatchStream(
 
     public Dictionary<long, WatcherState> Watchers { get; } = [];
 
-    /// <summary>The watcher that is furthest behind comes first.</summary>
     public SortedSet<WatcherState> Unsynced { get; } = new(_byOrder);
 
-    /// <summary>Includes sent frames whose credit the sink still keeps.</summary>
+    /// <summary>
+    /// The frames whose credit has not returned, including sent frames whose credit the sink still holds.
+    /// </summary>
     public int FramesInFlight => _framesInFlight;
 
     public long BytesInFlight => BytesWritten - _bytesReturned;
 
-    /// <summary>The bytes of all frames so far.</summary>
     public long BytesWritten { get; private set; }
 
     public bool HoldsPast => _pastRuns > 0;
 
     public bool HoldsLive => _runs.Count > _pastRuns;
 
-    /// <summary>True if the stream has ended.</summary>
     public bool IsOver { get; private set; }
 
     /// <summary>
-    /// The place among the streams that can catch up, which is that of its first unsynced watcher. Null if it is not
-    /// among them.
+    /// The stream's sort key in the catch-up queue, which is that of its first unsynced watcher. Null if it is not
+    /// queued.
     /// </summary>
     public CatchUpOrder? Order { get; set; }
 
-    /// <summary>True if the client requested progress and has no answer yet.</summary>
     public bool ProgressRequested { get; set; }
 
     /// <summary>
@@ -88,7 +82,6 @@ internal sealed class WatchStream(
         return IsWithinLimits;
     }
 
-    /// <summary>False if the stream has ended.</summary>
     public bool Send(in WatchFrame frame)
     {
         if (IsOver)
@@ -113,7 +106,9 @@ internal sealed class WatchStream(
         sink.Flush();
     }
 
-    /// <summary>Takes the credit that the sink has kept. Its next credit comes in a message.</summary>
+    /// <summary>
+    /// Collects the credit that the sink holds, and makes the sink post its next credit in a message.
+    /// </summary>
     public void AskForCredit()
     {
         if (_framesInFlight > 0)
@@ -123,12 +118,12 @@ internal sealed class WatchStream(
     public void OnCreditMessage(WatchCredit credit)
     {
         Return(credit);
-        // Other streams may wait for this memory.
+        // Keep asking for credit while this stream holds past events, because other streams may wait for that memory.
         if (HoldsPast)
             AskForCredit();
     }
 
-    /// <summary>Counts the run of the frame just written, until it is sent.</summary>
+    /// <summary>Accounts for the memory of the run in the frame just written, until that frame is sent.</summary>
     public void Hold(HeldRun run)
     {
         held.Hold(run);
@@ -151,7 +146,6 @@ internal sealed class WatchStream(
         return now - _waitsSince;
     }
 
-    /// <summary>Asks the edge to end the stream.</summary>
     public void GiveUp() => sink.GiveUp();
 
     /// <summary>Marks the stream as ended; it may still be in a queue of the lane.</summary>

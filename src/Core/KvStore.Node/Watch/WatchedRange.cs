@@ -8,7 +8,9 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class WatchedRange(KeyInterval range)
 {
-    /// <summary>A longer list is not kept between two passes, because thousands of ranges may each have one.</summary>
+    /// <summary>
+    /// The capacity of Hits is cut to this between passes, because thousands of ranges may each have such a list.
+    /// </summary>
     private const int KeptHitsMax = 64;
 
     private readonly EventRun?[] _runs = new EventRun?[EventRun.Variants];
@@ -24,10 +26,12 @@ internal sealed class WatchedRange(KeyInterval range)
     /// </summary>
     public List<Recipient> Synced { get; } = [];
 
-    /// <summary>The pass in which this range takes part. It collects no events in other passes.</summary>
+    /// <summary>
+    /// The number of the delivery pass that this range belongs to. It collects no events in other passes.
+    /// </summary>
     public long Pass { get; private set; }
 
-    /// <summary>The positions of the found events in the pass, in ascending order.</summary>
+    /// <summary>The positions of this range's events in the current pass, in ascending order.</summary>
     public List<int> Hits { get; } = [];
 
     public void BeginPass(long pass)
@@ -45,7 +49,10 @@ internal sealed class WatchedRange(KeyInterval range)
         Array.Clear(_runs);
     }
 
-    /// <summary>The found events in the form that this kind of watcher needs. Created when first needed.</summary>
+    /// <summary>
+    /// The range's events in the current pass, encoded for this watcher's filters and prev_kv option. Created on first
+    /// use.
+    /// </summary>
     public EventRun Run(EventSequence events, in Recipient watcher, long bytesMax) =>
         _runs[EventRun.Variant(watcher)] ??= EventRun.Of(
             events,

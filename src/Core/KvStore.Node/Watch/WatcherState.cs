@@ -31,7 +31,6 @@ internal sealed class WatcherState
 
     public bool MayFragment { get; }
 
-    /// <summary>Set by the index.</summary>
     public WatchedRange Range { get; set; } = null!;
 
     /// <summary>
@@ -47,14 +46,15 @@ internal sealed class WatcherState
     public Revision ProgressFrom { get; set; }
 
     /// <summary>
-    /// True if a notification interval has passed without events, so that the next one brings a notification.
+    /// True if the watcher has had no events since the last progress interval ended, so the next interval brings a
+    /// notification.
     /// </summary>
     public bool ProgressArmed { get; set; }
 
     /// <summary>The position in the range's list; -1 while the watcher is unsynced.</summary>
     public int SyncedPosition { get; set; } = -1;
 
-    /// <summary>The place in the stream's set while the watcher is unsynced.</summary>
+    /// <summary>The sort key among the stream's unsynced watchers; valid while this watcher is unsynced.</summary>
     public CatchUpOrder Order { get; set; }
 
     public bool IsSynced => SyncedPosition >= 0;

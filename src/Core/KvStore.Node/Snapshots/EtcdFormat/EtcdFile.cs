@@ -12,15 +12,20 @@ namespace KvStore.Node;
 /// </summary>
 internal static class EtcdFile
 {
-    /// <summary>main(8) '_' sub(8), followed by 't' for a deletion → the pair.</summary>
+    /// <summary>
+    /// The bucket of revisions. Key: main (8 bytes), '_', sub (8 bytes), and 't' for a deletion. Value: the KeyValue.
+    /// </summary>
     public const string Keys = "key";
 
-    /// <summary>Prefix → <c>kvstore.limits.Limit</c>. Only in files with limits; etcd ignores it.</summary>
+    /// <summary>
+    /// The bucket that maps a prefix to its <c>kvstore.limits.Limit</c>. Only files with limits have it; etcd ignores
+    /// it.
+    /// </summary>
     public const string Limits = "kvstoreLimits";
 
     public const string Leases = "lease";
 
-    /// <summary>AlarmMember → nothing.</summary>
+    /// <summary>The bucket of alarms. Each key is an AlarmMember, and the values are empty.</summary>
     public const string Alarms = "alarm";
 
     public const string Auth = "auth";
@@ -49,7 +54,7 @@ internal static class EtcdFile
 
     public static ReadOnlySpan<byte> StorageVersionKey => "storageVersion"u8;
 
-    /// <summary>Writes a revision and returns its length. A deletion needs one more byte.</summary>
+    /// <summary>Writes a revision and returns its length, which is one byte more for a deletion.</summary>
     public static int WriteRevision(Span<byte> destination, ItemRevision revision, bool isTombstone)
     {
         BinaryPrimitives.WriteInt64BigEndian(destination, revision.Main.Value);
@@ -75,7 +80,7 @@ internal static class EtcdFile
         return true;
     }
 
-    /// <summary>Encodes the membership like Go's JSON encoding of raftpb.ConfState.</summary>
+    /// <summary>Encodes the membership as Go encodes raftpb.ConfState in JSON.</summary>
     public static byte[] MembershipText(Membership membership)
     {
         var text = new StringBuilder("{");

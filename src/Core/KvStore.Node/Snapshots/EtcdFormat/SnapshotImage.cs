@@ -32,15 +32,14 @@ public sealed class SnapshotImage
         _layout = layout;
     }
 
-    /// <summary>The storage version in this file.</summary>
     public string Version => VersionOf(_store);
 
-    /// <summary>The size of the whole file in bytes, including the hash.</summary>
     public long TotalBytes => ((long)_layout.Pages * BoltFormat.PageBytes) + SumBytes;
 
     /// <summary>
-    /// Reads the whole store once, which takes time. Before each record it calls <paramref name="isWanted"/>, and
-    /// returns null if the file is no longer needed. The caller must close the store after the last piece.
+    /// Computes the file's layout by reading the whole store, which takes time. Returns null as soon as
+    /// <paramref name="isWanted"/>, called before each record, is false. The caller must close the store after the last
+    /// piece.
     /// </summary>
     public static SnapshotImage? Of(IOrderedStore store, Func<bool> isWanted)
     {
@@ -102,7 +101,7 @@ public sealed class SnapshotImage
         pages.TruncateTo(length);
     }
 
-    /// <summary>Writes all buckets. Returns after each record, and returns the layout only at the end.</summary>
+    /// <summary>Writes all buckets. It yields after each record, and only the last value is the layout.</summary>
     private static IEnumerable<BoltLayout> Write(IOrderedStore store, BoltWriter file)
     {
         WriteAlarms(store, file);
@@ -198,7 +197,6 @@ public sealed class SnapshotImage
             var member = new ByteWriter(16);
             member.WriteInt64Field(1, (long)alarm.Member.Value);
             member.WriteInt64Field(2, (int)alarm.Kind);
-            // Without a member and a type, the key would be empty.
             if (member.WrittenCount > 0)
                 keys.Add(member.ToArray());
         }

@@ -14,9 +14,7 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class SnapshotImport
 {
-    /// <summary>
-    /// The size of one write in bytes. Large enough to make writes cheap, and small compared to a memory table.
-    /// </summary>
+    /// <summary>The size of one write: large enough to be cheap, and small compared to a memtable.</summary>
     private const int BatchBytes = 1 << 20;
 
     private readonly SnapshotSource _source;
@@ -35,16 +33,13 @@ internal sealed class SnapshotImport
         _write = write;
     }
 
-    /// <param name="source">The snapshot.</param>
-    /// <param name="store">An empty store. The caller must flush it to make it durable.</param>
-    /// <param name="bump">
-    /// The number that is added to the revision; all lower revisions are then compacted. So watchers of the old cluster
-    /// do not mistake new revisions for ones that they have seen. Zero: keep the revision.
-    /// </param>
-    /// <returns>The revision of the restored data.</returns>
+    /// <summary>
+    /// Fills an empty store, which the caller must flush, and returns its revision. A nonzero <paramref name="bump"/>
+    /// is added to the revision, and all lower revisions are compacted. So watchers of the old cluster do not mistake
+    /// new revisions for ones that they have seen.
+    /// </summary>
     public static Revision Run(SnapshotSource source, IOrderedStore store, long bump) => Run(source, store.Write, bump);
 
-    /// <summary>Passes the records to <paramref name="write"/>, a batch at a time.</summary>
     public static Revision Run(SnapshotSource source, Action<StoreBatch> write, long bump)
     {
         var import = new SnapshotImport(source, write);
@@ -129,7 +124,7 @@ internal sealed class SnapshotImport
     }
 
     /// <summary>
-    /// Copies users or roles, with <see cref="NameText"/> in the key and in the fields that have names.
+    /// Copies users or roles, and respells the names in the key and in the given fields with <see cref="NameText"/>.
     /// </summary>
     private void CopyNamed(
         string bucket,
@@ -203,14 +198,18 @@ internal sealed class SnapshotImport
         var cursor = Scan(EtcdFile.Alarms);
         while (cursor?.MoveNext() == true)
         {
-            // etcd has stored alarms without a type, and of any other number. They forbid nothing.
+            // Accept any alarm type: etcd has stored alarms without a type or with unknown numbers, and those block
+            // nothing.
             if (!EtcdMessage.TryRead(cursor.Key, out var alarm))
                 throw Malformed(EtcdFile.Alarms, "a record is not a valid alarm");
             AlarmTable.Put(_batch, new Alarm((AlarmKind)(int)alarm.Number(2), new MemberId(alarm.Number(1))));
         }
     }
 
-    /// <summary>A store is never below its compacted revision (M8), so a compaction raises the revision.</summary>
+    /// <summary>
+    /// Applies the bump, writes the compaction state, and returns the store's revision, which is never below the
+    /// compacted one (M8).
+    /// </summary>
     private Revision FinishCompaction(long bump)
     {
         var current = _scheduled > _last ? _scheduled : _last;

@@ -9,7 +9,7 @@ namespace KvStore.Node;
 /// </summary>
 public sealed class SnapshotKeys
 {
-    /// <summary>What a collected key takes besides its bytes.</summary>
+    /// <summary>The memory of a collected key besides its own bytes.</summary>
     private const int EntryBytes = 160;
 
     private readonly SnapshotSource _source;
@@ -43,12 +43,11 @@ public sealed class SnapshotKeys
 
     public Revision Compacted { get; }
 
-    /// <summary>The keys that exist at a revision, in their order.</summary>
-    /// <param name="first">The first key of the range.</param>
-    /// <param name="end">As in a request: empty for one key, and one zero byte for no end.</param>
-    /// <param name="at">From <see cref="Compacted"/> to <see cref="Latest"/>.</param>
-    /// <param name="isDescending">Whether the highest key comes first.</param>
-    /// <param name="passBytes">The memory for the keys of one pass.</param>
+    /// <summary>
+    /// The keys in a range that exist at a revision, sorted. As in a request, <paramref name="end"/> is empty for one
+    /// key, and one zero byte for no end. <paramref name="at"/> must be from <see cref="Compacted"/> to
+    /// <see cref="Latest"/>. One pass collects at most <paramref name="passBytes"/> of keys.
+    /// </summary>
     public IEnumerable<SnapshotKey> Find(byte[] first, byte[] end, Revision at, bool isDescending, long passBytes)
     {
         var sign = isDescending ? -1 : 1;
@@ -89,7 +88,8 @@ public sealed class SnapshotKeys
     internal static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> pair) => Field(pair, 1, out _);
 
     /// <summary>
-    /// Keeps the newest version of the first keys after the one that is done. True if later keys had no room.
+    /// Collects the newest version of as many keys after <paramref name="done"/> as fit in memory. True if later keys
+    /// had no room.
     /// </summary>
     private static bool Collect(
         SortedSet<SnapshotKey> found,
@@ -98,8 +98,8 @@ public sealed class SnapshotKeys
         long bytesMax
     )
     {
-        // The first key without room only moves down. So a key that is kept at the end was kept for each of its
-        // versions.
+        // The first excluded key only moves toward the start. So a key that is kept at the end has had all of its
+        // versions seen.
         SnapshotKey? excluded = null;
         var bytes = 0L;
         foreach (var version in versions)

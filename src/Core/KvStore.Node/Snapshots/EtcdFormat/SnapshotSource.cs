@@ -31,20 +31,19 @@ public sealed class SnapshotSource
 
     internal IReadOnlyList<BoltBucket> Buckets { get; }
 
-    /// <summary>The size in bytes of all pages that are or were in use.</summary>
     public long TotalBytes => Pages.TotalBytes;
 
-    /// <summary>Whether the file has a hash at its end.</summary>
     public bool HasSum => _file.Length % SectorBytes == SnapshotImage.SumBytes;
 
     /// <summary>
-    /// The caller must close the file. Throws <see cref="StorageException"/> if it is not a snapshot.
+    /// Opens a snapshot, or throws <see cref="StorageException"/> if the file is not one. The caller must close the
+    /// file.
     /// </summary>
     public static SnapshotSource Open(IFile file, string name) => Open(file, name, isInUse: false);
 
     /// <summary>
-    /// If etcd is using the file, each record is one that etcd has committed, but later ones may be of later
-    /// transactions.
+    /// Opens a database that etcd may be writing. Every record read is then committed, but later records may come from
+    /// later transactions.
     /// </summary>
     internal static SnapshotSource Open(IFile file, string name, bool isInUse) =>
         new(file, name, BoltFile.Open(file, name, isInUse));
@@ -74,7 +73,7 @@ public sealed class SnapshotSource
         var found = hash.GetHashAndReset();
         if (!found.AsSpan().SequenceEqual(expected))
         {
-            // The format is that of Go's error message.
+            // The message has the same format as etcd's.
             throw new StorageException(
                 StorageFailure.Corrupt,
                 $"expected sha256 [{string.Join(' ', expected)}], got [{string.Join(' ', found)}]"

@@ -38,7 +38,8 @@ public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys
             }
         }
 
-        // After a restore with --bump-revision, no key has the store's revision until the next write.
+        // Use the compacted revision if it is higher: after a restore with --bump-revision, no key has the store's
+        // revision until the next write.
         return new SnapshotStatus(
             hash,
             compacted > revision ? compacted : revision,
@@ -49,8 +50,8 @@ public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys
     }
 
     /// <summary>
-    /// Adds or removes the key of a record, and returns its revision. The set has digests, so that long keys need no
-    /// more memory.
+    /// Adds the record's key to the set of live keys, or removes it, and returns its revision. The set holds digests,
+    /// so that long keys need no more memory.
     /// </summary>
     private static Revision Replay(BoltCursor record, HashSet<UInt128> keys)
     {

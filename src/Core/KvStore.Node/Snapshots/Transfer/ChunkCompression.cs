@@ -4,24 +4,27 @@ using ZstdSharp;
 namespace KvStore.Node;
 
 /// <summary>
-/// Compresses the chunks of one snapshot, or the reverse. Each chunk is a Zstandard frame of its own. A result is valid
+/// Compresses or decompresses the chunks of one snapshot. Each chunk is a Zstandard frame of its own. A result is valid
 /// until the next call. One thread.
 /// </summary>
 internal sealed class ChunkCompression : IDisposable
 {
     /// <summary>
-    /// A few bytes can stand for any length, so the receiver needs a limit. No chunk of this release is larger.
+    /// The largest decompressed chunk that a receiver accepts, since a few bytes can expand to any length. This release
+    /// sends no larger chunk.
     /// </summary>
     public const int PlainBytesMax = 1 << 20;
 
-    /// <summary>The fastest of the usual levels: the leader compresses while it serves.</summary>
+    /// <summary>
+    /// The fastest of the usual Zstandard levels, because the leader compresses while it serves clients.
+    /// </summary>
     private const int Level = 1;
 
     private readonly ByteWriter _result = new(0);
     private Compressor? _compressor;
     private Decompressor? _decompressor;
 
-    /// <summary>False if the records do not get shorter, as encrypted values.</summary>
+    /// <summary>False if compression does not shorten the records, as with encrypted values.</summary>
     public bool TryCompress(ReadOnlySpan<byte> plain, out ReadOnlySpan<byte> compressed)
     {
         Check.That(plain.Length <= PlainBytesMax, "the receiver accepts the length of a compressed chunk");
@@ -31,7 +34,6 @@ internal sealed class ChunkCompression : IDisposable
         return compressed.Length < plain.Length;
     }
 
-    /// <summary>The records of a chunk, compressed or not. False if they are damaged.</summary>
     public bool TryRead(SnapshotPart.Chunk chunk, out ReadOnlySpan<byte> records)
     {
         records = chunk.Records.Span;

@@ -19,10 +19,11 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     private readonly ByteWriter _unfinished = new(0);
     private uint _sum;
 
-    /// <summary>Zero at the end if the rows of the keys match the pairs.</summary>
+    /// <summary>
+    /// A running sum over the key index rows and the key-value records. It ends at zero if the two match.
+    /// </summary>
     private long _balance;
 
-    /// <summary>The highest revision in the records.</summary>
     private Revision _last = new(1);
 
     public MemberId From { get; } = from;
@@ -39,21 +40,20 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
 
     public ulong Next { get; private set; }
 
-    /// <summary>The size of the written records.</summary>
     public long Bytes { get; private set; }
 
     public Instant LastProgress { get; set; }
 
     /// <summary>
-    /// True for the snapshot of a later leader, and if the sender has given this one up: its IDs rise within a term.
+    /// True if the other snapshot comes from a later leader, or is a later attempt of the same sender, whose IDs rise
+    /// within a term.
     /// </summary>
     public bool IsSupersededBy(MemberId sender, SnapshotPart.Manifest other) =>
         other.Term > Term || (other.Term == Term && sender == From && other.Id > Id);
 
-    /// <summary>Leaves the store open, because it may become the member's store.</summary>
+    /// <summary>Frees the decompressor, but leaves the store open, because it may become the member's store.</summary>
     public void Dispose() => _compression.Dispose();
 
-    /// <summary>Writes the next chunk. False if the chunk is damaged.</summary>
     public bool TryWrite(SnapshotPart.Chunk chunk)
     {
         if (!_compression.TryRead(chunk, out var records))
@@ -99,15 +99,16 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     }
 
     /// <summary>
-    /// Makes the store durable and complete. False if its data does not match the manifest or could not be read at a
-    /// start. Such a store must never become the member's store, because every later start would fail.
+    /// Makes the store durable and complete. False if its data does not match the manifest, or could not be read at
+    /// startup. Such a store must never become the member's store, because every later start would fail.
     /// </summary>
-    /// <param name="current">This member's current revision. A snapshot that it needs is not older.</param>
+    /// <param name="current">This member's current revision. The snapshot must not be older.</param>
     public bool TryFinish(Revision current)
     {
         if (_balance != 0 || !SnapshotContents.IsReadable(Store, Snapshot.Membership))
             return false;
-        // Compaction may have removed all of the last revisions, so that only its own mark is left.
+        // The snapshot must not be older than this member's data. Check the compacted revision too, because compaction
+        // may have removed the newest records.
         if (_last < current && StoredRevisions.ReadCompaction(Store).Scheduled < current)
             return false;
         Store.Flush();

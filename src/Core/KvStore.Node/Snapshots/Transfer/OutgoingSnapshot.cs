@@ -67,7 +67,7 @@ internal sealed class OutgoingSnapshot : IDisposable
     /// </summary>
     public CatchUpProblem? Outcome { get; private set; }
 
-    /// <summary>Before compression.</summary>
+    /// <summary>The bytes of records that the receiver has acknowledged, counted before compression.</summary>
     public long BytesAcknowledged { get; private set; }
 
     public bool IsStalled(Instant now) => now - _lastProgress >= _options.SnapshotStallTimeout;
@@ -134,7 +134,8 @@ internal sealed class OutgoingSnapshot : IDisposable
     {
         if (_acknowledged == 0 ? IsStalled(now) : now - _lastProgress >= _options.SnapshotResumeTimeout)
             GiveUp();
-        // The member has come back with an older release, which would not even refuse these chunks.
+        // The member has restarted with an older release, which would ignore compressed chunks without even refusing
+        // them.
         if (_hasCompressed && !_sender.Knows(To, PeerFeatures.CompressedSnapshots))
             Outcome ??= CatchUpProblem.Refused;
         if (_lastSent is { } sent && now >= sent + _options.SnapshotResendInterval)
@@ -156,7 +157,7 @@ internal sealed class OutgoingSnapshot : IDisposable
         if (_records.WrittenCount == 0)
             ReadRecords();
         var compresses = _sender.Knows(To, PeerFeatures.CompressedSnapshots);
-        // The last record may make a chunk longer than the pace asks for. A large one is split, or it would fill the
+        // The last record may make a chunk longer than the pace allows. Split a much longer chunk, or it would fill the
         // link's queue.
         var rest = _records.WrittenCount - _recordsTaken;
         var length = compresses && rest > 2 * _pace.ChunkBytes ? _pace.ChunkBytes : rest;

@@ -14,11 +14,13 @@ namespace KvStore.Node;
 /// </remarks>
 internal sealed class SnapshotPace(NodeOptions options)
 {
-    /// <summary>About a packet. A whole window of these takes a sixth of a second even at 50 kB a second.</summary>
+    /// <summary>
+    /// The smallest chunk is about one packet. A whole window of them takes a sixth of a second even at 50 kB/s.
+    /// </summary>
     private const int ChunkBytesMin = 1024;
 
     /// <summary>
-    /// Chunks grow by about this part in each round trip while the queue is empty. With twice as much, the delay
+    /// Chunks grow by about this fraction in each round trip while the queue is empty. With twice as much, the delay
     /// overshoots by half (found by a model).
     /// </summary>
     private const double GainMax = 0.5;
@@ -42,7 +44,8 @@ internal sealed class SnapshotPace(NodeOptions options)
         var gap = now - _acknowledgedAt;
         _acknowledgedAt = now;
         var least = Math.Min(ChunkBytesMin, options.SnapshotChunkBytes);
-        // A delay that remains with the smallest chunks has another cause, and the member must still catch up.
+        // Reset the baseline at the smallest chunk size too: a delay that remains then has another cause, and the
+        // member must still catch up.
         if (roundTrip < _shortest || _bytes <= least)
             _shortest = roundTrip;
         var queued = Math.Min((roundTrip - _shortest).TotalSeconds, gap.TotalSeconds * options.SnapshotWindowChunks);

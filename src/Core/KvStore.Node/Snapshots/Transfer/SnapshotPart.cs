@@ -24,8 +24,8 @@ internal abstract record SnapshotPart(ulong Id)
         : SnapshotPart(Id)
     {
         /// <summary>
-        /// Zero unless the records are compressed. It is then their original length, and Sum is that of the original
-        /// bytes.
+        /// The length of the records before compression, or zero if they are not compressed. Sum always covers the
+        /// uncompressed bytes.
         /// </summary>
         public int PlainBytes { get; init; }
     }
@@ -54,7 +54,7 @@ internal static class SnapshotPartCodec
     private const byte CompleteKind = 4;
     private const byte RefusedKind = 5;
 
-    // These two need PeerFeatures.CompressedSnapshots. Each is the plain kind with one more field at its end.
+    // These two kinds need PeerFeatures.CompressedSnapshots. Each adds one field at the end of the plain kind.
     private const byte CompressedChunkKind = 6;
     private const byte RefusedWithReasonKind = 7;
 
@@ -102,7 +102,6 @@ internal static class SnapshotPartCodec
         }
     }
 
-    /// <summary>Null if the bytes are not a valid part of a snapshot.</summary>
     public static SnapshotPart? TryRead(ref FrameReader reader)
     {
         var kind = reader.ReadByte();

@@ -24,8 +24,8 @@ internal sealed class SnapshotReceiver(
     public bool HasWork => _incoming is not null || room.IsBackingOff;
 
     /// <summary>
-    /// While this is set, a store from its source is taken even if it is older than this member's, and raft does not
-    /// hear of it.
+    /// While this is set, a snapshot from the repair's source is accepted even if it is older than this member's store,
+    /// and is not offered to raft.
     /// </summary>
     public StoreRepair? Repair { get; set; }
 
@@ -47,7 +47,7 @@ internal sealed class SnapshotReceiver(
         }
         catch (StorageException failed) when (failed.Failure == StorageFailure.NoSpace)
         {
-            // The member's own data is old but correct, so it stays. The leader tries again later, when there may be
+            // The member keeps its own data, which is old but correct. The leader retries later, when there may be
             // enough space.
             Abandon("not enough disk space");
             room.OnFull(now);
@@ -60,7 +60,8 @@ internal sealed class SnapshotReceiver(
         room.Tick(now, applied);
         if (_incoming is not { } incoming || !IsStalled(incoming, now))
             return;
-        // A repair can ask another member instead, and the log of another leader may have made the snapshot needless.
+        // Abandon a stalled snapshot before the resume timeout if it is for a repair, which can ask another member, or
+        // if the log has made it needless.
         if (
             RepairFrom(incoming.From) is not null
             || incoming.Snapshot.Index <= applied
@@ -69,7 +70,6 @@ internal sealed class SnapshotReceiver(
             Abandon("stalled");
     }
 
-    /// <summary>Returns the store of an offered snapshot, which becomes the member's store.</summary>
     public IOrderedStore Take(string path)
     {
         var found = _offered.Remove(path, out var store);

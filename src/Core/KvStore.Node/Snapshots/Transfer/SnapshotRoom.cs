@@ -4,16 +4,19 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Keeps a learner from fetching snapshot after snapshot into a disk that the last one has filled. It is suspended
-/// meanwhile, so the leader sends none. A voter goes on trying, because the cluster needs it. Owned by the Background
-/// lane.
+/// Keeps a learner from fetching one snapshot after another into a disk that is too small. The learner backs off and is
+/// suspended meanwhile, so the leader sends none. A voter keeps trying, because the cluster needs it. Owned by the
+/// Background lane.
 /// </summary>
 internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSystem files, Vitals vitals)
 {
-    /// <summary>The pause grows fourfold so often: to about an hour.</summary>
+    /// <summary>The backoff is multiplied by 4 at most this many times, to about an hour.</summary>
     private const int BackoffStepsMax = 4;
 
-    /// <summary>Another program may have filled the disk for a moment, or the cluster's data may shrink.</summary>
+    /// <summary>
+    /// The first backoff is short: another program may have filled the disk only briefly, or the cluster's data may
+    /// shrink.
+    /// </summary>
     private static readonly TimeSpan _firstBackoff = TimeSpan.FromSeconds(15);
 
     private (LogIndex Index, bool IsForLearner, long FreeBytes) _attempt;
@@ -45,7 +48,10 @@ internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSyst
         vitals.LacksDisk = true;
     }
 
-    /// <summary>The pause ends early if the disk gains a tenth, or if the log has made the snapshot needless.</summary>
+    /// <summary>
+    /// Ends the backoff when it expires, when free space has grown by a tenth, or when the log has made the snapshot
+    /// needless.
+    /// </summary>
     public void Tick(Instant now, LogIndex applied)
     {
         if (applied >= _attempt.Index)

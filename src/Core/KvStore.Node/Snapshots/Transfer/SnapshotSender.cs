@@ -5,12 +5,12 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Sends the leader's snapshots: a few at a time, while other requests wait. A request replaces an earlier one for the
-/// same member, and only the last one is answered: raft would take the failure of the earlier one for that of the later
-/// one.
+/// Sends the leader's snapshots, a few at a time, while other requests wait. A request replaces an earlier one for the
+/// same member. Only the last request is answered, because raft would mistake the earlier one's failure for the later
+/// one's.
 /// </summary>
 /// <remarks>
-/// If all places are taken, a transfer gives way to a member of a better <see cref="SnapshotRank"/>, and begins anew
+/// If all slots are taken, a member with a better <see cref="SnapshotRank"/> evicts a running transfer, which restarts
 /// later.
 /// </remarks>
 internal sealed class SnapshotSender(
@@ -23,11 +23,14 @@ internal sealed class SnapshotSender(
     ulong firstId
 )
 {
-    /// <summary>The pause for a member with a full disk grows to about a minute.</summary>
+    /// <summary>
+    /// The backoff for a member with a full disk grows over this many failures in a row, to about a minute.
+    /// </summary>
     private const int DiskFullCountMax = 6;
 
     /// <summary>
-    /// A member whose snapshots failed so often in a row interrupts no other. That one may be its successor.
+    /// A member whose snapshots failed this many times in a row may not evict another transfer, which may be for its
+    /// replacement.
     /// </summary>
     private const int FailuresMax = 3;
 
@@ -57,7 +60,6 @@ internal sealed class SnapshotSender(
         Start(store, now);
     }
 
-    /// <summary>Handles an answer from a receiver. False if the part is not an answer.</summary>
     public bool OnPart(MemberId from, SnapshotPart part, Instant now)
     {
         if (part is not (SnapshotPart.Received or SnapshotPart.Complete or SnapshotPart.Refused))
@@ -68,7 +70,6 @@ internal sealed class SnapshotSender(
         return true;
     }
 
-    /// <summary>Sends as much as the windows allow, and ends the transfers that are over.</summary>
     public void Advance(Instant now)
     {
         for (var i = _active.Count - 1; i >= 0; i--)
@@ -92,7 +93,7 @@ internal sealed class SnapshotSender(
             consensus.Post(ConsensusMessage.Of(advanced));
         }
 
-        // A member that may never come back must not keep another one waiting.
+        // If a request waits for a slot, give up a stalled transfer: its receiver may never come back.
         if (_waiting.Count > 0 && IsFull)
             _active.Find(outgoing => outgoing.IsStalled(now))?.GiveUp();
         Start(store, now);
@@ -109,7 +110,8 @@ internal sealed class SnapshotSender(
         while (NextDue(now) is { To: var to } request)
         {
             _waiting.Remove(request);
-            // C15: the receiver would get the same fault, and the two could then outvote a sound member.
+            // A leader suspected of corruption sends no snapshot (C15): the receiver would get the same fault, and the
+            // two could outvote a healthy member.
             if (AlarmTable.Suspects(AlarmTable.Load(store).Alarms, self))
             {
                 Report(to, LogIndex.Zero, CatchUpProblem.LeaderSuspected, now);
@@ -150,7 +152,10 @@ internal sealed class SnapshotSender(
         return next;
     }
 
-    /// <summary>Of the transfers with the worst rank, the one that began last, because it loses the least.</summary>
+    /// <summary>
+    /// The running transfer that the request may evict, or null. Of those with the worst rank it is the newest, which
+    /// loses the least work.
+    /// </summary>
     private OutgoingSnapshot? TransferToEvictFor(BackgroundMessage.SendSnapshot request)
     {
         OutgoingSnapshot? worst = null;
@@ -193,7 +198,8 @@ internal sealed class SnapshotSender(
 
     private void Report(MemberId to, LogIndex index, CatchUpProblem failure, Instant now)
     {
-        // Each attempt costs a copy of the store, and a disk that was full several times will hardly be emptied soon.
+        // Back off longer after each full disk: every attempt costs a copy of the store, and such a disk is unlikely to
+        // be freed soon.
         var earlier = _backoffs.GetValueOrDefault(to);
         var diskFullCount =
             failure == CatchUpProblem.MemberDiskFull ? Math.Min(earlier.DiskFullCount + 1, DiskFullCountMax) : 0;
@@ -207,7 +213,10 @@ internal sealed class SnapshotSender(
     }
 }
 
-/// <summary>How much the cluster needs a member, the most first. A learner may be a voter's successor.</summary>
+/// <summary>
+/// The priority of a member's snapshot, highest first. A learner comes before a read replica, because it may be
+/// replacing a voter.
+/// </summary>
 internal enum SnapshotRank
 {
     Voter,

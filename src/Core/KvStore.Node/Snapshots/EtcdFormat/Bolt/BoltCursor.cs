@@ -15,7 +15,8 @@ internal sealed class BoltCursor
     private const int DepthMax = 48;
 
     /// <summary>
-    /// How many transactions of a file in use one move may try. It needs a few pages, so usually the second one does.
+    /// How many times one move may restart in a newer transaction of a file that etcd is writing. A move reads few
+    /// pages, so the second attempt usually succeeds.
     /// </summary>
     private const int TransactionsMax = 100;
 
@@ -32,8 +33,8 @@ internal sealed class BoltCursor
     public BoltCursor(BoltFile file, FindRoot findRoot) => (_file, _findRoot) = (file, findRoot);
 
     /// <summary>
-    /// The root of the tree in one transaction. A small bucket has no page of its own, but is stored inside its
-    /// parent's.
+    /// Finds the tree's root in the file's current transaction. A small bucket has no page of its own, but is stored
+    /// inline in its parent's page.
     /// </summary>
     public delegate (ulong Page, byte[]? Inline) FindRoot(BoltFile file);
 
@@ -41,10 +42,11 @@ internal sealed class BoltCursor
 
     public ReadOnlySpan<byte> Value => _path[_depth - 1].Buffer.AsSpan(_at.Value, _at.ValueBytes);
 
-    /// <summary>The leaf that has the key. A cursor with this page as its root finds the key again.</summary>
+    /// <summary>
+    /// The number of the leaf page with the current key. A cursor with this page as its root finds the key again.
+    /// </summary>
     public ulong Page => _path[_depth - 1].Id;
 
-    /// <summary>True if the value is a bucket.</summary>
     public bool IsBucket { get; private set; }
 
     public bool MoveNext()
@@ -65,7 +67,7 @@ internal sealed class BoltCursor
         }
     }
 
-    /// <summary>Stands before the first key that was not returned yet.</summary>
+    /// <summary>Positions the cursor before the first key that it has not returned yet.</summary>
     private void Begin()
     {
         var (root, inline) = _findRoot(_file);
@@ -190,7 +192,7 @@ internal sealed class BoltCursor
             return BinaryPrimitives.ReadUInt64LittleEndian(Element(index)[8..]);
         }
 
-        /// <summary>In a branch, this is the first key of the child.</summary>
+        /// <summary>The key of an element. In a branch page, that is the first key of the child.</summary>
         public ReadOnlySpan<byte> KeyAt(BoltFile file, int index)
         {
             var element = Element(index)[(IsLeaf ? 4 : 0)..];

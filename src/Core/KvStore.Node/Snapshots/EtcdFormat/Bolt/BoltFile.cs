@@ -9,8 +9,8 @@ namespace KvStore.Node;
 /// before it is used. Errors are a <see cref="StorageException"/> with the page number.
 /// </summary>
 /// <remarks>
-/// An instance shows one transaction. In a file that is in use, a page of it can be overwritten as soon as the next one
-/// is committed. So a read then fails, and the cursor goes on in the newest transaction.
+/// An instance shows one transaction. If etcd is using the file, it may overwrite that transaction's pages as soon as
+/// it commits the next. A read then fails, and the cursor continues in the newest transaction.
 /// </remarks>
 internal sealed class BoltFile
 {
@@ -35,7 +35,9 @@ internal sealed class BoltFile
 
     public long TotalBytes => (long)Pages * PageBytes;
 
-    /// <summary>True if the file is in use, and has a later transaction now.</summary>
+    /// <summary>
+    /// True if etcd is using the file, and has committed a later transaction than this instance shows.
+    /// </summary>
     internal bool IsOutdated => _isInUse && (HasLaterMeta(0) || HasLaterMeta(PageBytes));
 
     public static BoltFile Open(IFile file, string name, bool isInUse)
@@ -68,7 +70,6 @@ internal sealed class BoltFile
         return new BoltFile(file, name, isInUse, best);
     }
 
-    /// <summary>The buckets, sorted by name.</summary>
     public IReadOnlyList<BoltBucket> Buckets()
     {
         var buckets = new List<BoltBucket>();
@@ -90,7 +91,6 @@ internal sealed class BoltFile
 
     internal BoltFile Newest() => Open(_file, _name, _isInUse);
 
-    /// <summary>Reads a page with its overflow pages into a buffer, which grows if necessary.</summary>
     internal int ReadPage(ulong id, ref byte[] buffer)
     {
         if (id < 2 || id >= Pages)

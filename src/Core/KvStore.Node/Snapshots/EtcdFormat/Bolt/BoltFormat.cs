@@ -31,8 +31,8 @@ internal static class BoltFormat
     public const int PageBytes = 4096;
 
     /// <summary>
-    /// The smallest page size on machines that support bbolt. A file with a page size outside this range is not a bbolt
-    /// file.
+    /// The smallest page size on machines that support bbolt. A file with a page size outside this minimum and the
+    /// maximum is not a bbolt file.
     /// </summary>
     public const int PageBytesMin = 1024;
 
@@ -72,7 +72,7 @@ internal static class BoltFormat
         BinaryPrimitives.WriteUInt64LittleEndian(meta[56..], Sum(meta[..56]));
     }
 
-    /// <summary>FNV-1a, 64 bits.</summary>
+    /// <summary>The 64-bit FNV-1a hash.</summary>
     public static ulong Sum(ReadOnlySpan<byte> bytes)
     {
         const ulong Offset = 14695981039346656037;

@@ -8,8 +8,8 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class BoltPageBuilder(ushort flags)
 {
-    // If keys fill whole pages, branches with one child would make the tree endlessly high. At least two children halve
-    // the number of pages in every level.
+    // A branch page takes at least two children, so that each level halves the number of pages. Otherwise keys that
+    // fill whole pages would make the tree endlessly high.
     private readonly int _elementsMin = flags == BoltFormat.BranchFlag ? 2 : 1;
     private readonly ByteWriter _data = new(BoltFormat.PageBytes);
     private readonly List<(uint Flags, int KeyBytes, int ValueBytes, ulong Child)> _elements = [];
@@ -18,7 +18,6 @@ internal sealed class BoltPageBuilder(ushort flags)
 
     public bool IsEmpty => _elements.Count == 0;
 
-    /// <summary>The first key of the current page.</summary>
     public ReadOnlySpan<byte> FirstKey => IsEmpty ? default : _data.WrittenSpan[.._elements[0].KeyBytes];
 
     public bool HasRoomFor(int keyBytes, int valueBytes) =>

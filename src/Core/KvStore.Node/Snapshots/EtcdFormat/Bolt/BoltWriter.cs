@@ -4,9 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Writes a bbolt file from start to end, from sorted buckets with sorted keys. When a page is full, it is written and
-/// added to the page above it. So only one page per level is in memory. The first pages contain the position of the
-/// root, which is written last. So the caller must write the same keys twice, the first time only to get the layout.
+/// Writes a bbolt file from start to end, from sorted buckets with sorted keys. A full page is written and added to its
+/// parent, so only one page per level is in memory. The first pages name the root's position, which is known only at
+/// the end. So the caller must write the same keys twice, the first time only to get the layout.
 /// </summary>
 internal sealed class BoltWriter
 {
@@ -26,11 +26,9 @@ internal sealed class BoltWriter
         head.Clear();
         BoltFormat.WriteMeta(head, 0, layout);
         BoltFormat.WriteMeta(head[BoltFormat.PageBytes..], 1, layout);
-        // No page is free, so the list is empty.
         BoltFormat.WritePageHeader(head[(2 * BoltFormat.PageBytes)..], 2, BoltFormat.FreelistFlag, 0, 0);
     }
 
-    /// <summary>Starts a bucket. Buckets must be sorted by name.</summary>
     public void BeginBucket(ReadOnlySpan<byte> name)
     {
         Check.That(
@@ -73,7 +71,6 @@ internal sealed class BoltWriter
         _root.Add(_bucket, value, BoltFormat.BucketElement, child: 0);
     }
 
-    /// <summary>Writes the last page, which lists the buckets.</summary>
     public BoltLayout Finish()
     {
         Check.That(_levels is null, "the last bucket has ended");

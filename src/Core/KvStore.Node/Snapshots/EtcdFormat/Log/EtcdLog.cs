@@ -17,7 +17,10 @@ internal sealed class EtcdLog
 
     private readonly List<EtcdEntry> _entries = [];
 
-    /// <summary>With each snapshot: whether the entries of that moment belong to a log that it replaces.</summary>
+    /// <summary>
+    /// The snapshot records so far. EntriesAreStale: the entries read before the record belong to a log that the
+    /// snapshot replaces.
+    /// </summary>
     private readonly List<(EtcdSnapshot Snapshot, bool EntriesAreStale)> _snapshots = [];
 
     private readonly NeedsData _needsData;
@@ -26,7 +29,7 @@ internal sealed class EtcdLog
     private EtcdLog(NeedsData needsData) => _needsData = needsData;
 
     /// <summary>
-    /// Whether the caller needs the data of a normal entry. Most are in etcd's database already, and may fill
+    /// Whether the caller needs the data of a normal entry. Most entries are in etcd's database already, and may fill
     /// gigabytes.
     /// </summary>
     public delegate bool NeedsData(LogIndex index, ReadOnlySpan<byte> data);
@@ -43,7 +46,6 @@ internal sealed class EtcdLog
 
     public LogIndex LastIndex => Snapshot.Index + (ulong)_entries.Count;
 
-    /// <summary>True if the directory has a file of etcd's log.</summary>
     public static bool Exists(IFileSystem files, string directory)
     {
         foreach (var path in Segments(files, directory))
@@ -84,12 +86,10 @@ internal sealed class EtcdLog
         return paths;
     }
 
-    /// <param name="files">The disk.</param>
-    /// <param name="directory">The directory of the log.</param>
-    /// <param name="applied">
-    /// The last entry in etcd's database. It is committed, even if the log does not say so yet.
-    /// </param>
-    /// <param name="needsData">Chooses the entries whose data is kept.</param>
+    /// <summary>
+    /// Reads the log. <paramref name="applied"/> is the last entry in etcd's database, which is committed even if the
+    /// log does not say so yet.
+    /// </summary>
     public static EtcdLog Read(IFileSystem files, string directory, LogIndex applied, NeedsData needsData)
     {
         var log = new EtcdLog(needsData);
@@ -113,7 +113,6 @@ internal sealed class EtcdLog
         return log;
     }
 
-    /// <summary>Null if the index is before the snapshot or after the last entry.</summary>
     public Term? TermAt(LogIndex index) => index == Snapshot.Index ? Snapshot.Term : Find(index)?.Term;
 
     // No checksum covers the type of a record, so each record must also make sense as that type.
@@ -153,7 +152,8 @@ internal sealed class EtcdLog
     }
 
     /// <summary>
-    /// An entry replaces the one at its index and all later ones. After a snapshot from the leader, the index jumps.
+    /// Adds an entry, which replaces any entries at its index and later. After a snapshot from the leader, the index
+    /// may jump ahead.
     /// </summary>
     private bool TryAddEntry(EtcdMessage record)
     {
@@ -169,7 +169,6 @@ internal sealed class EtcdLog
             _entries.RemoveRange((int)(index - _entries[0].Index), (int)(_entries[^1].Index.Next - index));
         for (var i = 0; i < _snapshots.Count; i++)
         {
-            // The stale entries after that snapshot are replaced now.
             if (_snapshots[i].EntriesAreStale && index <= _snapshots[i].Snapshot.Index.Next)
                 _snapshots[i] = (_snapshots[i].Snapshot, false);
         }
@@ -203,8 +202,8 @@ internal sealed class EtcdLog
     }
 
     /// <summary>
-    /// Chooses the snapshot. etcd writes the record of a received one before the commit index; if it crashed between
-    /// them, the snapshot does not count.
+    /// Chooses the last committed snapshot, and checks the entries after it. etcd records a received snapshot before
+    /// the commit index; after a crash between the two, that snapshot does not count.
     /// </summary>
     /// <returns>What is missing, or null.</returns>
     private string? Finish(LogIndex applied)

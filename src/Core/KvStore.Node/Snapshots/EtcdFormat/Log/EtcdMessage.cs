@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Reads single fields of etcd's internal protobuf messages, which have no generated code here. The last of repeated
-/// fields counts.
+/// Reads single fields of etcd's internal protobuf messages, which have no generated code here. If a field occurs
+/// twice, the last value counts.
 /// </summary>
 internal readonly ref struct EtcdMessage
 {
@@ -12,7 +12,6 @@ internal readonly ref struct EtcdMessage
 
     private EtcdMessage(ReadOnlySpan<byte> encoded) => _encoded = encoded;
 
-    /// <summary>False if the bytes are not a sequence of valid fields.</summary>
     public static bool TryRead(ReadOnlySpan<byte> encoded, out EtcdMessage message)
     {
         message = new EtcdMessage(encoded);
@@ -25,7 +24,6 @@ internal readonly ref struct EtcdMessage
         return true;
     }
 
-    /// <summary>Zero if the field is missing.</summary>
     public ulong Number(int wanted)
     {
         var found = 0UL;
@@ -48,7 +46,6 @@ internal readonly ref struct EtcdMessage
         return found;
     }
 
-    /// <summary>Empty if the field is missing.</summary>
     public ReadOnlySpan<byte> Bytes(int wanted)
     {
         ReadOnlySpan<byte> found = default;

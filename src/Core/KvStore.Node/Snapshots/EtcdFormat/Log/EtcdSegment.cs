@@ -10,7 +10,8 @@ namespace KvStore.Node;
 /// </summary>
 /// <remarks>
 /// <code>
-/// frame   8 bytes little-endian: bits 0-55 the record's length; if bit 63 is set, bits 56-58 count the padding. Zero ends the file.
+/// frame   8 bytes little-endian: bits 0-55 the record's length; if bit 63 is set, bits 56-58 count the padding.
+///         Zero ends the file.
 /// record  protobuf: type (1), checksum (2), data (3); then the padding, to a multiple of 8 bytes
 /// </code>
 /// One CRC-32C runs over the data of all records, across files. The first record of a file carries it over.
@@ -22,10 +23,12 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
     /// <summary>A disk writes this many bytes entirely or not at all. etcd assumes the same.</summary>
     private const int SectorBytes = 512;
 
-    /// <summary>Large enough to make reads cheap. The buffer grows for a larger record.</summary>
+    /// <summary>The size of one read from the file. The buffer grows for a larger record.</summary>
     private const int ReadBytes = 1 << 20;
 
-    /// <summary>Type, checksum and the length of the data, each with its tag.</summary>
+    /// <summary>
+    /// The most bytes before a record's data: type, checksum and data length, each with its protobuf tag.
+    /// </summary>
     private const int RecordHeadBytesMax = 2 + 6 + 6;
 
     private readonly long _length = file.Length;
@@ -35,10 +38,12 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
     private long _offset;
     private long _next;
 
-    /// <summary>The checksum of all data so far.</summary>
     public uint Checksum { get; private set; }
 
-    /// <summary>True if the file begins like one of etcd. KvStore's own segments have the same names.</summary>
+    /// <summary>
+    /// True if the file begins like a log segment of etcd. The name cannot tell, because KvStore's segments have the
+    /// same names.
+    /// </summary>
     public static bool IsOfEtcd(IFile file)
     {
         Span<byte> head = stackalloc byte[FrameBytes + 2];
@@ -60,8 +65,8 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
             _length - _offset < FrameBytes ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(At(_offset, FrameBytes));
         if (frame == 0)
         {
-            // etcd ends at any zero. But if the rest of its sector was written, the zero is damage, and later records
-            // would be lost.
+            // etcd takes any zero length for the end of the log. But if the rest of the sector has data, the zero is
+            // damage, and stopping would lose later records.
             var rest = At(_offset, (int)Math.Min(SectorBytes - (_offset % SectorBytes), _length - _offset));
             var isEnd = _offset > 0 && (rest.Length < FrameBytes || !rest.ContainsAnyExcept((byte)0));
             return isEnd ? false : throw Damaged("a record has no length");
@@ -86,7 +91,6 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
         return isTorn ? false : throw Damaged("a record is incomplete, or its checksum does not match");
     }
 
-    /// <summary>The error for the last record that was read.</summary>
     public StorageException Damaged(string what) =>
         new(StorageFailure.Corrupt, $"the log is damaged: {path}, offset {_offset}: {what}");
 
@@ -104,7 +108,8 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
     }
 
     /// <summary>
-    /// The file is filled with zeros in advance, so a sector that a crash kept from being written has only zeros.
+    /// True if the record has a sector of only zeros. etcd fills the file with zeros in advance, so that is how a torn
+    /// write looks.
     /// </summary>
     private bool HasUnwrittenSector(ReadOnlySpan<byte> record)
     {
@@ -121,8 +126,8 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
     }
 
     /// <summary>
-    /// True if the record itself has another length than its frame. No checksum covers the frame. With a damaged length
-    /// it reaches into the zeros at the end, and etcd takes it for a torn write and drops all later records.
+    /// True if the record's own fields imply another length than its frame, which no checksum covers. A damaged length
+    /// can reach into the zeros at the file's end; etcd takes that for a torn write and drops all later records.
     /// </summary>
     private static bool HasOtherLength(ReadOnlySpan<byte> record, long length)
     {
@@ -139,7 +144,7 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
         }
 
         var headBytes = head.Length - rest.Length;
-        // A number that ends with a zero was cut by an unwritten sector.
+        // A varint that ends with a zero byte was cut off by an unwritten sector, so its value proves nothing.
         return head[headBytes - 1] != 0 && (ulong)headBytes + dataBytes != (ulong)length;
     }
 
@@ -164,18 +169,18 @@ internal enum EtcdRecordKind
 {
     None = 0,
 
-    /// <summary>Member ID (1), cluster ID (2).</summary>
+    /// <summary>Protobuf fields: member ID (1), cluster ID (2).</summary>
     Metadata = 1,
 
-    /// <summary>Type (1), term (2), index (3), data (4).</summary>
+    /// <summary>Protobuf fields: type (1), term (2), index (3), data (4).</summary>
     Entry = 2,
 
-    /// <summary>Term (1), vote (2), commit index (3).</summary>
+    /// <summary>Protobuf fields: term (1), vote (2), commit index (3).</summary>
     HardState = 3,
 
     /// <summary>No data; the first record of each file.</summary>
     Checksum = 4,
 
-    /// <summary>Index (1), term (2), and a message (3) with voters (1) and learners (2).</summary>
+    /// <summary>Protobuf fields: index (1), term (2), and a message (3) with voters (1) and learners (2).</summary>
     Snapshot = 5,
 }
