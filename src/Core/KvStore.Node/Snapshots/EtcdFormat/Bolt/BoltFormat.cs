@@ -8,10 +8,15 @@ namespace KvStore.Node;
 /// </summary>
 /// <remarks>
 /// <code>
-/// page    id(8) flags(2) count(2) overflow(4) · elements · keys and values        overflow: further pages that belong to it
-/// branch  position(4) keyBytes(4) child(8)                                        position: from the element's own beginning
-/// leaf    flags(4) position(4) keyBytes(4) valueBytes(4)                          flags 1: the value is a bucket
-/// bucket  root(8) sequence(8)                                                     root 0: its only leaf page follows inline
+/// page    id(8) flags(2) count(2) overflow(4) · elements · keys and values
+///         overflow: further pages that belong to it
+/// branch  position(4) keyBytes(4) child(8)
+///         position: from the element's own beginning
+/// leaf    flags(4) position(4) keyBytes(4) valueBytes(4)
+///
+///         flags 1: the value is a bucket
+/// bucket  root(8) sequence(8)
+///         root 0: its only leaf page follows inline
 /// meta    magic(4) version(4) pageBytes(4) flags(4) root(8) sequence(8) freelist(8) pages(8) txid(8) sum(8)
 /// </code>
 /// Pages 0 and 1 are meta pages; the valid one with the higher transaction id is used. The sum is the FNV-1a hash of
