@@ -79,15 +79,13 @@ public sealed class LeaderlessCallTests
     [Fact]
     public async Task WatchAfterALongElection_IsNotEndedWithThoseOfBefore()
     {
-        var looks = new LooksWhenTold();
-        await using var host = await ApiHost.StartAsync(
-            new ApiOptions { Time = looks, TickInterval = LooksWhenTold.Period / 10 }
-        );
+        var time = new FakeTimeProvider();
+        var options = new ApiOptions { Time = time };
+        await using var host = await ApiHost.StartAsync(options);
         using var before = await WatchAsync(host);
         var leader = host.Member.Status;
         LoseLeader(host, host.Member.Now);
-        for (var i = 0; i < 3; i++)
-            looks.Look();
+        time.Advance(3 * options.ElectionTimeout);
         var ended = (
             await Awaiting(async () => await before.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()
         ).Which;
@@ -118,25 +116,5 @@ public sealed class LeaderlessCallTests
         );
         (await watch.MoveNextAsync()).Should().BeTrue();
         return watch;
-    }
-
-    /// <summary>
-    /// The monitor of the leader, the only one with a period of an election timeout, looks when the test says so.
-    /// </summary>
-    private sealed class LooksWhenTold : TimeProvider
-    {
-        public static readonly TimeSpan Period = TimeSpan.FromSeconds(1.3);
-
-        private Action? _look;
-
-        public void Look() => _look!();
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            if (period != Period)
-                return base.CreateTimer(callback, state, dueTime, period);
-            _look = () => callback(state);
-            return base.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        }
     }
 }

@@ -57,7 +57,7 @@ public sealed class PendingCallsTests
     [Fact]
     public async Task Call_ThatWasProlonged_EndsWithItsReplyOrWithTheMember()
     {
-        var time = new MovedTime();
+        var time = new FakeTimeProvider();
         using var calls = new PendingCalls(new ApiOptions { Time = time });
         var answered = calls.Begin(new RequestId(1));
         var stopped = calls.Begin(new RequestId(2));

@@ -1,6 +1,5 @@
 using KvStore.Node;
 using KvStore.Primitives;
-using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -9,7 +8,7 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class TimeoutTextTests : IAsyncLifetime
 {
-    private readonly MovedTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     private ApiHost _host = null!;
 

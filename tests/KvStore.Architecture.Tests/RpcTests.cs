@@ -22,7 +22,7 @@ public sealed class RpcTests : IDisposable
 
     public RpcTests()
     {
-        var options = new ApiOptions { Time = new StandingTime() };
+        var options = new ApiOptions { Time = new FakeTimeProvider() };
         _calls = new PendingCalls(options);
         _tokens = new SimpleTokens(options.Time, TimeSpan.FromMinutes(5));
         var security = new CallerSecurity
@@ -76,12 +76,5 @@ public sealed class RpcTests : IDisposable
     {
         protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) =>
             throw new InvalidOperationException($"nobody answers {targetMethod?.Name}");
-    }
-
-    /// <summary>No timer fires: nobody would answer what it asks.</summary>
-    private sealed class StandingTime : TimeProvider
-    {
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            base.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 }

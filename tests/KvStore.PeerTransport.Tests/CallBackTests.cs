@@ -37,7 +37,7 @@ public sealed class CallBackTests : IAsyncDisposable
         await UntilConnectedAsync();
         var frame = new byte[length];
         new Random(1).NextBytes(frame);
-        await UntilAsync(() => Open.Network.TrySend(Closed.Id, channel, frame) && !Closed.Inbox.IsEmpty(channel));
+        await Until.TrueAsync(() => Open.Network.TrySend(Closed.Id, channel, frame) && !Closed.Inbox.IsEmpty(channel), Patience);
         var (from, arrived) = await Closed.Inbox.NextAsync(channel);
         (from, arrived.AsSpan().SequenceEqual(frame)).Should().Be((Open.Id, true));
         Closed.Network.FeaturesOf(Open.Id).Should().Be(PeerFeatures.All);
@@ -51,7 +51,7 @@ public sealed class CallBackTests : IAsyncDisposable
         Open.Network.Counters.Single().IsOneWay.Should().BeTrue();
         (await _told.Task.WaitAsync(Patience)).Should().Be(Open.Id);
         _gateOfOpen.Name = "newer";
-        await UntilAsync(() => _gateOfClosed.LastAdmitted == "newer");
+        await Until.TrueAsync(() => _gateOfClosed.LastAdmitted == "newer", Patience);
     }
 
     [Fact]
@@ -143,9 +143,8 @@ public sealed class CallBackTests : IAsyncDisposable
         await begun.Task.WaitAsync(Patience);
         await Closed.Network.DisposeAsync();
         (await hanging.WaitAsync(Patience)).Code.Should().Be(StatusCode.Unavailable);
-        await UntilAsync(() =>
-            Open.Network.ConnectedFor(Closed.Id) is null && !Open.Network.Counters.Single().IsOneWay
-        );
+        await Until.TrueAsync(() =>
+            Open.Network.ConnectedFor(Closed.Id) is null && !Open.Network.Counters.Single().IsOneWay, Patience);
     }
 
     /// <summary>The receiver is slow, so the called-back connection is full of frames when the port opens.</summary>
@@ -165,11 +164,11 @@ public sealed class CallBackTests : IAsyncDisposable
 
         Send(3000);
         await using var port = await Closed.ListenAtAsync(_closedPort);
-        await UntilAsync(() =>
+        await Until.TrueAsync(() =>
         {
             Send(20);
             return _twoWay.Task.IsCompleted && Open.CalledBackStreams == 0;
-        });
+        }, Patience);
         Send(20);
         for (var expected = 0; expected < sent; expected++)
             BitConverter
@@ -186,11 +185,11 @@ public sealed class CallBackTests : IAsyncDisposable
     {
         _gateOfClosed.Refuses = true;
         await StartAsync();
-        await UntilAsync(() =>
+        await Until.TrueAsync(() =>
         {
             Open.Network.TrySend(Closed.Id, PeerChannel.Log, new byte[1]);
             return _gateOfClosed.Refusals > 10;
-        });
+        }, Patience);
         (Open.Network.ConnectedFor(Closed.Id), Closed.Inbox.IsEmpty(PeerChannel.Log), _oneWay.Task.IsCompleted)
             .Should()
             .Be((null, true, false));
@@ -205,7 +204,7 @@ public sealed class CallBackTests : IAsyncDisposable
         // Only this stream has no connection yet. It drops its frames when the attempt has failed.
         var dropped = Open.Network.Counters.Single().FramesDropped;
         Open.Network.TrySend(Closed.Id, PeerChannel.Snapshot, new byte[1]).Should().BeTrue();
-        await UntilAsync(() => Open.Network.Counters.Single().FramesDropped > dropped);
+        await Until.TrueAsync(() => Open.Network.Counters.Single().FramesDropped > dropped, Patience);
         Closed.Inbox.IsEmpty(PeerChannel.Snapshot).Should().BeTrue();
     }
 
@@ -229,7 +228,7 @@ public sealed class CallBackTests : IAsyncDisposable
             head += (char)older.GetStream().ReadByte();
 
         var failures = open.Network.Counters.Single().SendFailures;
-        await UntilAsync(() => open.Network.Counters.Single().SendFailures > failures + 10);
+        await Until.TrueAsync(() => open.Network.Counters.Single().SendFailures > failures + 10, Patience);
         older.Available.Should().Be(0);
     }
 
@@ -274,9 +273,8 @@ public sealed class CallBackTests : IAsyncDisposable
     }
 
     private Task UntilConnectedAsync() =>
-        UntilAsync(() =>
-            _oneWay.Task.IsCompleted && Open.CalledBackStreams == 2 && Open.Network.ConnectedFor(Closed.Id) is not null
-        );
+        Until.TrueAsync(() =>
+            _oneWay.Task.IsCompleted && Open.CalledBackStreams == 2 && Open.Network.ConnectedFor(Closed.Id) is not null, Patience);
 
     private async Task<GrpcStatus> FailureOfAsync(
         string method,
@@ -293,14 +291,6 @@ public sealed class CallBackTests : IAsyncDisposable
         )
             .Which
             .Status;
-
-    private static async Task UntilAsync(Func<bool> isReached)
-    {
-        using var late = new CancellationTokenSource(Patience);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
-        while (!isReached())
-            await poll.WaitForNextTickAsync(late.Token);
-    }
 
     private sealed class Gate(string name) : IPeerGate
     {

@@ -6,7 +6,7 @@ public sealed class ProxyCacheTests(Members members)
     [Theory, InlineData(Ours), InlineData(Etcd)]
     public async Task SerializableRead_IsCachedUntilItIsOldOrReadLinearizably(string server)
     {
-        var (member, time) = (await members.EndpointAsync(server), new MovedTime());
+        var (member, time) = (await members.EndpointAsync(server), new FakeTimeWithRealTimers());
         await using var proxy = await RunningProxy.GrpcAsync(member, options => options with { Time = time });
         using var direct = new TestClient(member);
         Task<string> ReadAsync() => proxy.Client.GetAsync("cached", serializable: true);
@@ -115,7 +115,7 @@ public sealed class ProxyCacheTests(Members members)
                 OnWarning = (_, _) => { },
                 CacheEntriesMax = 20,
                 CacheBytesMax = 1600,
-                Time = new MovedTime(),
+                Time = new FakeTimeWithRealTimers(),
             }
         );
 

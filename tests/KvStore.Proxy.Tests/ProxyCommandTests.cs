@@ -34,7 +34,7 @@ public sealed class ProxyCommandTests(Members members)
                 [.. CtlWords.At(address), "watch", command, $"--rev={start}"]
             );
             await EtcdctlAsync(address, "put", command, "second");
-            await UntilAsync(() => Task.FromResult(watch.Output == $"PUT\n{command}\nfirst\nPUT\n{command}\nsecond\n"));
+            await Until.TrueAsync(() => watch.Output == $"PUT\n{command}\nfirst\nPUT\n{command}\nsecond\n");
             (await EtcdctlAsync(address, "lease", "keep-alive", "--once", $"{await client.GrantAsync():x}"))
                 .Should()
                 .Contain("TTL(600)");
@@ -63,7 +63,7 @@ public sealed class ProxyCommandTests(Members members)
         await client.CallAsync(Paths.Lock, new LockRequest { Name = Bytes("stop"), Lease = await client.GrantAsync() });
         await watches.CreateAsync("untouched");
         var waiting = client.CallAsync(Paths.Lock, new LockRequest { Name = Bytes("stop"), Lease = lease });
-        await UntilAsync(async () => (await client.GetAsync($"stop/{lease:x}")).Length > 0);
+        await Until.TrueAsync(async () => (await client.GetAsync($"stop/{lease:x}")).Length > 0);
 
         proxy.Signal(ChildProcess.SignalInterrupt);
 
@@ -71,9 +71,8 @@ public sealed class ProxyCommandTests(Members members)
             (await StatusOfAsync(call)).Should().Be(_stopped);
         await proxy.WaitForExitAsync(Patience);
         proxy.ExitCode.Should().Be(0, proxy.Errors);
-        await UntilAsync(async () =>
-            (await EtcdctlAsync(await members.EndpointAsync(Ours), "get", $"stop/{lease:x}")).Length == 0
-        );
+        await Until.TrueAsync(async () =>
+            (await EtcdctlAsync(await members.EndpointAsync(Ours), "get", $"stop/{lease:x}")).Length == 0);
     }
 
     /// <summary>The test holds the connection to the member until the proxy is stopping.</summary>
@@ -144,9 +143,8 @@ public sealed class ProxyCommandTests(Members members)
         foreach (var address in new[] { proxy.Address, further })
         {
             foreach (var path in new[] { "/health", "/proxy/health" })
-                await UntilAsync(async () =>
-                    await PageAsync(address, path) == (HttpStatusCode.OK, """{"health":"true","reason":""}""")
-                );
+                await Until.TrueAsync(async () =>
+                    await PageAsync(address, path) == (HttpStatusCode.OK, """{"health":"true","reason":""}"""));
             (await MetricAsync(address, "/metrics", "etcd_server_has_leader")).Should().Be(1);
             (await MetricAsync(address, "/proxy/metrics", "etcd_grpc_proxy_cache_keys_total")).Should().Be(0);
             (await PageAsync(address, "/other")).Status.Should().Be(HttpStatusCode.NotFound);
@@ -158,9 +156,8 @@ public sealed class ProxyCommandTests(Members members)
     {
         await using var proxy = await RunningProxy.GrpcAsync($"{FreeAddress()},{await members.EndpointAsync(Ours)}");
 
-        await UntilAsync(async () =>
-            await proxy.Client.PutAsync("logged") > 0 && proxy.Log.Contains("cannot connect to a member")
-        );
+        await Until.TrueAsync(async () =>
+            await proxy.Client.PutAsync("logged") > 0 && proxy.Log.Contains("cannot connect to a member"));
 
         proxy.Log.Should().Contain("cannot connect to a member");
     }
@@ -281,9 +278,8 @@ public sealed class ProxyCommandTests(Members members)
             [command, "--endpoints", FreeAddress(), unusedFlag, "start", "stray", "--listen-addr=" + address]
         );
 
-        await UntilAsync(() =>
-            Task.FromResult(proxy.HasExited || proxy.Errors.Contains(address, StringComparison.Ordinal))
-        );
+        await Until.TrueAsync(() =>
+            proxy.HasExited || proxy.Errors.Contains(address, StringComparison.Ordinal));
 
         proxy.HasExited.Should().BeFalse(proxy.Errors);
         proxy.Errors.Should().Contain("ignoring the argument").And.Contain("stray");
@@ -362,9 +358,8 @@ public sealed class ProxyCommandTests(Members members)
             Checkout.Server,
             [command, "start", "--listen-addr", address, "--endpoints", endpoints]
         );
-        await UntilAsync(() =>
-            Task.FromResult(proxy.HasExited || proxy.Errors.Contains(address, StringComparison.Ordinal))
-        );
+        await Until.TrueAsync(() =>
+            proxy.HasExited || proxy.Errors.Contains(address, StringComparison.Ordinal));
         proxy.HasExited.Should().BeFalse(proxy.Errors);
         return proxy;
     }

@@ -19,7 +19,7 @@ public sealed class ProxyFailoverTests
             second = cluster[1],
             third = cluster[2];
         Array.ForEach(cluster, member => member.Start());
-        await Task.WhenAll(cluster.Select(member => UntilAsync(member.IsHealthyAsync)));
+        await Task.WhenAll(cluster.Select(member => Until.TrueAsync(member.IsHealthyAsync)));
         await using var proxy = await RunningProxy.GrpcAsync(
             first.Endpoint,
             options => options with { LeaderSearchTime = TimeSpan.Zero },
@@ -38,7 +38,7 @@ public sealed class ProxyFailoverTests
         });
         await UntilRenewedAsync(proxy, 600);
         var answering = new HashSet<ulong>();
-        await UntilAsync(async () =>
+        await Until.TrueAsync(async () =>
         {
             // A member is unavailable during an election, which a busy machine may cause.
             var status = proxy.Client.CallAsync(
@@ -53,7 +53,7 @@ public sealed class ProxyFailoverTests
 
         var writing = StatusOfAsync(Task.WhenAll(Enumerable.Range(0, 20).Select(_ => proxy.Client.PutAsync("key"))));
         await first.KillAsync();
-        await UntilAsync(third.IsHealthyAsync);
+        await Until.TrueAsync(third.IsHealthyAsync);
         var last = 0L;
         await UntilDoneAsync(async () => last = await proxy.Client.PutAsync("key"));
 
@@ -100,7 +100,7 @@ public sealed class ProxyFailoverTests
     private static async Task<long> UntilRenewedAsync(RunningProxy proxy, params long[] expected)
     {
         var ttl = 0L;
-        await UntilAsync(async () =>
+        await Until.TrueAsync(async () =>
         {
             using var stream = proxy.Client.KeepAlives();
             var renewal = stream.RenewAsync(7);
@@ -126,5 +126,5 @@ public sealed class ProxyFailoverTests
         (await PageAsync(proxy.Address, "/health")).Status.Should().Be(HttpStatusCode.ServiceUnavailable);
     }
 
-    private static Task UntilDoneAsync(Func<Task> call) => UntilAsync(async () => (await StatusOfAsync(call())).IsOK);
+    private static Task UntilDoneAsync(Func<Task> call) => Until.TrueAsync(async () => (await StatusOfAsync(call())).IsOK);
 }

@@ -61,10 +61,10 @@ public sealed class ProxyLeaseTests(Members members)
         await first.Client.PutAsync("proxies/not-json", "{");
         await first.Client.PutAsync("proxies/other-json", "[1]");
 
-        await UntilAsync(async () => (await ListAsync(first)).SetEquals([first.Address, second.Address]));
+        await Until.TrueAsync(async () => (await ListAsync(first)).SetEquals([first.Address, second.Address]));
         await second.StopAsync();
 
-        await UntilAsync(async () => (await ListAsync(first)).SetEquals([first.Address]));
+        await Until.TrueAsync(async () => (await ListAsync(first)).SetEquals([first.Address]));
     }
 
     [Fact]
@@ -88,14 +88,13 @@ public sealed class ProxyLeaseTests(Members members)
                 .Kvs.SingleOrDefault()
                 ?.Lease
             ?? 0;
-        await UntilAsync(async () =>
+        await Until.TrueAsync(async () =>
             (
                 await StatusOfAsync(
                     proxy.Client.CallAsync(Paths.LeaseRevoke, new LeaseRevokeRequest { ID = await LeaseAsync() })
                 )
-            ).IsOK
-        );
-        await UntilAsync(async () => await LeaseAsync() != 0);
+            ).IsOK);
+        await Until.TrueAsync(async () => await LeaseAsync() != 0);
 
         var theirs = FreeAddress();
         using var etcd = ChildProcess.Start(
@@ -114,10 +113,9 @@ public sealed class ProxyLeaseTests(Members members)
             ]
         );
 
-        await UntilAsync(async () => (await ListAsync(proxy)).Contains(theirs));
-        await UntilAsync(async () =>
-            (await EtcdctlAsync(theirs, "member", "list")).Contains(proxy.Address, StringComparison.Ordinal)
-        );
+        await Until.TrueAsync(async () => (await ListAsync(proxy)).Contains(theirs));
+        await Until.TrueAsync(async () =>
+            (await EtcdctlAsync(theirs, "member", "list")).Contains(proxy.Address, StringComparison.Ordinal));
     }
 
     private static async Task<HashSet<string>> ListAsync(RunningProxy proxy) =>

@@ -45,7 +45,7 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
 
         (await proxy.MetricAsync("etcd_grpc_proxy_watchers_coalescing_total")).Should().Be(1);
         (await EtcdctlAsync(proxy.Address, "--user=reader:reader", "get", "secret")).Should().Be("secret\n1\n");
-        await UntilAsync(async () => (await PageAsync(proxy.Address, "/health")).Status == HttpStatusCode.OK);
+        await Until.TrueAsync(async () => (await PageAsync(proxy.Address, "/health")).Status == HttpStatusCode.OK);
         await EtcdctlAsync(proxy.Address, "--user=root:root", "user", "revoke-role", "reader", "reader");
         (await StatusOfAsync(reader.GetAsync("secret", serializable: true))).Message.Should().Be(Denied);
 

@@ -64,7 +64,7 @@ public sealed class ProxySilenceTests(Members members)
         using var first = new GrpcChannel(gateway.Address);
         _ = first.UnaryAsync(Paths.HealthCheck, default);
 
-        await UntilAsync(() => Task.FromResult(gateway.Log.Contains("deactivated endpoint")));
+        await Until.TrueAsync(() => gateway.Log.Contains("deactivated endpoint"));
 
         for (var i = 0; i < 2; i++)
         {

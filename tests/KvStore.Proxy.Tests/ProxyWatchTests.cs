@@ -25,7 +25,7 @@ public sealed class ProxyWatchTests(Members members)
             written.AddRange(await writing);
         }
 
-        await UntilAsync(async () =>
+        await Until.TrueAsync(async () =>
         {
             written.Add(await proxy.Client.PutAsync("merged"));
             return await proxy.MetricAsync("etcd_grpc_proxy_watchers_coalescing_total") == watchers.Count - 1;
@@ -147,7 +147,7 @@ public sealed class ProxyWatchTests(Members members)
         }
 
         await proxy.UntilMetricAsync("kvstore_proxy_watchers_paused", 1);
-        await UntilAsync(async () => await proxy.MetricAsync("kvstore_proxy_watch_waiting_bytes") < 4 * ValueBytes);
+        await Until.TrueAsync(async () => await proxy.MetricAsync("kvstore_proxy_watch_waiting_bytes") < 4 * ValueBytes);
         (await slow.ReadUpToAsync(written[^1])).Should().Equal(written);
         await proxy.UntilMetricAsync("etcd_grpc_proxy_watchers_coalescing_total", 1);
     }
@@ -222,12 +222,12 @@ public sealed class ProxyWatchTests(Members members)
 
         await stream.SendAsync(new WatchRequest { CreateRequest = new() });
 
-        await UntilAsync(() => Task.FromResult(proxy.Log.Contains("cannot create a watch at a member")));
+        await Until.TrueAsync(() => proxy.Log.Contains("cannot create a watch at a member"));
     }
 
     /// <summary>A watcher pauses only when a further response comes for it.</summary>
     private static Task UntilPausedAsync(RunningProxy proxy, Func<Task> write) =>
-        UntilAsync(async () =>
+        Until.TrueAsync(async () =>
         {
             await write();
             return await proxy.MetricAsync("kvstore_proxy_watchers_paused") == 1;

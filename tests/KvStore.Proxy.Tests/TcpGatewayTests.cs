@@ -13,7 +13,7 @@ public sealed class TcpGatewayTests
         ProxyTarget heavy = new(EndpointName.Parse("heavy:1"), 1, 3),
             light = new(EndpointName.Parse("light:1"), 1, 1),
             spare = new(EndpointName.Parse("spare:1"), 2);
-        var time = new MovedTime();
+        var time = new FakeTimeProvider();
         var targets = new GatewayTargets([spare, heavy, light], TimeSpan.FromMinutes(1), time);
         List<ProxyTarget> Four() => [.. Enumerable.Range(0, 4).Select(_ => targets.InTurn()[0])];
 

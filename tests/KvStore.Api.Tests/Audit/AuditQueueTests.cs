@@ -1,4 +1,5 @@
 using System.Text;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -13,7 +14,7 @@ public sealed class AuditQueueTests
         (await audit.TakeAsync()).Should().Equal("'event':'start'");
         audit.IsFull = true;
         audit.Queue.Add(Line(0));
-        await MemoryTrail.UntilAsync(() => audit.Queue.Counts.IsBehind);
+        await Until.TrueAsync(() => audit.Queue.Counts.IsBehind);
         for (var i = 1; i < 25; i++)
             audit.Queue.Add(Line(i));
         audit.Queue.TryAdmit().Should().BeTrue();
@@ -22,7 +23,7 @@ public sealed class AuditQueueTests
             .Be(new AuditCounts(Written: 1, Dropped: 15, Refused: 0, QueuedBytes: 10 * LineBytes, IsBehind: true));
 
         audit.IsFull = false;
-        await MemoryTrail.UntilAsync(() => audit.Queue.Counts.Written == 12);
+        await Until.TrueAsync(() => audit.Queue.Counts.Written == 12);
         (await audit.TakeAsync())
             .Should()
             .Equal([.. Enumerable.Range(0, 10).Select(Text), "'event':'gap','dropped':15,'refused':0"]);
@@ -33,7 +34,7 @@ public sealed class AuditQueueTests
     [InlineData(10, 0)]
     public async Task HangingDisk_BlocksNoCaller_AndRefusesByTimeOrBySize(int lines, int seconds)
     {
-        var (time, disk) = (new ManualTime(), new TaskCompletionSource());
+        var (time, disk) = (new FakeTimeProvider(), new TaskCompletionSource());
         using var audit = new MemoryTrail(
             MemoryTrail.Usual with
             {
@@ -53,7 +54,7 @@ public sealed class AuditQueueTests
         audit.Queue.TryAdmit().Should().BeFalse();
 
         disk.SetResult();
-        await MemoryTrail.UntilAsync(() => audit.Queue.Counts.Written == lines + 2);
+        await Until.TrueAsync(() => audit.Queue.Counts.Written == lines + 2);
         (await audit.TakeAsync())
             .Should()
             .Equal([.. Enumerable.Range(0, lines).Select(Text), "'event':'gap','dropped':0,'refused':1"]);

@@ -9,6 +9,7 @@ using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Lock;
 using KvStore.Protocol.PrefixLimits;
 using KvStore.StateMachine;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -140,14 +141,14 @@ public sealed class AuditTrailTests
         using var audit = new MemoryTrail(MemoryTrail.Usual);
         var options = new ApiOptions
         {
-            Time = new ManualTime(),
+            Time = new FakeTimeProvider(),
             PausedRefusalBytesMax = 0,
             Audit = audit.Trail,
         };
         var calls = new PendingCalls(options);
         var member = new SingleNode(calls, null, audit.Trail);
         await using var host = await ApiHost.ServeAsync(member, calls, options);
-        await MemoryTrail.UntilAsync(() => member.Node.Status.IsLeader);
+        await Until.TrueAsync(() => member.Node.Status.IsLeader);
         await host.CallAsync<LimitSetResponse>(
             "/kvstore.limits.Limits/LimitSet",
             new LimitSetRequest { Prefix = Key("a"), Bytes = 1 }
@@ -224,7 +225,7 @@ public sealed class AuditTrailTests
         await audit.TakeAsync();
         audit.IsFull = true;
         await CallAsync(host, "root", "KV/Put", Put("a").RequestPut);
-        await MemoryTrail.UntilAsync(() => audit.Queue.Counts.IsBehind);
+        await Until.TrueAsync(() => audit.Queue.Counts.IsBehind);
         var refusal = KvStoreErrors.AuditLogBehind;
         (await host.RefusalAsync("root", "KV/Put", Put("b").RequestPut)).Should().Be(refusal.ToString());
         (await host.RefusalAsync("root", "KV/Range", new RangeRequest { Key = Key("k/9") }))
@@ -248,7 +249,7 @@ public sealed class AuditTrailTests
             .Equal("kvstore: stalled: the audit log cannot be written");
 
         audit.IsFull = false;
-        await MemoryTrail.UntilAsync(() => !audit.Queue.Counts.IsBehind);
+        await Until.TrueAsync(() => !audit.Queue.Counts.IsBehind);
         await CallAsync(host, "root", "KV/Put", Put("c").RequestPut);
         (await audit.TakeAsync())
             .Should()
@@ -268,7 +269,7 @@ public sealed class AuditTrailTests
         await audit.TakeAsync();
         audit.IsFull = true;
         await CallAsync(host, "root", "KV/Put", Put("a").RequestPut);
-        await MemoryTrail.UntilAsync(() => audit.Queue.Counts.IsBehind);
+        await Until.TrueAsync(() => audit.Queue.Counts.IsBehind);
         await host.LogInAsync("root");
         (
             await host.OutcomeAsync(
@@ -298,14 +299,14 @@ public sealed class AuditTrailTests
         using var audit = new MemoryTrail(MemoryTrail.Usual);
         var options = new ApiOptions
         {
-            Time = new ManualTime(),
+            Time = new FakeTimeProvider(),
             QuotaBytes = 1,
             Audit = audit.Trail,
         };
         var calls = new PendingCalls(options);
         var member = new SingleNode(calls, null, audit.Trail);
         await using var host = await ApiHost.ServeAsync(member, calls, options);
-        await MemoryTrail.UntilAsync(() => member.Node.Status.IsLeader);
+        await Until.TrueAsync(() => member.Node.Status.IsLeader);
         await host.RefusalAsync("KV/Put", Put("a").RequestPut);
         (await audit.TakeAsync())
             .Should()
@@ -320,7 +321,7 @@ public sealed class AuditTrailTests
     public async Task CallThatEndsBeforeItIsApplied_IsPending_AndIsResolvedWhileItIsRemembered()
     {
         using var audit = new MemoryTrail(MemoryTrail.Usual with { AbandonedCallsMax = 1 });
-        var options = new ApiOptions { Time = new ManualTime(), Audit = audit.Trail };
+        var options = new ApiOptions { Time = new FakeTimeProvider(), Audit = audit.Trail };
         var calls = new PendingCalls(options);
         await using var host = await ApiHost.ServeAsync(new InstantNode(calls) { HoldsReplies = true }, calls, options);
         var ids = new RequestIds(host.Member.Status.Self, entropy: 1);

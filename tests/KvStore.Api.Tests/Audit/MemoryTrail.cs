@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -13,7 +14,7 @@ internal sealed partial class MemoryTrail : IAuditFile, IDisposable
         Member = "m",
         Policy = new AuditPolicy(["k/"u8.ToArray()]),
         RefusesCalls = false,
-        Time = new ManualTime(),
+        Time = new FakeTimeProvider(),
         RetryInterval = TimeSpan.FromMilliseconds(5),
         StopTime = TimeSpan.FromMinutes(1),
     };
@@ -40,18 +41,10 @@ internal sealed partial class MemoryTrail : IAuditFile, IDisposable
 
     public Task Hangs => _hangs.Task;
 
-    public static async Task UntilAsync(Func<bool> holds)
-    {
-        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(2));
-        while (!holds())
-            await poll.WaitForNextTickAsync(patience.Token);
-    }
-
     /// <summary>The lines since the last call, without the fields that differ between runs, and with ' for ".</summary>
     public async Task<List<string>> TakeAsync()
     {
-        await UntilAsync(() => Queue.Counts.QueuedBytes == 0);
+        await Until.TrueAsync(() => Queue.Counts.QueuedBytes == 0);
         var taken = new List<string>();
         while (_lines.TryDequeue(out var line))
         {

@@ -9,7 +9,7 @@ namespace KvStore.Api.Tests;
 public sealed class JwtTokensTests
 {
     private static readonly AuthRevision Current = new(7);
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     [Theory]
     [InlineData("RS256")]

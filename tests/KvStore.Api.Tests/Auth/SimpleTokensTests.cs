@@ -5,7 +5,7 @@ namespace KvStore.Api.Tests;
 public sealed class SimpleTokensTests
 {
     private static readonly AuthRevision Current = new(7);
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     [Fact]
     public void Token_LivesAsLongAsItIsUsed()
@@ -19,7 +19,8 @@ public sealed class SimpleTokensTests
             caller.Should().Be(new Caller("a", Current));
         }
 
-        _time.Advance(TimeSpan.FromSeconds(301));
+        // AdjustTime fires no timer, so the token must be refused even before a sweep has removed it.
+        _time.AdjustTime(_time.GetUtcNow().AddSeconds(301));
         tokens.TryIdentify("t.1", Current, out _).Should().BeFalse();
     }
 

@@ -1,5 +1,6 @@
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Memberships;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -15,7 +16,7 @@ public sealed class AddedMemberTests
     [InlineData(true)]
     public async Task Member_RemovedAndAddedAgainAtOnce_GetsANewId(bool joins)
     {
-        var options = new ApiOptions { Time = new StoppedWallClock(), TickInterval = TimeSpan.FromMilliseconds(10) };
+        var options = new ApiOptions { Time = new FakeTimeWithRealTimers(), TickInterval = TimeSpan.FromMilliseconds(10) };
         var calls = new PendingCalls(options);
         await using var host = await ApiHost.ServeAsync(new SingleNode(calls), calls, options);
         await host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("first", "call"));
@@ -44,10 +45,5 @@ public sealed class AddedMemberTests
         }
 
         ids.Should().OnlyHaveUniqueItems();
-    }
-
-    private sealed class StoppedWallClock : TimeProvider
-    {
-        public override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch;
     }
 }

@@ -23,7 +23,7 @@ public sealed class JwtTarget : FuzzTarget
             KeyOf("EdDSA", "302e020100300506032b657004220420"),
             KeyOf("ES256", "3041020100301306072a8648ce3d020106082a8648ce3d030107042730250201010420"),
         ],
-        static key => new JwtTokens(key, new ManualTime(), TimeSpan.FromHours(1))
+        static key => new JwtTokens(key, new FakeTimeProvider(), TimeSpan.FromHours(1))
     );
 
     public override IEnumerable<string> Words =>

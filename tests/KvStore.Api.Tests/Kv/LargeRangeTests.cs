@@ -4,6 +4,7 @@ using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -16,7 +17,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
 
     private static readonly RangeRequest _list = new() { Key = Bytes("k"), RangeEnd = Bytes("l") };
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private AnswerBudget _budget = null!;
     private SingleNode _node = null!;
     private ApiHost _host = null!;
@@ -93,7 +94,8 @@ public sealed class LargeRangeTests : IAsyncLifetime
         var expected = await _host.CallAsync<RangeResponse>("KV/Range", _list);
         using var slow = await PausedCall.BeginAsync(_host, "KV/Range", _list);
         await CompactAsync(await WriteAllAsync('b'), physical: false);
-        _time.Run(seconds: 30);
+        for (var second = 0; second < 30; second++)
+            _time.Advance(TimeSpan.FromSeconds(1));
 
         RangeResponse.Parser.ParseFrom(await slow.FinishAsync()).Should().Be(expected);
     }
@@ -121,7 +123,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
         var later = await WriteAllAsync('c');
 
         var compaction = CompactAsync(isBeyond ? later : listed, physical: true);
-        await MemoryTrail.UntilAsync(() => CompactedRevision() > 0);
+        await Until.TrueAsync(() => CompactedRevision() > 0);
         await RunUntilAsync(() => compaction.IsCompleted, secondsMax: 30);
 
         await compaction;
@@ -135,7 +137,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
         var sorted = new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend };
         using var frozen = await PausedCall.BeginAsync(_host, "KV/Range", sorted);
         var other = _host.CallAsync<RangeResponse>("KV/Range", sorted);
-        await MemoryTrail.UntilAsync(() => _budget.Waiting == 1);
+        await Until.TrueAsync(() => _budget.Waiting == 1);
         (await _host.CallAsync<RangeResponse>("KV/Range", _list)).Kvs.Should().HaveCount(Keys);
 
         await RunUntilAsync(() => other.IsCompleted, secondsMax: 4);
@@ -155,11 +157,11 @@ public sealed class LargeRangeTests : IAsyncLifetime
         using var first = await PausedCall.BeginAsync(_host, "KV/Range", _list);
         using var second = await PausedCall.BeginAsync(_host, "KV/Range", _list);
         var waiting = _host.CallAsync<RangeResponse>("KV/Range", _list);
-        await MemoryTrail.UntilAsync(() => _budget.Waiting == 1);
+        await Until.TrueAsync(() => _budget.Waiting == 1);
 
         var revision = await WriteAllAsync('b');
         var compaction = CompactAsync(revision, physical: true);
-        await MemoryTrail.UntilAsync(() => CompactedRevision() > 0);
+        await Until.TrueAsync(() => CompactedRevision() > 0);
         await RunUntilAsync(() => waiting.IsCompleted, secondsMax: 6);
 
         (await waiting).Header.Revision.Should().Be(revision);
@@ -177,7 +179,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
         );
 
         var refusal = _host.RefusalAsync("KV/Range", sorted);
-        await MemoryTrail.UntilAsync(() => refusal.IsCompleted || _budget.Waiting == 1);
+        await Until.TrueAsync(() => refusal.IsCompleted || _budget.Waiting == 1);
 
         _budget.Waiting.Should().Be(0);
         (await refusal).Should().StartWith("ResourceExhausted");
@@ -210,9 +212,10 @@ public sealed class LargeRangeTests : IAsyncLifetime
 
     /// <summary>A timer does nothing while a piece is read, so the clock goes on until the condition holds.</summary>
     private Task RunUntilAsync(Func<bool> holds, int secondsMax) =>
-        MemoryTrail.UntilAsync(() =>
+        Until.TrueAsync(() =>
         {
-            _time.Run(seconds: secondsMax-- > 0 ? 1 : 0);
+            if (secondsMax-- > 0)
+                _time.Advance(TimeSpan.FromSeconds(1));
             return holds();
         });
 

@@ -21,7 +21,7 @@ public sealed class UnknownOutcomeTests
     [Fact]
     public async Task Write_WhileUnreadResponsesFillTheMemory_IsAppliedAndUnavailable()
     {
-        var options = new ApiOptions { Time = new ManualTime() };
+        var options = new ApiOptions { Time = new FakeTimeProvider() };
         var calls = new PendingCalls(options);
         var budget = new AnswerBudget(5 * LargeBytes, options.Time);
         await using var host = await ApiHost.ServeAsync(new SingleNode(calls), calls, options, answers: budget);
@@ -30,7 +30,7 @@ public sealed class UnknownOutcomeTests
             new PutRequest { Key = _large, Value = ByteString.CopyFrom(new byte[LargeBytes]) }
         );
         (await host.CallAsync<TxnResponse>("KV/Txn", WriteAndRead(4))).Responses.Should().HaveCount(5);
-        await MemoryTrail.UntilAsync(() => budget.HeldBytes == 0);
+        await Until.TrueAsync(() => budget.HeldBytes == 0);
 
         using var unread = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
         await unread.SendAsync(Http2Wire.Hello);
@@ -64,7 +64,7 @@ public sealed class UnknownOutcomeTests
     [Fact]
     public async Task Response_ThatTheGatewayCannotConvert_IsUnavailable()
     {
-        var options = new ApiOptions { Time = new ManualTime() };
+        var options = new ApiOptions { Time = new FakeTimeProvider() };
         var calls = new PendingCalls(options);
         await using var host = await ApiHost.ServeAsync(new InstantNode(new DamagingReplies(calls)), calls, options);
         using var put = new StringContent("""{"key":"aw=="}""");

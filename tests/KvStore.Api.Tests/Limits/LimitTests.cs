@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
@@ -7,6 +6,7 @@ using KvStore.Protocol.Etcd;
 using KvStore.Protocol.PrefixLimits;
 using KvStore.StateMachine;
 using Microsoft.AspNetCore.Http;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -14,7 +14,7 @@ public sealed class LimitTests : IAsyncLifetime
 {
     private const string Service = "/kvstore.limits.Limits/";
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private ApiHost _host = null!;
 
     /// <summary>
@@ -338,21 +338,21 @@ public sealed class LimitTests : IAsyncLifetime
     [Fact]
     public async Task PausedRefusals_DoNotBlockTheirConnection()
     {
-        var time = new HeldDelays();
+        var time = new RecordingFakeTime();
         await using var host = await ApiHost.StartAsync(new ApiOptions { Time = time });
         host.Member.Apply(CommandKind.LimitSet, new LimitSetRequest { Prefix = Key("a/"), Bytes = 1 });
         var large = new PutRequest { Key = Key("a/1"), Value = ByteString.CopyFrom(new byte[16_000]) };
         var error = await host.RefusalAsync("KV/Put", large);
-        var (refusals, ends) = (new List<Task<string>>(), new List<Action>());
+        var refusals = new List<Task<string>>();
         for (var i = 0; i < 400; i++)
         {
             refusals.Add(host.RefusalAsync("KV/Put", large));
-            ends.Add(await time.Ends.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1)));
+            await Until.TrueAsync(() => time.Timers.Count(static timer => timer.IsDelay) == refusals.Count);
         }
 
         await host.CallAsync<PutResponse>("KV/Put", Put("b"));
         refusals.Should().NotContain(static refusal => refusal.IsCompleted);
-        ends.ForEach(static end => end());
+        time.Advance(time.Timers.Where(static timer => timer.IsDelay).Max(static timer => timer.DueTime));
         (await Task.WhenAll(refusals)).Should().AllBe(error);
     }
 
@@ -363,7 +363,7 @@ public sealed class LimitTests : IAsyncLifetime
     [Fact]
     public async Task PausedRefusal_IsNoSlowCall_AndKeepsItsRequest()
     {
-        var delays = new HeldDelays();
+        var delays = new RecordingFakeTime();
         await using var host = await ApiHost.StartAsync(new ApiOptions { Time = delays });
         host.Member.Apply(CommandKind.LimitSet, new LimitSetRequest { Prefix = Key("a/"), Bytes = 1 });
         await host.RefusalAsync("KV/Put", Put("a/1"));
@@ -388,9 +388,9 @@ public sealed class LimitTests : IAsyncLifetime
             new DefaultHttpContext()
         );
         using var put = new KV.KVClient(channel.Invoker).PutAsync(Put("a/1"));
-        var end = await delays.Ends.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1));
+        await Until.TrueAsync(() => delays.Timers.Any(static timer => timer.IsDelay));
         _time.Advance(TimeSpan.FromSeconds(1));
-        end();
+        delays.Advance(delays.Timers.Single(static timer => timer.IsDelay).DueTime);
         (await finished.Task.WaitAsync(TimeSpan.FromMinutes(1)))
             .Should()
             .Be((TimeSpan.FromMilliseconds(3), Put("a/1"), StatusCode.ResourceExhausted));
@@ -441,19 +441,4 @@ public sealed class LimitTests : IAsyncLifetime
         new() { Key = Key(key), Value = ByteString.CopyFrom(new byte[valueBytes]) };
 
     private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
-
-    /// <summary>Time stands still, and the test ends each Task.Delay.</summary>
-    private sealed class HeldDelays : TimeProvider
-    {
-        public Channel<Action> Ends { get; } = Channel.CreateUnbounded<Action>();
-
-        public override long GetTimestamp() => 0;
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            if (state is Task)
-                Ends.Writer.TryWrite(() => callback(state));
-            return base.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        }
-    }
 }

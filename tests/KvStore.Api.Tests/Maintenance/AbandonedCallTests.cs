@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -31,7 +32,7 @@ public sealed class AbandonedCallTests
 
         await LeaveAsync(host, method, request, () => host.Member.HeldReplies == 1);
 
-        await UntilAsync(() => calls.Count == 0);
+        await Until.TrueAsync(() => calls.Count == 0, Patience);
     }
 
     [Fact]
@@ -49,7 +50,7 @@ public sealed class AbandonedCallTests
 
         await LeaveAsync(host, "Maintenance/Defragment", [], () => begun.Task.IsCompleted);
 
-        await UntilAsync(() => calls.Count == 0);
+        await Until.TrueAsync(() => calls.Count == 0, Patience);
         merged.Set();
     }
 
@@ -67,9 +68,9 @@ public sealed class AbandonedCallTests
         Task DefragmentAsync(int _) =>
             host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest());
         var first = DefragmentAsync(0);
-        await UntilAsync(() => Volatile.Read(ref merges) == 1);
+        await Until.TrueAsync(() => Volatile.Read(ref merges) == 1, Patience);
         var later = Enumerable.Range(1, 20).Select(DefragmentAsync).ToArray();
-        await UntilAsync(() => calls.Count == 21);
+        await Until.TrueAsync(() => calls.Count == 21, Patience);
 
         merged.Set();
 
@@ -100,16 +101,8 @@ public sealed class AbandonedCallTests
     {
         using var leaving = new CancellationTokenSource();
         var call = host.Channel.UnaryAsync(ApiHost.Path(method), request, options: null, leaving.Token);
-        await UntilAsync(hasBegun);
+        await Until.TrueAsync(hasBegun, Patience);
         await leaving.CancelAsync();
         await Awaiting(() => call).Should().ThrowAsync<GrpcException>().WithMessage("context canceled");
-    }
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var limit = new CancellationTokenSource(Patience);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
-        while (!condition())
-            await poll.WaitForNextTickAsync(limit.Token);
     }
 }

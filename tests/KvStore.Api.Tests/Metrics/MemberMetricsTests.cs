@@ -57,7 +57,7 @@ public sealed class MemberMetricsTests : IAsyncLifetime
         await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "v"));
         Page().Should().Contain("\netcd_server_proposals_failed_total 1\n");
 
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         using var calls = new PendingCalls(new ApiOptions { Time = time });
         var (write, read) = (
             calls.Begin(new RequestId(1), marked: null, isCommand: true).AsTask(),

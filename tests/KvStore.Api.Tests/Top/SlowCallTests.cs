@@ -5,7 +5,7 @@ namespace KvStore.Api.Tests;
 
 public sealed class SlowCallTests
 {
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     [Theory]
     [InlineData(true, 20, 300, 4000)]

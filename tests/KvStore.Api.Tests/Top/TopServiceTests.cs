@@ -329,7 +329,7 @@ public sealed class TopServiceTests
     [InlineData(0, 0, 0)]
     public async Task Calls_BeforeTheWindowOrWithoutBuffer_AreNotCounted(int bufferBytes, int writes, long windowMicros)
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         await using var host = await ApiHost.StartAsync(
             new ApiOptions
             {

@@ -6,7 +6,7 @@ public sealed class UseBufferTests
 {
     private const int BytesMax = 1 << 20;
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly byte[] _key = new byte[1000];
 
     [Fact]

@@ -1,3 +1,5 @@
+using KvStore.Testing;
+
 namespace KvStore.Archive.Tests;
 
 /// <summary>

@@ -7,6 +7,7 @@ using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using KvStore.Simulation;
 using KvStore.StateMachine;
+using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Lock;
 using KvStore.TestServer;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -62,7 +63,7 @@ public sealed class DisposalTests
 
         await AssertDisposedAsync(waits);
         (await session.Ended.WaitAsync(Limits.Patience)).Should().Be(SessionEnd.NotRenewed);
-        await Until.TrueAsync(() => Task.FromResult(held.Lost.IsCancellationRequested));
+        await Until.TrueAsync(() => held.Lost.IsCancellationRequested);
     }
 
     [Fact]

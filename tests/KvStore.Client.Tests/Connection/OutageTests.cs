@@ -156,7 +156,7 @@ public sealed class OutageTests
     [Fact]
     public async Task Session_WhoseGrantWaitedLongerThanItsTime_IsRenewedBeforeItOpens()
     {
-        var (time, renewals) = (new MovedTime(), 0);
+        var (time, renewals) = (new FakeTimeWithRealTimers(), 0);
         await using var member = await ScriptedMember.StartAsync(service =>
             service
                 .Unary(ScriptedMember.Grant, (_, _) =>

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using KvStore.Protocol.Election;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 

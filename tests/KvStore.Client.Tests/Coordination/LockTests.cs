@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -104,7 +105,7 @@ public sealed class LockTests(Members members)
         await using var next = await waiting.WaitAsync(Limits.Patience);
         (await scratch.Client.Kv.Transaction().If(held.IsHeld).CommitAsync()).Succeeded.Should().BeFalse();
         (await scratch.Client.Kv.Transaction().If(next.IsHeld).CommitAsync()).Succeeded.Should().BeTrue();
-        await Until.TrueAsync(() => Task.FromResult(held.Lost.IsCancellationRequested));
+        await Until.TrueAsync(() => held.Lost.IsCancellationRequested);
     }
 
     /// <summary>

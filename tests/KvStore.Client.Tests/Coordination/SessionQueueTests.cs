@@ -1,4 +1,5 @@
 using KvStore.Grpc;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 

@@ -1,4 +1,5 @@
 using KvStore.Primitives;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 

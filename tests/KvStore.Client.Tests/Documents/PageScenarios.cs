@@ -160,7 +160,7 @@ public abstract partial class PageScenarios : IDisposable
         await UntilStoredAsync("reports/last");
         if (!await TryKillAsync())
             return;
-        await Until.TrueAsync(() => Task.FromResult(LeadershipEnd().IsMatch(worker.Output)));
+        await Until.TrueAsync(() => LeadershipEnd().IsMatch(worker.Output));
         await RestartAsync();
         await UntilPrintedAsync(worker, "Became the leader", times: 2);
         await EtcdctlAsync("del", "reports/last");
@@ -220,13 +220,8 @@ public abstract partial class PageScenarios : IDisposable
         return result.Output;
     }
 
-    private async Task UntilStoredAsync(string prefix)
-    {
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
-        await Until.TrueAsync(async () =>
-            await pace.WaitForNextTickAsync() && await EtcdctlAsync("get", "--prefix", "--keys-only", prefix) != ""
-        );
-    }
+    private Task UntilStoredAsync(string prefix) =>
+        Until.TrueAsync(async () => await EtcdctlAsync("get", "--prefix", "--keys-only", prefix) != "", interval: TimeSpan.FromMilliseconds(250));
 
     private async Task<string> GetAsync(ChildProcess site, string path)
     {
@@ -238,7 +233,7 @@ public abstract partial class PageScenarios : IDisposable
     private static async Task UntilPrintedAsync(ChildProcess program, string text, int times = 1)
     {
         // After a timeout, the assertion shows what the program printed instead.
-        await Task.WhenAny(Until.TrueAsync(() => Task.FromResult(program.Output.AsSpan().Count(text) >= times)));
+        await Task.WhenAny(Until.TrueAsync(() => program.Output.AsSpan().Count(text) >= times));
         program
             .Output.Should()
             .Contain(text, AtLeast.Times(times), "the program should work, and its errors are: {0}", program.Errors);

@@ -1,5 +1,6 @@
 using KvStore.Grpc;
 using KvStore.Primitives;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -139,7 +140,7 @@ public sealed class ClientExamples(Members members)
 
         var following = FollowUsersAsync(stopping.Token);
         await client.Kv.PutAsync("user/2", "Grace");
-        await Until.TrueAsync(() => Task.FromResult(users.Count == 2));
+        await Until.TrueAsync(() => users.Count == 2);
         await stopping.CancelAsync();
         await Awaiting(() => following).Should().ThrowAsync<OperationCanceledException>();
     }

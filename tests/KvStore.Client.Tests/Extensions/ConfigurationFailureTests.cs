@@ -24,7 +24,7 @@ public sealed class ConfigurationFailureTests
     {
         await using var server = await KvStoreTestServer.StartAsync();
         using var log = new KeptLog();
-        var (time, failures) = (new MovedTime(), new ConcurrentQueue<Exception>());
+        var (time, failures) = (new FakeTimeWithRealTimers(), new ConcurrentQueue<Exception>());
         using var root = Build(server.Endpoint, time, failed =>
         {
             failures.Enqueue(failed);
@@ -46,7 +46,7 @@ public sealed class ConfigurationFailureTests
             .Contain($"Warning: Cannot load the configuration with the prefix app/: {failures.First().Message}");
 
         await server.RestartAsync();
-        await Until.TrueAsync(() => Task.FromResult(provider.LastFailure is null));
+        await Until.TrueAsync(() => provider.LastFailure is null);
         using var client = new KvClient(server.Endpoint);
         await client.Kv.PutAsync("app/Name", "back");
         await UntilNameAsync(root, "back");
@@ -266,7 +266,7 @@ public sealed class ConfigurationFailureTests
                 .Build();
 
     private static Task UntilNameAsync(ConfigurationRoot root, string name) =>
-        Until.TrueAsync(() => Task.FromResult(root["Name"] == name));
+        Until.TrueAsync(() => root["Name"] == name);
 
     private static RangeResponse Held(long revision, string name) =>
         new()

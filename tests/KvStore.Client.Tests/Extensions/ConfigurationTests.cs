@@ -117,7 +117,7 @@ public sealed class ConfigurationTests(Members members)
         await client.Kv.GetAsync("app/Name", cancellationToken: Limits.Patient());
         var last = await client.Kv.PutAsync("app/Name", "second");
         await client.Kv.CompactAsync(last.Revision);
-        await Until.TrueAsync(() => Task.FromResult(root["Name"] == "second"));
+        await Until.TrueAsync(() => root["Name"] == "second");
     }
 
     [Fact]

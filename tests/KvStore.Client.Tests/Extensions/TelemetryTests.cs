@@ -5,6 +5,7 @@ using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -142,9 +143,7 @@ public sealed class TelemetryTests : IDisposable
         var failures = _log.Lines.Count(static line => line.Contains("Trying", StringComparison.Ordinal));
         var second = client.Kv.GetAsync("key");
         await Until.TrueAsync(() =>
-            Task.FromResult(
-                _log.Lines.Count(static line => line.Contains("Trying", StringComparison.Ordinal)) > failures
-            )
+            _log.Lines.Count(static line => line.Contains("Trying", StringComparison.Ordinal)) > failures
         );
 
         _measured.Should().NotContainMatch("rpc.client.call.duration*");
@@ -158,7 +157,7 @@ public sealed class TelemetryTests : IDisposable
             {
                 Endpoints = [member.Endpoint],
                 ConnectTimeout = Limits.Patience,
-                Time = new Testing.MovedTime(),
+                Time = new FakeTimeWithRealTimers(),
             }
         );
 

@@ -74,7 +74,7 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
 
         await DisturbAsync(links, client, sessions);
 
-        await Until.TrueAsync(() => Task.FromResult(Array.TrueForAll(links, static link => link.Held == 0)));
+        await Until.TrueAsync(() => Array.TrueForAll(links, static link => link.Held == 0));
         await Until.TrueAsync(async () => await direct.Kv.CountAsync(KeyRange.Prefix(FaultCaller.Queues)) == 0);
         sessions.Should().OnlyContain(session => !session.Lost.IsCancellationRequested);
         const string End = FaultCaller.Data + "end";

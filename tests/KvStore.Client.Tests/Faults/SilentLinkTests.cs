@@ -97,7 +97,7 @@ public sealed class SilentLinkTests(Members members)
         var before = link.Connections;
         link.Set(LinkFault.Freezes);
         var writing = client.Kv.PutAsync($"test-{Guid.NewGuid():N}", "1");
-        await Until.TrueAsync(() => Task.FromResult(link.Connections >= before + 2));
+        await Until.TrueAsync(() => link.Connections >= before + 2);
         link.Set(LinkFault.None);
         await Awaiting(() => writing.WaitAsync(Limits.Patience)).Should().NotThrowAsync();
     }
@@ -174,7 +174,7 @@ public sealed class SilentLinkTests(Members members)
         await leadership.ProclaimAsync("2");
 
         link.Set(LinkFault.None);
-        await Until.TrueAsync(() => Task.FromResult(link.Held == 0));
+        await Until.TrueAsync(() => link.Held == 0);
 
         (await scratch.Client.Kv.Transaction().If(second.IsHeld).Then(Operation.Put("fenced", "")).CommitAsync())
             .Succeeded.Should()

@@ -1,4 +1,5 @@
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -11,7 +12,7 @@ internal sealed class KeptLog : ILoggerFactory, ILoggerProvider, ILogger
     public IReadOnlyList<string> Lines => [.. _lines];
 
     public Task UntilAsync(string part) =>
-        Until.TrueAsync(() => Task.FromResult(_lines.Any(line => line.Contains(part, StringComparison.Ordinal))));
+        Until.TrueAsync(() => _lines.Any(line => line.Contains(part, StringComparison.Ordinal)));
 
     public void Log<TState>(
         LogLevel logLevel,

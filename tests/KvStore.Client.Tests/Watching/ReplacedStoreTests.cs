@@ -61,10 +61,10 @@ public sealed class ReplacedStoreTests
             .Should()
             .ThrowExactlyAsync<CompactedException>();
         await watch.DisposeAsync();
-        await Until.TrueAsync(() => Task.FromResult(root["Old"] is null));
+        await Until.TrueAsync(() => root["Old"] is null);
         failures.OfType<CompactedException>().Should().ContainSingle().Which.IsStoreReplaced.Should().BeTrue();
         await client.Kv.PutAsync("app/New", "new");
-        await Until.TrueAsync(() => Task.FromResult(root["New"] == "new"));
+        await Until.TrueAsync(() => root["New"] == "new");
     }
 
     [Fact]

@@ -191,7 +191,7 @@ public sealed class SharedStreamTests(Members members)
         for (; valid < 12; valid++)
             await StartAsync(client, Neighbours, "key");
 
-        await Until.TrueAsync(() => Task.FromResult(Volatile.Read(ref streams) <= 12));
+        await Until.TrueAsync(() => Volatile.Read(ref streams) <= 12);
         (await oldest.ReadAsync(Limits.Patient())).Events.Should().ContainSingle();
         starts.Should().NotContain(6);
 

@@ -9,7 +9,7 @@ namespace KvStore.Ctl.Tests;
 
 public sealed class KeyWalkTests : IDisposable
 {
-    private readonly MovedTime _time = new();
+    private readonly FakeTimeWithRealTimers _time = new();
     private readonly ScanPace _pace;
 
     public KeyWalkTests() => _pace = new ScanPace(_time);

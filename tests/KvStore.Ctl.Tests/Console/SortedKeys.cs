@@ -8,7 +8,7 @@ namespace KvStore.Ctl.Tests;
 /// <summary>Answers ranges from keys in order, and counts the keys that etcd would visit for them.</summary>
 internal sealed class SortedKeys(int count, Func<int, string> keyAt)
 {
-    private readonly MovedTime _time = new();
+    private readonly FakeTimeWithRealTimers _time = new();
 
     public int Overstated { get; init; }
 

@@ -220,7 +220,7 @@ public sealed class ClusterFolderTests : IDisposable
         foreach (var what in new[] { "ca", "client root", "member member1 10.0.0.1,localhost" })
             await TestCertificates.MakeAsync(_machine.Cluster, what.Split(' '));
         var (authority, old) = (Certificate("ca"), Certificate("member1"));
-        _machine.Time = new ShiftedTime(days: 340);
+        _machine.Time = new FakeTimeProvider(DateTimeOffset.UtcNow.AddDays(340));
         await _machine.ChangesOnceAsync(In("cert", "renew", "--within", "30"));
         var renewed = Certificate("member1");
         renewed.NotAfter.Should().BeAfter(old.NotAfter.AddDays(339));
@@ -302,7 +302,7 @@ public sealed class ClusterFolderTests : IDisposable
     public async Task Create_AfterACertificateExpired_KeepsItsFurtherHosts()
     {
         await _machine.InFolderAsync("cluster", "create", "a=h,further");
-        _machine.Time = new ShiftedTime(days: 400);
+        _machine.Time = new FakeTimeProvider(DateTimeOffset.UtcNow.AddDays(400));
         (await _machine.InFolderAsync("cluster", "create", "a=h")).Should().Contain("a.crt");
         Certificate("a").MatchesHostname("further").Should().BeTrue();
     }

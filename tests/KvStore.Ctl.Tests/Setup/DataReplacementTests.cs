@@ -53,7 +53,7 @@ public sealed class DataReplacementTests : IDisposable
         (await _machine.RefusedAsync(Restore(bump - 1))).Should().Contain("is not above");
         (await _machine.RunAsync(Restore(await BumpAsync()))).Should().StartWith("changed: ");
 
-        _machine.Time = new ShiftedTime(days: -365 * 200);
+        _machine.Time = new FakeTimeProvider(DateTimeOffset.UtcNow.AddDays(-365 * 200));
         (await _machine.RefusedAsync("snapshot", "bump", Snapshot)).Should().Contain("ahead of the clock");
         (await _machine.RunAsync("snapshot", "bump", Snapshot, "--above=1002")).Should().Be("1000001000\n");
     }

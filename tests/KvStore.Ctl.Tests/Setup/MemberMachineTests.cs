@@ -28,7 +28,7 @@ public sealed class MemberMachineTests : IDisposable
             (await _machine.RefusedAsync(_machine.Install("a", wrong))).Should().Contain("is damaged");
         }
 
-        _machine.Time = new ShiftedTime(days: -2);
+        _machine.Time = new FakeTimeProvider(DateTimeOffset.UtcNow.AddDays(-2));
         await _machine.InFolderAsync("cert", "renew", "a", "--days=1");
         (await _machine.RefusedAsync(_machine.Install("a")))
             .Should()

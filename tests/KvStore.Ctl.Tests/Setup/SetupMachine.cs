@@ -191,9 +191,3 @@ internal sealed class SetupMachine : IDisposable
         return Convert.ToHexString(SHA256.HashData(start));
     }
 }
-
-/// <summary>The system's clock, some days ahead or behind.</summary>
-internal sealed class ShiftedTime(int days) : TimeProvider
-{
-    public override DateTimeOffset GetUtcNow() => base.GetUtcNow().AddDays(days);
-}

@@ -27,18 +27,16 @@ public sealed class TopCommandTests(OneMember member)
         string[] top = ["top", "/a", "-w", "json", "--window=5m", "--interval=0"];
         JsonNode? report = null;
         // The first member may not have applied the second one's URL yet.
-        await UntilAsync(async () =>
-            (report = JsonNode.Parse(await RunAsync(first.Endpoint, top)))!["members"]!.AsArray().Count == 2
-        );
+        await Until.TrueAsync(async () =>
+            (report = JsonNode.Parse(await RunAsync(first.Endpoint, top)))!["members"]!.AsArray().Count == 2);
         ((int)report!["prefixes"]![0]!["reads"]!).Should().Be(2);
 
         await second.KillAsync();
         var run = new CtlRun();
         // The short time limit may also end the call to the member that is up.
-        await UntilAsync(async () =>
+        await Until.TrueAsync(async () =>
             await (run = new CtlRun()).RunAsync(["--endpoints", first.Endpoint, "--command-timeout=1s", .. top]) == 1
-            && run.Output.Length > 0
-        );
+            && run.Output.Length > 0);
         report = JsonNode.Parse(run.Output)!;
         ((int)report["total"]!["reads"]!).Should().Be(1);
         report["members"]!.AsArray().Select(each => $"{each!["error"]}".Length > 0).Should().Equal(false, true);
@@ -61,7 +59,7 @@ public sealed class TopCommandTests(OneMember member)
         string[] top = ["--insecure-skip-tls-verify", "top", "-w", "json", "--interval=0"];
         var run = new CtlRun();
         // The first member may not have applied the second one's URL yet.
-        await UntilAsync(async () =>
+        await Until.TrueAsync(async () =>
         {
             await (run = new CtlRun()).RunAsync(["--endpoints", secure, .. Patient, .. top]);
             return JsonNode.Parse(run.Output)!["members"]!.AsArray().Count == 2;
@@ -196,7 +194,7 @@ public sealed class TopCommandTests(OneMember member)
         terminal.Output.Should().ContainAll("\e[?25h\e[?1049l", $"unchanged after {code}");
 
         Task UntilShownAsync(string text) =>
-            UntilAsync(() => Task.FromResult(terminal.Output.Contains(text, StringComparison.Ordinal)));
+            Until.TrueAsync(() => terminal.Output.Contains(text, StringComparison.Ordinal));
 
         async Task TypeAsync(string keys)
         {
@@ -227,13 +225,5 @@ public sealed class TopCommandTests(OneMember member)
         var run = new CtlRun();
         (await run.RunAsync(["--endpoints", endpoint, .. Patient, .. words])).Should().Be(0, run.Errors);
         return run.Output;
-    }
-
-    private static async Task UntilAsync(Func<Task<bool>> holds)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!await holds())
-            await poll.WaitForNextTickAsync(limit.Token);
     }
 }

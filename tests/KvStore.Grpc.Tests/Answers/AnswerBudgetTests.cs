@@ -9,7 +9,7 @@ public sealed class AnswerBudgetTests
 
     private static Holder Nothing => On(connection: null);
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly AnswerBudget _budget;
 
     public AnswerBudgetTests() => _budget = new AnswerBudget(100, _time);

@@ -113,7 +113,7 @@ public sealed class SilentEndpointTests : IDisposable
     public async Task Connection_ThatWaitedTooLong_IsMadeAgain()
     {
         // It said the preface and no more; a server ends it in time, and a put must not be what finds out.
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         await using var host = await GrpcHost.StartAsync(TestMethods.AddAll);
         using var endpoint = new Endpoint(
             EndpointName.Parse(host.Endpoint),

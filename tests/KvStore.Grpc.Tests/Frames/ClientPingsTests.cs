@@ -8,7 +8,7 @@ public sealed class ClientPingsTests
     private static readonly FrameHead _ping = new(8, FrameHead.Ping, 0, 0);
     private static readonly FrameHead _pong = new(8, FrameHead.Ping, 1, 0);
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly ClientPings _pings;
 
     public ClientPingsTests() => _pings = new ClientPings(TimeSpan.FromSeconds(5), _time);

@@ -84,7 +84,7 @@ public sealed class Http2Target : FuzzTarget
                 useSynchronizationContext: false
             )
         );
-        var (time, exit) = (new ManualTime(), new FrameExit());
+        var (time, exit) = (new FakeTimeProvider(), new FrameExit());
         var backlog = new CallBacklog(max: 2, time);
         var reading = ReadAllAsync(
             new GuardedInput(

@@ -88,14 +88,13 @@ public sealed class HostileConnectionTests
     public async Task Silence_OnClearText_IsClosedWhenTheTimeIsOver()
     {
         // CVE-2026-73500, on the listener without TLS: many silent connections, all closed at the same limit.
-        var time = new ManualTime();
+        var time = new RecordingFakeTime();
         await using var host = await GrpcHost.StartAsync(
             TestMethods.AddAll,
             kestrel: new GrpcKestrelOptions { Time = time }
         );
         var sockets = await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => Http2Wire.ConnectAsync(host.Port)));
-        while (time.TimerCount < sockets.Length)
-            await Task.Yield();
+        await Until.TrueAsync(() => time.Timers.Count >= sockets.Length);
         time.Advance(TimeSpan.FromSeconds(10));
         foreach (var socket in sockets)
         {

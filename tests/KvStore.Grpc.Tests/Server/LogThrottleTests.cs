@@ -4,7 +4,7 @@ namespace KvStore.Grpc.Tests;
 
 public sealed class LogThrottleTests
 {
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     [Fact]
     public void Flood_IsToldAtItsBeginning_AndOnceInTheInterval()

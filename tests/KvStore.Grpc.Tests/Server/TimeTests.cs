@@ -1,5 +1,6 @@
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
+using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
@@ -11,7 +12,7 @@ public sealed class TimeTests
     [Fact]
     public async Task Deadline_Passes_CallerAndServerSayDeadlineExceeded()
     {
-        var time = new ManualTime();
+        var time = new RecordingFakeTime();
         var begun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var ended = new TaskCompletionSource<GrpcStatus>(TaskCreationOptions.RunContinuationsAsynchronously);
         var options = new GrpcMiddlewareOptions { Time = time, OnFinished = (_, status) => ended.TrySetResult(status) };
@@ -24,7 +25,7 @@ public sealed class TimeTests
             headers: ("grpc-timeout", "5S")
         );
         await begun.Task.WaitAsync(Patience);
-        await time.TimerArmed.WaitAsync(Patience);
+        await Until.TrueAsync(() => time.Timers.Count > 0, Patience);
         time.Advance(TimeSpan.FromSeconds(4.999));
         answer.IsCompleted.Should().BeFalse();
         time.Advance(TimeSpan.FromMilliseconds(1));
@@ -36,7 +37,7 @@ public sealed class TimeTests
     [Fact]
     public async Task Deadline_OnTheClient_EndsACallTheServerForgot()
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var begun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var host = await GrpcHost.StartAsync(table => table.AddHang(begun));
         using var channel = new GrpcChannel(host.Endpoint, new GrpcChannelOptions { Time = time });

@@ -4,6 +4,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
+using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
@@ -289,11 +290,11 @@ public sealed class TlsTests : IDisposable
     public async Task Nothing_Said_IsClosedWhenTheHandshakeTimeIsOver()
     {
         // CVE-2026-73500: silent connections must not pile up.
-        var time = new ManualTime();
+        var time = new RecordingFakeTime();
         await using var host = await StartAsync(Mutual(), new GrpcKestrelOptions { Time = time });
         using var socket = new TcpClient();
         await socket.ConnectAsync(IPAddress.Loopback, host.Port);
-        await time.TimerArmed.WaitAsync(Patience);
+        await Until.TrueAsync(() => time.Timers.Count > 0, Patience);
         time.Advance(TimeSpan.FromSeconds(10));
         await DrainAsync(socket);
         NextRejection().Should().Be("tls: handshake timed out");

@@ -3,6 +3,7 @@ using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
+using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
@@ -43,13 +44,7 @@ internal sealed class WatchLog : IAsyncDisposable
     /// <summary>
     /// Waits until a watcher of everything has seen a revision, so that all that belongs before it has arrived.
     /// </summary>
-    public async Task UntilSeenAsync(long revision, TimeSpan limit)
-    {
-        using var timeout = new CancellationTokenSource(limit);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
-        while (Interlocked.Read(ref _seenRevision) < revision)
-            await poll.WaitForNextTickAsync(timeout.Token);
-    }
+    public Task UntilSeenAsync(long revision, TimeSpan limit) => Until.TrueAsync(() => Interlocked.Read(ref _seenRevision) >= revision, limit, TimeSpan.FromMilliseconds(10));
 
     /// <summary>
     /// Asks for progress until it is told up to a revision: then all watchers of the stream have caught up and have
@@ -81,13 +76,7 @@ internal sealed class WatchLog : IAsyncDisposable
     }
 
     /// <summary>Waits until the stream was told that a watcher began or ended.</summary>
-    public async Task UntilToldAsync(long watcher, string what, TimeSpan limit)
-    {
-        using var timeout = new CancellationTokenSource(limit);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
-        while (!WasTold(watcher, what))
-            await poll.WaitForNextTickAsync(timeout.Token);
-    }
+    public Task UntilToldAsync(long watcher, string what, TimeSpan limit) => Until.TrueAsync(() => WasTold(watcher, what), limit, TimeSpan.FromMilliseconds(10));
 
     public string Transcript()
     {

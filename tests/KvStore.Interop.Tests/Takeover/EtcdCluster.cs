@@ -61,18 +61,9 @@ internal sealed class EtcdCluster : IDisposable
         }
     }
 
-    /// <summary>Waits for any condition that gives no signal.</summary>
-    public static async Task UntilAsync(Func<bool> condition, Func<string> what)
-    {
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
-        var started = TimeProvider.System.GetTimestamp();
-        while (!condition())
-        {
-            if (TimeProvider.System.GetElapsedTime(started) > Patience)
-                throw new TimeoutException(what());
-            await poll.WaitForNextTickAsync();
-        }
-    }
+    /// <summary>Polls often, because some stages of a takeover are short.</summary>
+    public static Task UntilAsync(Func<bool> condition, Func<string> details) =>
+        Until.TrueAsync(condition, Patience, TimeSpan.FromMilliseconds(10), details);
 
     public static async Task UntilLoggedAsync(ServerProcess member, string text)
     {

@@ -1,13 +1,12 @@
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
-using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 
 public sealed class LoadRunTests : IDisposable
 {
     private readonly GrpcChannel _channel = new("127.0.0.1:1");
-    private readonly MovedTime _time = new();
+    private readonly FakeTimeProvider _time = new();
 
     public void Dispose() => _channel.Dispose();
 

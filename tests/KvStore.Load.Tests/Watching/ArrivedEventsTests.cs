@@ -1,10 +1,8 @@
-using KvStore.Testing;
-
 namespace KvStore.Load.Tests;
 
 public sealed class ArrivedEventsTests
 {
-    private readonly MovedTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly Tally _tally;
     private readonly ArrivedEvents _arrived;
 

@@ -21,7 +21,7 @@ public sealed class Members : IDisposable
         );
         member.Start();
         await member.UntilReadyAsync();
-        await UntilAsync(member.IsHealthyAsync);
+        await Until.TrueAsync(member.IsHealthyAsync);
         return member;
     }
 

@@ -71,7 +71,7 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
     public Task<double> MetricAsync(string name) => Steps.MetricAsync(Address, "/proxy/metrics", name);
 
     public Task UntilMetricAsync(string name, double value) =>
-        UntilAsync(async () => await MetricAsync(name) == value, $"{name} is {value}");
+        Until.TrueAsync(async () => await MetricAsync(name) == value, what: $"{name} is {value}");
 
     public void Emit(LogEvent logEvent) => _log.Enqueue(logEvent);
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using System.Runtime.CompilerServices;
 using Google.Protobuf;
 
 namespace KvStore.Proxy.Tests;
@@ -18,20 +17,6 @@ internal static class Steps
     public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
     public static string FreeAddress() => $"127.0.0.1:{FreePorts.Take(1)[0]}";
-
-    public static async Task UntilAsync(
-        Func<Task<bool>> isMet,
-        [CallerArgumentExpression(nameof(isMet))] string condition = ""
-    )
-    {
-        using var late = new CancellationTokenSource(Patience);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(25));
-        while (!await isMet())
-        {
-            late.IsCancellationRequested.Should().BeFalse(condition);
-            await poll.WaitForNextTickAsync();
-        }
-    }
 
     public static async Task<GrpcStatus> StatusOfAsync(Task call)
     {
@@ -61,7 +46,7 @@ internal static class Steps
         );
 
     public static Task UntilMemberHasWatchersAsync(string member, int count) =>
-        UntilAsync(async () => await MetricAsync(member, "/metrics", "etcd_debugging_mvcc_watcher_total") == count);
+        Until.TrueAsync(async () => await MetricAsync(member, "/metrics", "etcd_debugging_mvcc_watcher_total") == count);
 
     /// <summary>Runs etcdctl, which must succeed, and returns its output.</summary>
     public static async Task<string> EtcdctlAsync(string endpoint, params string[] words)

@@ -18,7 +18,7 @@ public sealed class AuditFileTests : IDisposable
         var file = new AuditFile(
             _folder.Combine("audit.log"),
             new LogRotation { FileBytesMax = 5, BackupsMax = 2 },
-            new SteppingTime(),
+            SteppingTime(),
             Logger.None
         );
         foreach (var letter in "abcdefg")
@@ -33,7 +33,7 @@ public sealed class AuditFileTests : IDisposable
     public void Sync_CoversTheNameOfANewFile_Once()
     {
         var path = _folder.Combine("audit.log");
-        var file = new AuditFile(path, new LogRotation(), new SteppingTime(), Logger.None);
+        var file = new AuditFile(path, new LogRotation(), SteppingTime(), Logger.None);
         using var events = new DirectoryEvents(_folder.Path);
         for (var files = 0; files < 2; files++)
         {
@@ -54,7 +54,7 @@ public sealed class AuditFileTests : IDisposable
         var file = new AuditFile(
             _folder.Combine("audit.log"),
             new LogRotation { FileBytesMax = 2, Compresses = true },
-            new SteppingTime(),
+            SteppingTime(),
             Logger.None
         );
         using var events = new DirectoryEvents(_folder.Path);
@@ -91,7 +91,7 @@ public sealed class AuditFileTests : IDisposable
         var file = new AuditFile(
             _folder.Combine("audit.log"),
             new LogRotation { FileBytesMax = 2 },
-            new SteppingTime(),
+            SteppingTime(),
             logger
         );
         // The names of the first two attempts are taken.
@@ -136,13 +136,9 @@ public sealed class AuditFileTests : IDisposable
             .Throw<StartException>()
             .WithMessage($"--audit-log: cannot write {_folder.Combine(name)}: *{cause}*");
 
-    private sealed class SteppingTime : TimeProvider
-    {
-        private long _seconds;
-
-        public override DateTimeOffset GetUtcNow() =>
-            DateTimeOffset.FromUnixTimeSeconds(Interlocked.Increment(ref _seconds));
-    }
+    /// <summary>The first reading is one second after the epoch, and each further one a second later.</summary>
+    private static FakeTimeProvider SteppingTime() =>
+        new(DateTimeOffset.FromUnixTimeSeconds(1)) { AutoAdvanceAmount = TimeSpan.FromSeconds(1) };
 
     private sealed class SmallDisk : MemoryStream
     {

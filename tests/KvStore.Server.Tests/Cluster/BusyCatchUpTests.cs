@@ -160,13 +160,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
     private async Task UntilAsync(string what, Func<Task<bool>> isDone)
     {
         var clock = Stopwatch.StartNew();
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
-        while (!await isDone())
-        {
-            clock.Elapsed.Should().BeLessThan(Patience, $"{what} must end");
-            await poll.WaitForNextTickAsync();
-        }
-
+        await Until.TrueAsync(isDone, Patience, TimeSpan.FromMilliseconds(250), what: what);
         output.WriteLine($"{what} took {clock.Elapsed.TotalSeconds:F0} s");
     }
 

@@ -46,9 +46,8 @@ public sealed class MemberReplaceTests
             )
         )
         {
-            await UntilAsync(() =>
-                command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"", StringComparison.Ordinal)
-            );
+            await Until.TrueAsync(() =>
+                command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"", StringComparison.Ordinal), Patience);
             command.Output.Should().Contain($"ETCD_NAME=\"{joiner.Name}\"");
             command.Output.Should().Contain($"{joiner.Name}={url}");
             (await RefusedAsync(cluster, cluster.Members[1].Name, "https://127.0.0.1:1"))
@@ -110,9 +109,8 @@ public sealed class MemberReplaceTests
         added.Output.Should().Contain("ETCD_INITIAL_CLUSTER_STATE=\"existing\"");
         joiner.Start();
         await joiner.UntilReadyAsync();
-        await UntilAsync(async () =>
-            (await channel.MembersAsync()).Members.Count(static member => !member.IsLearner) == 4
-        );
+        await Until.TrueAsync(async () =>
+            (await channel.MembersAsync()).Members.Count(static member => !member.IsLearner) == 4, Patience);
         (await channel.MembersAsync())
             .Members.Should()
             .Contain(member => member.Name == joiner.Name && !member.IsLearner);
@@ -146,15 +144,14 @@ public sealed class MemberReplaceTests
                 .Should()
                 .Be((true, old, 0UL, false));
             // A voter that was not scheduled for a second counts as inactive.
-            await UntilAsync(async () =>
+            await Until.TrueAsync(async () =>
                 (
                     await channel.UnaryAsync(
                         "/kvstore.membership.Membership/Progress",
                         new ProgressRequest(),
                         ProgressResponse.Parser
                     )
-                ).Members.All(static progress => progress.Member.IsLearner || progress.Active)
-            );
+                ).Members.All(static progress => progress.Member.IsLearner || progress.Active), Patience);
         }
 
         var taken = (
@@ -185,15 +182,5 @@ public sealed class MemberReplaceTests
     {
         var result = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(), "member", "replace", old, url]);
         return (result.ExitCode, result.Errors);
-    }
-
-    private static Task UntilAsync(Func<bool> condition) => UntilAsync(() => Task.FromResult(condition()));
-
-    private static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var timeout = new CancellationTokenSource(Patience);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (!await condition())
-            await poll.WaitForNextTickAsync(timeout.Token);
     }
 }

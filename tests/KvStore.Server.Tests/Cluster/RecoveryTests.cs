@@ -205,13 +205,7 @@ public sealed class RecoveryTests : IDisposable
             environment: new Dictionary<string, string> { ["PATH"] = Path.GetDirectoryName(Checkout.Server)! }
         );
 
-    private static async Task UntilSucceedsAsync(ServerProcess member, params string[] words)
-    {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(200));
-        while ((await CtlAsync([.. CtlWords.At(member.Endpoint), .. words])).ExitCode != 0)
-            await poll.WaitForNextTickAsync(timeout.Token);
-    }
+    private static Task UntilSucceedsAsync(ServerProcess member, params string[] words) => Until.TrueAsync(async () => (await CtlAsync([.. CtlWords.At(member.Endpoint), .. words])).ExitCode == 0, TimeSpan.FromMinutes(1), TimeSpan.FromMilliseconds(200));
 
     private static Task UntilPutAsync(ServerProcess member, string value) =>
         UntilSucceedsAsync(member, "put", "k", value);

@@ -218,11 +218,5 @@ public sealed class RegistryDiscoveryTests
         );
     }
 
-    private static async Task UntilSaidAsync(ServerProcess member, string words)
-    {
-        using var limit = new CancellationTokenSource(Patience);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!member.Process.Errors.Contains(words, StringComparison.Ordinal))
-            await poll.WaitForNextTickAsync(limit.Token);
-    }
+    private static Task UntilSaidAsync(ServerProcess member, string words) => Until.TrueAsync(() => member.Process.Errors.Contains(words, StringComparison.Ordinal), Patience, TimeSpan.FromMilliseconds(20));
 }

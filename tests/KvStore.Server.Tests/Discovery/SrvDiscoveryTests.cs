@@ -152,7 +152,7 @@ public sealed class SrvDiscoveryTests : IDisposable
                 new Dictionary<string, string>()
             )
         );
-        return new SrvDiscovery(Lookup, _logger, new HastyTime())
+        return new SrvDiscovery(Lookup, _logger, new SkippedPauses())
             .FindAsync(options, options.DiscoveryDomain!, CancellationToken.None)
             .WaitAsync(Patience);
     }
@@ -165,21 +165,5 @@ public sealed class SrvDiscoveryTests : IDisposable
             Written.Add(
                 $"{logEvent.MessageTemplate.Text}: {logEvent.Properties["error"]} {logEvent.Properties["backoff"]}"
             );
-    }
-
-    /// <summary>Time passes in pauses alone, and those are over at once.</summary>
-    private sealed class HastyTime : TimeProvider
-    {
-        private long _now;
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => Interlocked.Read(ref _now);
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            Interlocked.Add(ref _now, dueTime.Ticks);
-            return base.CreateTimer(callback, state, TimeSpan.Zero, period);
-        }
     }
 }

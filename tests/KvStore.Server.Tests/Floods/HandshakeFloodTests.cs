@@ -102,11 +102,5 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
         await client.Kv.PutAsync("k", "v", cancellationToken: limit.Token);
     }
 
-    private static async Task UntilClosedAsync(ServerProcess member, int descriptors)
-    {
-        using var limit = new CancellationTokenSource(Patience);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-        while (ProcessFigures.Of(member.Process.Id).Descriptors > descriptors)
-            await poll.WaitForNextTickAsync(limit.Token);
-    }
+    private static Task UntilClosedAsync(ServerProcess member, int descriptors) => Until.TrueAsync(() => ProcessFigures.Of(member.Process.Id).Descriptors <= descriptors, Patience, TimeSpan.FromMilliseconds(100));
 }

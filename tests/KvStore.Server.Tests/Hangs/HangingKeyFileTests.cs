@@ -44,7 +44,7 @@ public sealed class HangingKeyFileTests : IDisposable
         (await member.IsHealthyAsync()).Should().BeTrue();
         await member.UntilLoggedAsync($"reading {own} hangs");
         var second = WriteCertificate(own);
-        await UntilAsync(async () => await ShownCertificateAsync() == second);
+        await Until.TrueAsync(async () => await ShownCertificateAsync() == second, 2 * Patience);
     }
 
     [Fact]
@@ -83,7 +83,7 @@ public sealed class HangingKeyFileTests : IDisposable
         await connected.PutAsync("k", "meanwhile");
         File.Delete(list);
         await File.WriteAllTextAsync(list, RevocationLists.Empty);
-        await UntilAsync(() => CanConnectAsync(tls));
+        await Until.TrueAsync(() => CanConnectAsync(tls), 2 * Patience);
     }
 
     [Fact]
@@ -203,14 +203,6 @@ public sealed class HangingKeyFileTests : IDisposable
         {
             return false;
         }
-    }
-
-    private static async Task UntilAsync(Func<Task<bool>> holds)
-    {
-        using var timeout = new CancellationTokenSource(2 * Patience);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-        while (!await holds())
-            await poll.WaitForNextTickAsync(timeout.Token);
     }
 
     /// <summary>

@@ -8,7 +8,7 @@ namespace KvStore.Server.Tests;
 
 public sealed class AuthSetupTests
 {
-    private readonly Clock _clock = new();
+    private readonly FakeTimeProvider _clock = new();
     private readonly Lines _lines = new();
 
     /// <summary>Guessing passwords needs no rights: it must not fill the log, and must be seen there.</summary>
@@ -21,7 +21,7 @@ public sealed class AuthSetupTests
         using var auth = new AuthSetup(options, new LoggerConfiguration().WriteTo.Sink(_lines).CreateLogger(), _clock);
         for (var i = 0; i < 1000; i++)
             auth.Security.OnRefused!("guest", AuthRefusalReason.UnknownUser);
-        _clock.Ticks += LogThrottle.TellAfter.Ticks;
+        _clock.Advance(LogThrottle.TellAfter);
         auth.Security.OnRefused!("root", AuthRefusalReason.WrongPassword);
         _lines.Written.Should().Equal("\"guest\" \"UnknownUser\" 1", "\"root\" \"WrongPassword\" 1001");
     }
@@ -37,14 +37,5 @@ public sealed class AuthSetupTests
                     $"{logEvent.Properties["user"]} {logEvent.Properties["reason"]} {logEvent.Properties["refused"]}"
                 );
         }
-    }
-
-    private sealed class Clock : TimeProvider
-    {
-        public long Ticks { get; set; }
-
-        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
-
-        public override long GetTimestamp() => Ticks;
     }
 }

@@ -15,7 +15,9 @@ public sealed class CertificateExpiryTests
     {
         using var folder = new TestFolder();
         var file = Write(folder.Combine("own.pem"), Now.AddDays(31));
-        var (lines, time) = (new LoggedLines(), new SteppedTime());
+        var lines = new LoggedLines();
+        var time = new RecordingFakeTime();
+        time.SetUtcNow(Now);
         using var logger = lines.CreateLogger();
         var expiry = new CertificateExpiry(
             [(file, new TlsMaterialSource(new TlsFiles(file, file, null, null)))],
@@ -23,8 +25,17 @@ public sealed class CertificateExpiryTests
             time
         );
         using var checks = expiry.StartLogging();
+        var hour = TimeSpan.FromHours(1);
+        time.Timers.Should().ContainSingle().Which.Period.Should().Be(hour);
+        void CheckOnceOnDay(int day)
+        {
+            // AdjustTime skips the checks of the hours in between.
+            time.AdjustTime(Now.AddDays(day) - hour);
+            time.Advance(hour);
+        }
+
         lines.Take().Should().BeEmpty();
-        time.FireOnDay(2);
+        CheckOnceOnDay(2);
         await expiry.Logged;
         lines
             .Take()
@@ -32,11 +43,11 @@ public sealed class CertificateExpiryTests
             .ContainSingle()
             .Which.Should()
             .ContainAll("\"warn\"", "expires within 30 days", file, "CN=own.pem");
-        time.FireOnDay(32);
+        CheckOnceOnDay(32);
         await expiry.Logged;
         lines.Take().Should().ContainSingle().Which.Should().ContainAll("\"error\"", "has expired", file);
         File.SetLastWriteTimeUtc(Write(file, Now.AddDays(365)), Now.AddDays(32).UtcDateTime);
-        time.FireOnDay(33);
+        CheckOnceOnDay(33);
         await expiry.Logged;
         lines.Take().Should().BeEmpty();
     }
@@ -149,27 +160,5 @@ public sealed class CertificateExpiryTests
         }
 
         return path;
-    }
-
-    /// <summary>Its one timer fires when the test says so.</summary>
-    private sealed class SteppedTime : TimeProvider
-    {
-        private int _day;
-        private Action? _fire;
-
-        public override DateTimeOffset GetUtcNow() => Now.AddDays(_day);
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
-        {
-            period.Should().Be(TimeSpan.FromHours(1));
-            _fire = () => callback(state);
-            return base.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, period);
-        }
-
-        public void FireOnDay(int day)
-        {
-            _day = day;
-            _fire!();
-        }
     }
 }

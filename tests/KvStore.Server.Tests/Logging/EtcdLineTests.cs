@@ -95,7 +95,7 @@ public sealed class EtcdLineTests : ILogEventSink
     public void FailedProbes_AreLoggedOncePerCause_WhileNoTimePasses()
     {
         using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
-        var events = ServiceLog.Events(logger, new StoppedTime());
+        var events = ServiceLog.Events(logger, new FakeTimeProvider());
         HealthFailure[] failures =
         [
             new(HealthCause.Alarm, "NOSPACE"),
@@ -191,10 +191,5 @@ public sealed class EtcdLineTests : ILogEventSink
             .ToList();
         slow.Should().ContainMatch("""*"put:<key:\"a\" >"*""");
         slow.Should().ContainMatch("""*"key:\"b\" "*""").Which.Should().Contain("\"read-only range \"");
-    }
-
-    private sealed class StoppedTime : TimeProvider
-    {
-        public override long GetTimestamp() => 0;
     }
 }

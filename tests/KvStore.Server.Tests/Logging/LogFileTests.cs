@@ -9,7 +9,7 @@ namespace KvStore.Server.Tests;
 public sealed class LogFileTests : IDisposable
 {
     private readonly TestFolder _folder = new();
-    private readonly Clock _clock = new();
+    private readonly FakeTimeProvider _clock = new(new DateTimeOffset(2026, 1, 2, 3, 4, 3, 6, TimeSpan.Zero));
 
     public void Dispose() => _folder.Dispose();
 
@@ -108,10 +108,10 @@ public sealed class LogFileTests : IDisposable
     {
         foreach (var message in messages)
         {
-            _clock.Now = _clock.Now.AddSeconds(1);
+            _clock.Advance(TimeSpan.FromSeconds(1));
             file.Emit(
                 new LogEvent(
-                    _clock.Now,
+                    _clock.GetUtcNow(),
                     LogEventLevel.Information,
                     null,
                     new MessageTemplateParser().Parse(message),
@@ -124,12 +124,5 @@ public sealed class LogFileTests : IDisposable
     private sealed class MessageAlone : ITextFormatter
     {
         public void Format(LogEvent logEvent, TextWriter output) => output.WriteLine(logEvent.MessageTemplate.Text);
-    }
-
-    private sealed class Clock : TimeProvider
-    {
-        public DateTimeOffset Now { get; set; } = new(2026, 1, 2, 3, 4, 3, 6, TimeSpan.Zero);
-
-        public override DateTimeOffset GetUtcNow() => Now;
     }
 }

@@ -1,6 +1,5 @@
 using KvStore.Grpc.Server;
 using KvStore.Primitives;
-using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
@@ -9,7 +8,7 @@ public sealed class PeerRefusalLogTests
     [Fact]
     public void Refusal_Repeated_IsLoggedOnceInAWhile_AndHidesNoOther()
     {
-        var (lines, time) = (new LoggedLines(), new MovedTime());
+        var (lines, time) = (new LoggedLines(), new FakeTimeProvider());
         using var logger = lines.CreateLogger();
         var log = new PeerRefusalLog(logger, time);
         for (var i = 0; i < 100; i++)

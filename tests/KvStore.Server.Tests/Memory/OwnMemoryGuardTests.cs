@@ -17,7 +17,7 @@ public sealed class OwnMemoryGuardTests
             100,
             () => own,
             [.. "abc".Select(name => (Action)(() => (own, run) = (own - 10, run + name)))],
-            new Clock()
+            new FakeTimeProvider()
         );
 
         guard.OnTick(default);
@@ -37,7 +37,7 @@ public sealed class OwnMemoryGuardTests
             long.MaxValue,
             () => own << 20,
             [() => run.Add(own), () => run.Add(-1)],
-            new Clock()
+            new FakeTimeProvider()
         );
 
         foreach (var (second, mebibytes) in new long[] { 64, 65, 129, 20, 129, 130 }.Index())
@@ -52,13 +52,13 @@ public sealed class OwnMemoryGuardTests
     [Fact]
     public void SlowRemedy_GetsATenthOfTheTime()
     {
-        var clock = new Clock();
-        var guard = new OwnMemoryGuard(0, static () => 1, [() => clock.Seconds++], clock);
+        var clock = new FakeTimeProvider();
+        var guard = new OwnMemoryGuard(0, static () => 1, [() => clock.Advance(TimeSpan.FromSeconds(1))], clock);
 
         for (var second = 0; second < 100; second++)
             guard.OnTick(default(Instant) + TimeSpan.FromSeconds(second));
 
-        clock.Seconds.Should().Be(10);
+        (clock.GetUtcNow() - clock.Start).Should().Be(TimeSpan.FromSeconds(10));
     }
 
     [Fact]
@@ -74,14 +74,5 @@ public sealed class OwnMemoryGuardTests
             .Should()
             .BeGreaterThan(4 << 20);
         OwnMemoryGuard.OfProcess().Should().BeGreaterThan(4 << 20);
-    }
-
-    private sealed class Clock : TimeProvider
-    {
-        public long Seconds { get; set; }
-
-        public override long TimestampFrequency => 1;
-
-        public override long GetTimestamp() => Seconds;
     }
 }

@@ -116,11 +116,5 @@ public sealed class SigningKeyTests
             new CallOptions { Headers = headers ?? Metadata.Empty }
         );
 
-    private static async Task UntilSaidAsync(ServerProcess member, string words)
-    {
-        using var limit = new CancellationTokenSource(Patience);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (!member.Process.Errors.Contains(words, StringComparison.Ordinal))
-            await poll.WaitForNextTickAsync(limit.Token);
-    }
+    private static Task UntilSaidAsync(ServerProcess member, string words) => Until.TrueAsync(() => member.Process.Errors.Contains(words, StringComparison.Ordinal), Patience, TimeSpan.FromMilliseconds(50));
 }

@@ -1,6 +1,6 @@
 namespace KvStore.Testing;
 
-/// <summary>Where the programs under test are.</summary>
+/// <summary>Where the sources and the programs under test are.</summary>
 public static class Checkout
 {
     public static string Root { get; } = FindRoot();
@@ -39,6 +39,13 @@ public static class Checkout
             .Prepend(Path.Combine(Root, ".cache/helm/bin"))
             .Select(static folder => Path.Combine(folder, "helm"))
             .FirstOrDefault(File.Exists);
+
+    /// <summary>The C# files below these folders of the checkout, without those that a build has made.</summary>
+    public static IEnumerable<string> Sources(params string[] folders) =>
+        from folder in folders
+        from file in Directory.EnumerateFiles(Path.Combine(Root, folder), "*.cs", SearchOption.AllDirectories)
+        where !file.Contains("/obj/", StringComparison.Ordinal) && !file.Contains("/bin/", StringComparison.Ordinal)
+        select file;
 
     private static string Peer(string variable, string folder, string name)
     {

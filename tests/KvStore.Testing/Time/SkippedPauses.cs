@@ -1,12 +1,12 @@
 using System.Collections.Concurrent;
 
-namespace KvStore.Client.Tests;
+namespace KvStore.Testing;
 
 /// <summary>
-/// A clock that moves only by the client's pauses, and skips them. Time limits never fire, so a call ends after the
-/// same attempts on any machine.
+/// A clock that moves only by the delays of the code under test, and ends each delay at once. Timeouts never fire, so a
+/// call ends after the same attempts on any machine.
 /// </summary>
-internal sealed class SkippedPauses : TimeProvider
+public sealed class SkippedPauses : TimeProvider
 {
     private readonly ConcurrentQueue<TimeSpan> _pauses = new();
 
