@@ -10,9 +10,9 @@ readonly CTL=".cache/kvctl/kvctl"
 readonly QUICK="$CACHE/programs/bin"
 readonly SERVER="$QUICK/KvStore.Server/release/kvstore"
 readonly SIMULATOR="tests/KvStore.Simulation/bin/$CONFIGURATION/net10.0/KvStore.Simulation"
-readonly TESTS="tests/KvStore.TestRunner/bin/$CONFIGURATION/net10.0/kvstore-tests"
-readonly MUTATOR="tests/KvStore.Mutator/bin/$CONFIGURATION/net10.0/kvstore-mutate"
-readonly BENCHMARKS="tests/KvStore.Benchmarks/bin/$CONFIGURATION/net10.0/kvstore-benchmarks"
+readonly TESTS="tools/KvStore.TestRunner/bin/$CONFIGURATION/net10.0/kvstore-tests"
+readonly MUTATOR="tools/KvStore.Mutator/bin/$CONFIGURATION/net10.0/kvstore-mutate"
+readonly BENCHMARKS="tools/KvStore.Benchmarks/bin/$CONFIGURATION/net10.0/kvstore-benchmarks"
 
 export DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1
 
@@ -222,7 +222,9 @@ lint() {
   say "shellcheck found no fault in ${#scripts[@]} scripts"
   hash ansible-lint flake8 mypy 2>/dev/null || install_packages "to check the Ansible collection" ansible-lint flake8 mypy ||
     die "install ansible-lint, flake8 and mypy, then run this command again"
-  flake8 --max-line-length=160 tests/*.py && mypy --strict --no-error-summary --cache-dir=/dev/null tests/*.py || die "the Python of the tests has the faults above"
+  mapfile -t scripts < <(git ls-files --cached --others --exclude-standard 'tests/*.py' 'tools/*.py')
+  flake8 --max-line-length=160 "${scripts[@]}" && mypy --strict --no-error-summary --cache-dir=/dev/null "${scripts[@]}" ||
+    die "the Python of the tests has the faults above"
   eng/lint-ansible.sh || die "the Ansible collection has the faults above"
   say "the Ansible collection has passed its checks"
   lint_chart
@@ -233,8 +235,9 @@ lint() {
 
 # With the defaults, and with every part switched on.
 lint_chart() {
+  local everything=tests/KvStore.Server.Tests/Deployment/helm-values.yaml
   need_helm || die "install helm or micromamba, then run this command again"
-  helm lint --quiet --strict deploy/helm/kvstore && helm lint --quiet --strict deploy/helm/kvstore --values tests/helm-values.yaml ||
+  helm lint --quiet --strict deploy/helm/kvstore && helm lint --quiet --strict deploy/helm/kvstore --values "$everything" ||
     die "helm found the faults above"
   deploy/helm/make-manifests.sh --check
   say "helm found no fault in the chart"
@@ -253,7 +256,7 @@ kubernetes_table() {
 }
 
 bench() {
-  local project=tests/KvStore.Benchmarks
+  local project=tools/KvStore.Benchmarks
   if [ "${1:-}" = inner ] || [ "${1:-}" = index ]; then build "$project"; exec "$BENCHMARKS" "$@"; fi
   local fetching
   fetch_peers
@@ -272,7 +275,7 @@ case "${1:-help}" in
   test-e2e) shift; run_tests e2e "$@" ;;
   soak) shift; soak "$@" ;;
   fuzz) shift; fuzz "$@" ;;
-  mutate) shift; build tests/KvStore.Mutator; "$MUTATOR" --check-arguments "$@"; build; exec "$MUTATOR" "$@" </dev/null ;;
+  mutate) shift; build tools/KvStore.Mutator; "$MUTATOR" --check-arguments "$@"; build; exec "$MUTATOR" "$@" </dev/null ;;
   test-machines) shift; test_machines "$@" ;;
   test-console) shift; test_console "$@" ;;
   test-net8) test_net8 ;;

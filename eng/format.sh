@@ -9,12 +9,12 @@ csharpier() {
 
 # The arguments are files and folders, or nothing for all.
 format() {
-  [ $# != 0 ] || set -- src tests
+  [ $# != 0 ] || set -- src tests tools
   csharpier format "$@"
 }
 
 lint_format() {
-  csharpier check src tests || die "the files above are not formatted; run './build.sh format'"
+  csharpier check src tests tools || die "the files above are not formatted; run './build.sh format'"
   local wide
   wide=$(wide_comments)
   [ -z "$wide" ] || die "these comments are wider than 120 columns; wrap them:"$'\n'"$wide"

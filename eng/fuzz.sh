@@ -29,12 +29,12 @@ fuzz() {
   chosen=$(sort -u <<<"${chosen:-$(fuzz_targets)}" | grep .)
 
   command -v afl-fuzz >/dev/null || install_packages "to fuzz" afl++ || die "install afl++, then run this command again"
-  if [ "$(wc -l <<<"$chosen")" = 1 ]; then build "tests/$(cut -d' ' -f2 <<<"$chosen")"; build tests/KvStore.Fuzzer; else build; fi
+  if [ "$(wc -l <<<"$chosen")" = 1 ]; then build "tests/$(cut -d' ' -f2 <<<"$chosen")"; build tools/KvStore.Fuzzer; else build; fi
   say "fuzzing for $minutes min each: $(cut -d' ' -f1 <<<"$chosen" | xargs)"
   while read -r name project class; do
     rm -rf "$CACHE/fuzz/$name"
     printf '%s\0' "$PWD/tests/$project/bin/$CONFIGURATION/net10.0/$project.dll" "$class" "$CACHE/fuzz/$name" "$minutes"
-  done <<<"$chosen" | { xargs -0 -n 4 -P "$(nproc)" "tests/KvStore.Fuzzer/bin/$CONFIGURATION/net10.0/kvstore-fuzz" || true; } | tee "$CACHE/fuzz.log"
+  done <<<"$chosen" | { xargs -0 -n 4 -P "$(nproc)" "tools/KvStore.Fuzzer/bin/$CONFIGURATION/net10.0/kvstore-fuzz" || true; } | tee "$CACHE/fuzz.log"
   # A target that has printed nothing has failed, too.
   failed=$(($(wc -l <<<"$chosen") - $(grep -c ', findings: 0$' "$CACHE/fuzz.log" || true)))
   echo "$(($(wc -l <<<"$chosen") - failed)) passed, $failed failed, 0 skipped"

@@ -18,7 +18,7 @@ public sealed partial class EarlyReturnTests
     public void Tests_DoNotReturnEarly()
     {
         var found =
-            from file in Checkout.Sources("tests")
+            from file in Checkout.Sources("tests", "tools")
             where Path.GetFileName(file) != Explained
             from test in Returning(File.ReadAllText(file))
             select $"{Path.GetFileName(file)}: {test}";

@@ -1,12 +1,15 @@
+using System.Text.RegularExpressions;
+
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
 /// A test waits for what it expects, never for time to pass (docs/internals/STYLE.md, 23): a sleep is too short on a
 /// busy machine and too long on any other.
 /// </summary>
-public sealed class SleepTests
+public sealed partial class SleepTests
 {
     // The strings are split so that the search does not match this file.
+    private const string Tick = ".WaitFor" + "NextTickAsync(";
     private static readonly string[] _sleeps = ["Task." + "Delay(", "Thread." + "Sleep("];
 
     /// <summary>Files that let time pass all the same: how often, and why.</summary>
@@ -22,6 +25,12 @@ public sealed class SleepTests
             "when a fault begins and how long it lasts are the input of the test"
         ),
         ["tests/KvStore.Testing/Network/FaultyLink.cs"] = (2, "the delay of bytes is the fault that the link makes"),
+        ["tests/KvStore.Testing/Time/Until.cs"] = (1, "the interval between two checks of a condition"),
+        ["tests/KvStore.Client.Tests/Connection/SecurityTests.cs"] = (
+            2,
+            "a token must expire on a real server, and any call that checked it would renew or replace it"
+        ),
+        ["tests/KvStore.Server.Tests/Cluster/Replacement.cs"] = (1, "one step of a polling loop in its caller"),
         ["tests/KvStore.Server.Tests/Cluster/OverwriteLoad.cs"] = (
             2,
             "the rates of writes and of compactions are the input of the test"
@@ -34,11 +43,11 @@ public sealed class SleepTests
             3,
             "how long a site is cut off, and how long its link works, are the input of the test"
         ),
-        ["tests/KvStore.Benchmarks/Rows/LargeRows.cs"] = (
+        ["tools/KvStore.Benchmarks/Rows/LargeRows.cs"] = (
             1,
             "a load with a rate makes up for the calls that were held up, and is measured meanwhile"
         ),
-        ["tests/KvStore.Benchmarks/Rows/LargeStoreRows.cs"] = (
+        ["tools/KvStore.Benchmarks/Rows/LargeStoreRows.cs"] = (
             1,
             "a disk that was just written gigabytes needs time, and shows nothing to wait for"
         ),
@@ -48,9 +57,9 @@ public sealed class SleepTests
     public void Tests_DoNotSleep()
     {
         var found =
-            from file in Checkout.Sources("tests")
+            from file in Checkout.Sources("tests", "tools")
             let name = Path.GetRelativePath(Checkout.Root, file)
-            let times = File.ReadLines(file).Count(IsSleep)
+            let times = CountSleeps(File.ReadAllLines(file))
             where times > (Explained.TryGetValue(name, out var explained) ? explained.Times : 0)
             select $"{name}: {times}";
         found.Should().BeEmpty();
@@ -62,10 +71,52 @@ public sealed class SleepTests
         var gone =
             from entry in Explained
             let path = Path.Combine(Checkout.Root, entry.Key)
-            where !File.Exists(path) || File.ReadLines(path).Count(IsSleep) < entry.Value.Times
+            where !File.Exists(path) || CountSleeps(File.ReadAllLines(path)) < entry.Value.Times
             select entry.Key;
         gone.Should().BeEmpty();
     }
 
-    private static bool IsSleep(string line) => _sleeps.Any(sleep => line.Contains(sleep, StringComparison.Ordinal));
+    [Theory]
+    [InlineData(1, "await TICK;")]
+    [InlineData(1, "while (a)", "    b();", "await TICK;")]
+    [InlineData(1, "if (a)", "{", "    await TICK;", "}")]
+    [InlineData(0, "while (await TICK)", "    b();")]
+    [InlineData(0, "while (", "    a", ")", "{", "    if (b)", "        await TICK;", "}")]
+    [InlineData(0, "do", "{", "    b();", "} while (await TICK);")]
+    public void Tick_OutsideALoop_IsASleep(int sleeps, params string[] lines) =>
+        CountSleeps([.. lines.Select(static line => line.Replace("TICK", $"timer{Tick})", StringComparison.Ordinal))])
+            .Should()
+            .Be(sleeps);
+
+    private static int CountSleeps(string[] lines) =>
+        lines
+            .Where(
+                (line, index) =>
+                    _sleeps.Any(sleep => line.Contains(sleep, StringComparison.Ordinal))
+                    || (line.Contains(Tick, StringComparison.Ordinal) && !IsInLoop(lines, index))
+            )
+            .Count();
+
+    /// <summary>
+    /// The code is formatted, so the statements around a line are those above it with less indentation.
+    /// </summary>
+    private static bool IsInLoop(string[] lines, int index)
+    {
+        var innerIndent = int.MaxValue;
+        for (var i = index; i >= 0; i--)
+        {
+            var text = lines[i].TrimStart();
+            var indent = lines[i].Length - text.Length;
+            if (text is "" or "{" or ")" || indent >= innerIndent)
+                continue;
+            if (LoopHead().IsMatch(text))
+                return true;
+            innerIndent = indent;
+        }
+
+        return false;
+    }
+
+    [GeneratedRegex(@"^(} |await )?(while|for|foreach|do)\b")]
+    private static partial Regex LoopHead();
 }

@@ -19,7 +19,7 @@ public sealed partial class TierTests
     ];
 
     private static readonly string Soak = File.ReadAllText(Path.Combine(Checkout.Root, "eng/soak.sh"));
-    private static readonly string[] Sources = [.. Checkout.Sources("tests").Select(File.ReadAllText)];
+    private static readonly string[] Sources = [.. Checkout.Sources("tests", "tools").Select(File.ReadAllText)];
 
     [Fact]
     public void Variables_ThatMakeATestLong_AreSetBySoak()

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using KvStore.Primitives;
 using static KvStore.Decoding.Tests.Samples;
+using static KvStore.Testing.KubernetesSamples;
 
 namespace KvStore.Decoding.Tests;
 

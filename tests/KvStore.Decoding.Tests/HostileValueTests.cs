@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 using KvStore.Primitives;
 using YamlDotNet.RepresentationModel;
 using static KvStore.Decoding.Tests.Samples;
+using static KvStore.Testing.KubernetesSamples;
 
 namespace KvStore.Decoding.Tests;
 

@@ -1,4 +1,5 @@
 using static KvStore.Decoding.Tests.Samples;
+using static KvStore.Testing.KubernetesSamples;
 
 namespace KvStore.Decoding.Tests;
 

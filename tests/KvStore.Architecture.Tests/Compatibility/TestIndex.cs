@@ -12,7 +12,7 @@ internal sealed partial class TestIndex
 
     public TestIndex()
     {
-        foreach (var file in Checkout.Sources("tests"))
+        foreach (var file in Checkout.Sources("tests", "tools"))
             Add(File.ReadAllText(file));
     }
 

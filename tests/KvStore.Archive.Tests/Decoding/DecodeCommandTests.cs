@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using KvStore.Testing;
-using static KvStore.Decoding.Tests.Samples;
+using static KvStore.Testing.KubernetesSamples;
 
 namespace KvStore.Archive.Tests;
 

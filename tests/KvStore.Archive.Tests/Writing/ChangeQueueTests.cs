@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using KvStore.Node.Tests;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
 

@@ -14,7 +14,8 @@ public sealed class HelmChartTests
     /// <summary>Making keys is most of the time of a rendering.</summary>
     private const string NoKeys = "tls.source=cert-manager,tls.issuer.name=ca";
 
-    private static readonly string Everything = "--values=" + Path.Combine(Checkout.Root, "tests/helm-values.yaml");
+    private static readonly string Everything =
+        "--values=" + Path.Combine(Checkout.Root, "tests/KvStore.Server.Tests/Deployment/helm-values.yaml");
 
     private static string Helm
     {

@@ -11,7 +11,7 @@ namespace KvStore.Server.Tests;
 internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] machines)
     : NamespaceRoom(
         "command -v python3 && ip tuntap add mode tun",
-        $"mount -t tmpfs none /run && exec python3 {Checkout.Root}/tests/sites-router.py {millisecondsOneWay} {string.Join(' ', machines)}"
+        $"mount -t tmpfs none /run && exec python3 {Checkout.Root}/tests/KvStore.Server.Tests/Networks/sites-router.py {millisecondsOneWay} {string.Join(' ', machines)}"
     )
 {
     private static readonly Dictionary<string, string> Blocks = Fence()

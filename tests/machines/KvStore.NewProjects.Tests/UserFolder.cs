@@ -1,4 +1,3 @@
-using KvStore.Client.Tests;
 using KvStore.Testing;
 
 namespace KvStore.NewProjects.Tests;

@@ -12,7 +12,7 @@ internal sealed class MutationRun(string project, MutationOptions options)
 {
     public const string Folder = ".cache/mutate";
 
-    private const string HarmlessList = "tests/KvStore.Mutator/harmless.txt";
+    private const string HarmlessList = "tools/KvStore.Mutator/harmless.txt";
     private const string Harmless = "harmless";
     private const string Survived = "SURVIVED";
     private const string Killed = "killed by ";

@@ -7,10 +7,10 @@ using Microsoft.AspNetCore.Hosting.Server.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 
-namespace KvStore.Grpc.Tests;
+namespace KvStore.Grpc.Testing;
 
 /// <summary>A Kestrel with one gRPC middleware on a port of its own choosing.</summary>
-internal sealed class GrpcHost : IAsyncDisposable
+public sealed class GrpcHost : IAsyncDisposable
 {
     private readonly WebApplication _app;
 

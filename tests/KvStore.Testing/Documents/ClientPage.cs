@@ -1,10 +1,9 @@
 using System.Text.RegularExpressions;
-using KvStore.Testing;
 
-namespace KvStore.Client.Tests;
+namespace KvStore.Testing;
 
 /// <summary>The commands and the programs in docs/develop/client.md.</summary>
-internal static partial class ClientPage
+public static partial class ClientPage
 {
     private static readonly string Text = File.ReadAllText(Path.Combine(Checkout.Root, "docs/develop/client.md"));
 

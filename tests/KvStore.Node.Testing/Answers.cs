@@ -2,10 +2,10 @@ using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.StateMachine;
 
-namespace KvStore.Node.Tests;
+namespace KvStore.Node.Testing;
 
 /// <summary>The replies to one member's callers; the first answer counts, as in PendingCalls.</summary>
-internal sealed class Answers : IReplies<Reply>
+public sealed class Answers : IReplies<Reply>
 {
     private readonly Dictionary<RequestId, Reply> _answers = [];
 

@@ -5,10 +5,10 @@ using KvStore.Simulation;
 using KvStore.StateMachine;
 using KvStore.Wal;
 
-namespace KvStore.Node.Tests;
+namespace KvStore.Node.Testing;
 
 /// <summary>One member with its disk and its stores, which outlive its processes.</summary>
-internal sealed class TestMember
+public sealed class TestMember
 {
     /// <summary>Of the simulated clock, as the nodes have it unless told otherwise.</summary>
     public static readonly TimeSpan TickInterval = new NodeOptions { DataDirectory = "any" }.TickInterval;

@@ -2,7 +2,7 @@
 # Measures the seconds from `git clone` of this commit to the first answer of `./build.sh run`, with an empty NuGet cache, and then five
 # further starts. The goals, on two idle cores, are 60 s and 2 s.
 #
-#   tests/first-start.sh [PORT]     the member listens on PORT (23790) and the next one
+#   tools/first-start.sh [PORT]     the member listens on PORT (23790) and the next one
 set -euo pipefail
 export LC_NUMERIC=C
 port=${1:-23790}

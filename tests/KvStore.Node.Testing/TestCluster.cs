@@ -2,10 +2,10 @@ using KvStore.Primitives;
 using KvStore.Simulation;
 using KvStore.StateMachine;
 
-namespace KvStore.Node.Tests;
+namespace KvStore.Node.Testing;
 
 /// <summary>Members in a simulated world, driven by a test: one thread, one seed, time is the world's.</summary>
-internal sealed class TestCluster
+public sealed class TestCluster
 {
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 

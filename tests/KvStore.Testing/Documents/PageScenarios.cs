@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
-using KvStore.Testing;
 
-namespace KvStore.Client.Tests;
+namespace KvStore.Testing;
 
 /// <summary>
 /// Runs the programs 1 to 9 of docs/develop/client.md as processes. Each test first checks what its program is for. If
@@ -9,6 +8,8 @@ namespace KvStore.Client.Tests;
 /// </summary>
 public abstract partial class PageScenarios : IDisposable
 {
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(60);
+
     private readonly List<ChildProcess> _started = [];
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
     private readonly ServerProcess _member;
@@ -24,7 +25,7 @@ public abstract partial class PageScenarios : IDisposable
         if (!await TryKillAsync())
             return;
         var late = await StartAsync(1);
-        await late.WaitForExitAsync(2 * Limits.Patience);
+        await late.WaitForExitAsync(2 * _timeout);
         late.Errors.Should().Contain($"context deadline exceeded ({_member.Endpoint}: connect: connection refused)");
         var waiting = await StartAsync(1);
         await RestartAsync();
@@ -126,7 +127,7 @@ public abstract partial class PageScenarios : IDisposable
         var late = await StartAsync(7);
         (await GetAsync(site, "/health"), await GetAsync(site, "/")).Should().Be(("Unhealthy", "hi"));
         await UntilPrintedAsync(site, $"Cannot connect to {_member.Endpoint}: connect: connection refused");
-        await late.WaitForExitAsync(Limits.Patience);
+        await late.WaitForExitAsync(_timeout);
         late.Errors.Should()
             .Contain("the configuration was not read")
             .And.Contain($"{_member.Endpoint}: connect: connection refused");
@@ -221,7 +222,10 @@ public abstract partial class PageScenarios : IDisposable
     }
 
     private Task UntilStoredAsync(string prefix) =>
-        Until.TrueAsync(async () => await EtcdctlAsync("get", "--prefix", "--keys-only", prefix) != "", interval: TimeSpan.FromMilliseconds(250));
+        Until.TrueAsync(
+            async () => await EtcdctlAsync("get", "--prefix", "--keys-only", prefix) != "",
+            interval: TimeSpan.FromMilliseconds(250)
+        );
 
     private async Task<string> GetAsync(ChildProcess site, string path)
     {

@@ -19,7 +19,7 @@ internal static class Baseline
 
     private const double StrayBytes = 1;
 
-    private static string File => Path.Combine(Checkout.Root, "tests/KvStore.Benchmarks/Inner/baseline.tsv");
+    private static string File => Path.Combine(Checkout.Root, "tools/KvStore.Benchmarks/Inner/baseline.tsv");
 
     public static IReadOnlyDictionary<string, Piece> Read() =>
         !System.IO.File.Exists(File)
