@@ -36,6 +36,15 @@ public sealed partial class EarlyReturnTests
             .Equal("Early");
     }
 
+    [Fact]
+    public void Return_IsFoundAfterAWrappedListOfAttributes_AndAfterADirective() =>
+        Returning(
+                "\n    [\n        Theory,\n        Data\n    ]\n    public void Early()\n    {\n#if A\n        return"
+                    + ";\n"
+            )
+            .Should()
+            .Equal("Early");
+
     private static IEnumerable<string> Returning(string source) =>
         TestPattern()
             .Matches(source)
@@ -45,7 +54,7 @@ public sealed partial class EarlyReturnTests
     // A test's lines go on until the next one that is indented like a member and does not end its parameters or open
     // its body.
     [GeneratedRegex(
-        @"^    \[(?:Fact|Theory)\b(?s:.*?)^    public [\w ]+ (?<name>\w+)\(.*\n(?:(?:    [{)].*|     .*)?\n)*",
+        @"^    \[\s*(?:Fact|Theory)\b(?s:.*?)^    public [\w ]+ (?<name>\w+)\(.*\n(?:(?:    [{)].*|     .*|#.*)?\n)*",
         RegexOptions.Multiline
     )]
     private static partial Regex TestPattern();

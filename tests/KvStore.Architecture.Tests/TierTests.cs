@@ -78,7 +78,11 @@ public sealed partial class TierTests
     [GeneratedRegex("\"(KVSTORE_[A-Z_]+)\"")]
     private static partial Regex Variable();
 
-    [GeneratedRegex(@"(?<attributes>(^\[.*\]\n)+)public [a-z ]*class (?<name>\w+)", RegexOptions.Multiline)]
+    // A long attribute goes on in indented lines, and ends with a line that closes it.
+    [GeneratedRegex(
+        @"(?<attributes>(^\[.*\n(    .*\n)*(\)?\]\n)?)+)public [a-z ]*class (?<name>\w+)",
+        RegexOptions.Multiline
+    )]
     private static partial Regex ClassWithAttributes();
 
     [GeneratedRegex("Trait\\(\"Tier\", \"(\\w*)\"")]

@@ -6,11 +6,20 @@ namespace KvStore.Fuzzer;
 /// <summary>An input with which a target fails. Failures of one type, at one line, are the same finding.</summary>
 internal sealed record Finding(byte[] Input, Exception? Failure)
 {
-    private string Place =>
-        Failure is null
-            ? ""
-            : $"{Failure.GetType()} {string.Join(' ', new StackTrace(Failure, fNeedFileInfo: true).GetFrames()
-        .Where(static frame => frame.GetFileName() is { } file && Path.GetFileName(file) != "Check.cs").Take(2).Select(static frame => $"{frame.GetFileName()}:{frame.GetFileLineNumber()}"))}";
+    private string Place
+    {
+        get
+        {
+            if (Failure is null)
+                return "";
+            var frames = new StackTrace(Failure, fNeedFileInfo: true)
+                .GetFrames()
+                .Where(static frame => frame.GetFileName() is { } file && Path.GetFileName(file) != "Check.cs")
+                .Take(2)
+                .Select(static frame => $"{frame.GetFileName()}:{frame.GetFileLineNumber()}");
+            return $"{Failure.GetType()} {string.Join(' ', frames)}";
+        }
+    }
 
     /// <summary>Describes each finding, and saves its smallest input in the folder.</summary>
     public static IEnumerable<string> Among(IEnumerable<byte[]> inputs, FuzzTarget target, string folder)

@@ -44,7 +44,8 @@ internal sealed partial class TestIndex
     [GeneratedRegex(@"^\s*(?:public|internal)[\w\s]* class (\w+)")]
     private static partial Regex ClassName();
 
-    [GeneratedRegex(@"^\s*\[(?:Fact|Theory)\b")]
+    // The formatter puts each attribute of a long list on a line of its own.
+    [GeneratedRegex(@"^\s*(?:\[(?:Fact|Theory)\b|(?:Fact|Theory),$)")]
     private static partial Regex TestMark();
 
     [GeneratedRegex(@"^\s*public [\w\s<>]*?(\w+)\(")]

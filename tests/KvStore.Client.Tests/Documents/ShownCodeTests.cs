@@ -60,7 +60,7 @@ public sealed partial class ShownCodeTests
                 );
     }
 
-    [GeneratedRegex(@"(BindKvStore|AddKvStoreCache|PersistKeysToKvStore)\(""([^""]*)""")]
+    [GeneratedRegex(@"(BindKvStore|AddKvStoreCache|PersistKeysToKvStore)\(\s*""([^""]*)""")]
     private static partial Regex PrefixUse();
 
     private static IEnumerable<string> Blocks(string document)

@@ -49,7 +49,7 @@ public sealed class DoctorManualTests
                 .Select(File.ReadAllText)
         );
         Regex
-            .Matches(tests, """await UntilAsync\(\[(?:"(\w+)"(?:, )?)+\]""")
+            .Matches(tests, """await UntilAsync\(\s*\[\s*(?:"(\w+)",?\s*)+\]""")
             .SelectMany(static call => call.Groups[1].Captures.Select(static name => name.Value))
             .Distinct()
             .Should()
@@ -79,7 +79,7 @@ public sealed class DoctorManualTests
     {
         var help = (await ChildProcess.RunAsync(Checkout.Server, ["--help"])).Output;
         Regex
-            .Matches(Checks, @"Set\(""--([a-z-]+)")
+            .Matches(Checks, @"Set\(\s*""--([a-z-]+)")
             .Select(static setting => setting.Groups[1].Value)
             .Should()
             .NotBeEmpty()

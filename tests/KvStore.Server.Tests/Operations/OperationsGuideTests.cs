@@ -91,7 +91,7 @@ public sealed partial class OperationsGuideTests
                 .Be(new ProcessResult(0, "", ""));
     }
 
-    [GeneratedRegex("""(?:RunBlockAsync|OperationsGuide\.Block)\("([^"]+)["]""")]
+    [GeneratedRegex("""(?:RunBlockAsync|OperationsGuide\.Block)\(\s*"([^"]+)["]""")]
     private static partial Regex BlockCall();
 
     [GeneratedRegex(@"kvstore_\w+")]
