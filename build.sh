@@ -18,46 +18,70 @@ export DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SKIP_FIRST_TIME_EXPE
 
 usage() {
   cat <<'TXT'
-./build.sh run [server flags]   build, then start one member on 127.0.0.1:2379 with its data in ./default.kvstore
-./build.sh cluster [N]          build, then start N (3) members on this machine over mutual TLS; Ctrl-C stops them
-./build.sh test [--times] [NAME]
-                                build, then run the tests that need only the SDK; with NAME, all tests of the projects with NAME in their name;
-                                --times shows where the time goes
-./build.sh test-e2e [--times] [NAME]
-                                compile the native programs, then run the tests that start them, etcd or MinIO; fetches what they need
-./build.sh soak [NAME...]       the long runs with new seeds, or those with these names; `soak list` shows them; some need root
-./build.sh fuzz [NAME...] [--minutes N]
-                                fuzz all parsers, or those with these names, for N (1) minutes each; `fuzz list` shows them; installs afl++
-./build.sh mutate [PROJECT...] [--mutants N] [--seed N] [--own-tests] [--survivors]
-                                make N (100) small mistakes in each of Raft, Wal, Mvcc and StateMachine, and show those that no test notices;
-                                --own-tests leaves out the simulator and Node's tests; --survivors tries only what the last run has not killed
-./build.sh test-machines [NAME] make the release, then test it and the guides in containers, or run only the test classes with NAME
-                                in their name; needs root on Debian, and installs podman
-./build.sh test-console [NAME]  check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or million;
-                                needs Node.js, and installs chromium
-./build.sh test-net8            pack the client, then build and run an application for .NET 8 with it
-./build.sh test-arm64           make the files for arm64, then run the programs of each under qemu-user
-./build.sh format [PATH...]     format all C#, or these files and folders, with CSharpier
-./build.sh lint                 check the format of the C#, the shell scripts, the Ansible collection, the Helm chart and the workflows; installs the checkers
-./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
-./build.sh bench [args]         run the benchmarks beside etcd and write docs/reference/benchmarks.md
-                                `bench large` measures a store of 50 GB and writes benchmarks-large.md; `bench inner` measures pieces alone;
-                                `bench tails` measures the slowest calls for ten minutes; `bench release --earlier PATH` compares with an earlier kvstore;
-                                `bench limits` shows what a tenant that runs into its limit costs the others;
-                                `bench breakdown` shows where the time of a put and of a range goes; `bench client` compares the .NET clients
-                                `bench archive` measures what the archive costs, and a restore of 10 GB, which needs 25 GB of disk
-                                `bench replicas` measures what read replicas cost the voters
-                                `bench top` measures what the recording for `kvctl top` costs; `bench index` measures the key index at a million keys
-                                `bench kubernetes` finds the most nodes that KvStore and etcd carry, in about an hour (`--period 10 --steps 1`: ten minutes)
-./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
-./build.sh package              make a release in artifacts/: archive, Debian package, image, Helm chart, NuGet packages, bill of materials
-./build.sh package arm64        on x64 Debian, make the archive, Debian package and image for arm64 in artifacts/arm64;
-                                installs a cross compiler and qemu-user
-./build.sh publish              make only kvstore and kvctl as native programs, in .cache/publish
-./build.sh pack                 make only the NuGet packages, in .cache/packages
-./build.sh kubernetes-table     make the decoder's table of Kubernetes' fields from Debian's newest packages, and check it with their samples
-./build.sh docs [serve]         make the site of the manual in .cache/site, and fail on a broken link; `serve` then shows it at 127.0.0.1:8080
-./build.sh version              print the version of this commit
+Usage: ./build.sh COMMAND [ARGUMENTS]
+
+Try it
+  run [server flags]         build, then start one member on 127.0.0.1:2379 with its data in ./default.kvstore
+  cluster [N]                build, then start N (3) members on this machine over mutual TLS; Ctrl-C stops them
+
+Develop
+  build                      build everything, and kvctl as a native program into .cache/kvctl
+  format [PATH...]           format all C#, or these files and folders, with CSharpier
+  lint                       check the format of the C#, the scripts, the Ansible collection, the Helm chart and the
+                             workflows; installs the checkers
+  docs [serve]               make the site of the manual in .cache/site, and fail on a broken link; `serve` then shows
+                             it at 127.0.0.1:8080
+  kubernetes-table           make the decoder's table of Kubernetes' fields from Debian's newest packages, and check it
+                             with their samples
+
+Test
+  test [--times] [NAME]      build, then run the tests that need only the SDK; with NAME, all tests of the projects with
+                             NAME in their name; --times shows where the time goes
+  test-e2e [--times] [NAME]  compile the native programs, then run the tests that start them, etcd or MinIO; fetches
+                             what they need
+  test-console [NAME]        check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or
+                             million; needs Node.js, and installs chromium
+  test-net8                  pack the client, then build and run an application for .NET 8 with it
+  test-machines [NAME]       make the release, then test it and the guides in containers, or run only the test classes
+                             with NAME in their name; needs root on Debian, and installs podman
+  test-arm64                 make the files for arm64, then run the programs of each under qemu-user
+
+Search for faults
+  simulate [args]            run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
+  soak [NAME...]             the long runs with new seeds, or those with these names; `soak list` shows them; some need
+                             root
+  fuzz [NAME...]             fuzz all parsers, or those with these names; `fuzz list` shows them; installs afl++
+    --minutes N              fuzz each for N (1) minutes
+  mutate [PROJECT...]        make small mistakes in Raft, Wal, Mvcc and StateMachine; show those that no test notices
+    --mutants N, --seed N    make N (100) mistakes in each project; choose them with this seed
+    --own-tests              leave out the simulator and Node's tests
+    --survivors              try only what the last run has not killed
+
+Measure
+  bench [args]               run the benchmarks beside etcd, and write docs/reference/benchmarks.md
+  bench release --earlier PATH
+                             compare with an earlier kvstore
+  bench large                a store of 50 GB; writes benchmarks-large.md
+  bench kubernetes           the most nodes that KvStore and etcd carry; takes about an hour, or ten minutes with
+                             `--period 10 --steps 1`
+  bench tails                the slowest calls in ten minutes
+  bench breakdown            where the time of a put and of a range goes
+  bench inner                pieces alone
+  bench index                the key index at a million keys
+  bench client               the .NET clients side by side
+  bench limits               what a tenant that runs into its limit costs the others
+  bench archive              what the archive costs, and a restore of 10 GB, which needs 25 GB of disk
+  bench replicas             what read replicas cost the voters
+  bench top                  what the recording for `kvctl top` costs
+
+Release
+  package                    make a release in artifacts/: archive, Debian package, image, Helm chart, NuGet packages,
+                             bill of materials
+  package arm64              on x64 Debian, make the archive, Debian package and image for arm64 in artifacts/arm64;
+                             installs a cross compiler and qemu-user
+  publish                    make only kvstore and kvctl as native programs, in .cache/publish
+  pack                       make only the NuGet packages, in .cache/packages
+  version                    print the version of this commit
 TXT
 }
 

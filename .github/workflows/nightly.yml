@@ -43,20 +43,6 @@ jobs:
       - uses: ./.github/actions/setup
       - run: ./build.sh ${{ matrix.command }}
 
-  console:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    container:
-      image: node:22-bookworm
-      options: --init
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - uses: ./.github/actions/setup
-      - run: ./build.sh test-console
-
   arm64:
     runs-on: ubuntu-24.04
     timeout-minutes: 60

@@ -11,7 +11,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       image: node:22-bookworm
       options: --init
@@ -22,7 +22,4 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - uses: mamba-org/setup-micromamba@v2
-      - run: ./build.sh lint
-      - run: ./build.sh test
-      - run: ./build.sh test-e2e
-      - run: ./build.sh test-net8
+      - run: .ci/run
