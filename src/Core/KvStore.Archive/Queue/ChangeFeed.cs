@@ -1,11 +1,8 @@
 using System.Buffers.Binary;
-using System.Threading;
-using Google.Protobuf;
 using KvStore.Mvcc;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
-using KvStore.Protocol.Commands;
 using KvStore.StateMachine;
 
 namespace KvStore.Archive;
@@ -36,30 +33,22 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     private ChangePoint _last;
     private TermEnds _terms = new(default, []);
     private TermEnds? _storedTerms;
-    private ulong _history;
-    private ulong _storedHistory;
-    private volatile HistoryNote? _branch;
-    private HistoryNote? _storedBranch;
-    private bool _isBranchAsked;
-    private volatile HistoryNote? _place;
-    private HistoryNote? _storedPlace;
+
     private volatile FeedHead _head = FeedHead.None;
     private volatile bool _hasQueueThread;
     private volatile QueueNeeds _needs = new() { StoreFileBytes = static () => 0 };
-    private volatile Opening _opened = new(new ArchiveLineage(0, 0, Revision.Zero), Revision.Zero);
 
     /// <summary>The ID of the cluster's history. Nothing is archived while it is zero. Any thread.</summary>
     public ulong ClusterHistory
     {
-        get => Volatile.Read(ref _history);
-        set => Volatile.Write(ref _history, value);
+        get => Histories.ClusterHistory;
+        set => Histories.ClusterHistory = value;
     }
 
     /// <summary>
     /// The ID that the cluster archives under: that of its history, unless it has left that one to a copy. Any thread.
     /// </summary>
-    public ulong History =>
-        ClusterHistory is var cluster && _branch is { } branch && branch.History == cluster ? branch.Id : cluster;
+    public ulong History => Histories.Current;
 
     /// <summary>Asks for a step of the queue before its time. It must not block.</summary>
     public Action WakeQueue { get; set; } = static () => { };
@@ -70,44 +59,21 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
 
     internal ChangeQueue Queue { get; } = new(options, directory, wallClock);
 
+    internal HistoryTracker Histories { get; } = new();
+
+    internal ArchivePresence Presence { get; } = new(directory, options.UrlHash);
+
     internal FeedHead Head => _head;
 
     internal DateTime WallTime => wallClock();
 
     private static ReadOnlySpan<byte> StoreKey => "marchived"u8;
 
-    private static ReadOnlySpan<byte> BranchKey => "mbranch"u8;
-
-    private static ReadOnlySpan<byte> PlaceKey => "mplace"u8;
-
     public void OnStore(IOrderedStore store, LogIndex applied, Revision current)
     {
-        var stored = new ByteWriter(StoredBytes);
-        (_last, _terms, _storedTerms) = (
-            new ChangePoint(applied, 0, current),
-            new TermEnds(MetaRecords.ReadConsistent(store).Term, []),
-            null
-        );
-        if (
-            store.TryGet(StoreKey, stored)
-            && stored.WrittenSpan is { Length: StoredBytes } value
-            && BinaryPrimitives.ReadUInt64BigEndian(value) == applied.Value
-            && TermEnds.Load(store) is { } terms
-        )
-        {
-            _terms = _storedTerms = terms;
-            _last = new ChangePoint(
-                new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(value[8..])),
-                BinaryPrimitives.ReadUInt64BigEndian(value[16..]),
-                current
-            );
-        }
-
-        _opened = new Opening(ArchiveLineage.Load(store), current);
-        _storedHistory = _opened.Lineage.History;
-        (_storedBranch, _storedPlace) = (HistoryNote.Load(store, BranchKey), HistoryNote.Load(store, PlaceKey));
-        _branch = _storedBranch ?? _branch;
-        _place ??= _storedPlace;
+        LoadLastChange(store, applied, current);
+        Histories.Load(store, current);
+        Presence.Load(store);
         _head = new FeedHead(_last, applied, _terms);
         if (_hasQueueThread)
             return;
@@ -122,7 +88,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         var isWhole = ArchivedChange.WriteResults(_results, ref rows, options.QueueBytes / 2);
         if (_results.WrittenCount == 0)
         {
-            FollowBranch(entry);
+            Histories.FollowBranch(entry);
             return;
         }
 
@@ -133,16 +99,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
             "changes come in the order of the log, and their revisions never fall"
         );
         ArchivedChange.WriteUser(_results, command.Caller);
-        // Request IDs begin at a random number in each run of a member.
-        var entryMark =
-            (uint)(((command.Request.Value + entry.Term.Value + (entry.Index.Value << 24)) * Scatter) >> 32) | 1;
-        var termMark = _last.TermMark;
-        if (entry.Term != _terms.Current)
-        {
-            _terms = _terms.Begin(entry.Term, _last);
-            termMark = entryMark;
-        }
-        var point = new ChangePoint(entry.Index, ((ulong)termMark << 32) | entryMark, revision);
+        var point = new ChangePoint(entry.Index, NextMark(entry, command.Request), revision);
         var change =
             command.Micros > 0
                 ? new QueuedChange(_last, point, command.Micros, _results.WrittenCount, ChangeTraits.None)
@@ -158,18 +115,15 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         BinaryPrimitives.WriteUInt64BigEndian(value[8..], _last.Index.Value);
         BinaryPrimitives.WriteUInt64BigEndian(value[16..], _last.Mark);
         batch.Put(StoreKey, value);
-        if (History is not 0 and var history && history != _storedHistory)
+        Histories.SaveLineage(batch);
+        if (!ReferenceEquals(_terms, _storedTerms))
         {
-            LineageOf(history).Put(batch);
-            _storedHistory = history;
+            _storedTerms = _terms;
+            _terms.Put(batch);
         }
 
-        if (!ReferenceEquals(_terms, _storedTerms))
-            (_storedTerms = _terms).Put(batch);
-        if (_branch is { } branch && branch != _storedBranch)
-            (_storedBranch = branch).Put(batch, BranchKey);
-        if (_place is { } place && place != _storedPlace)
-            (_storedPlace = place).Put(batch, PlaceKey);
+        Histories.SaveBranch(batch);
+        Presence.Save(batch);
         _head = new FeedHead(_last, applied, _terms);
     }
 
@@ -181,27 +135,40 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         Queue.Step(_head, needs);
     }
 
-    /// <summary>A branch names no parent: nobody knows since when the old history has been the copy's.</summary>
-    internal ArchiveLineage LineageOf(ulong history) =>
-        history == _branch?.Id ? new ArchiveLineage(history, 0, Revision.Zero) : _opened.As(history);
-
-    /// <summary>True if the history has had segments at this URL, in this run or an earlier one. Any thread.</summary>
-    internal bool WasArchivedHere(ulong history) =>
-        new HistoryNote(history, options.UrlHash) is var here && (_place == here || directory.HasPlace(here));
-
-    /// <summary>
-    /// The next batch stores that, and snapshots pass it on. A file covers the time until the store is flushed. The
-    /// writer's thread only.
-    /// </summary>
-    internal void NoteArchivedHere(ulong history)
+    private void LoadLastChange(IOrderedStore store, LogIndex applied, Revision current)
     {
-        var here = new HistoryNote(history, options.UrlHash);
-        if (_place != here)
-            directory.TryAddPlace(_place = here);
+        var stored = new ByteWriter(StoredBytes);
+        _last = new ChangePoint(applied, 0, current);
+        _terms = new TermEnds(MetaRecords.ReadConsistent(store).Term, []);
+        _storedTerms = null;
+        if (!store.TryGet(StoreKey, stored) || stored.WrittenSpan is not { Length: StoredBytes } value)
+            return;
+        var isUpToDate = BinaryPrimitives.ReadUInt64BigEndian(value) == applied.Value;
+        if (!isUpToDate || TermEnds.Load(store) is not { } terms)
+            return;
+        _terms = terms;
+        _storedTerms = terms;
+        var index = new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(value[8..]));
+        _last = new ChangePoint(index, BinaryPrimitives.ReadUInt64BigEndian(value[16..]), current);
     }
 
-    /// <summary>True if a member has asked for the cluster's branch since the last call. Any thread.</summary>
-    internal bool TakeBranchQuestion() => Interlocked.Exchange(ref _isBranchAsked, false);
+    /// <summary>
+    /// Computes the fingerprint of the next change. If the change begins a term, records the end of the last term.
+    /// </summary>
+    private ulong NextMark(in LogEntry entry, RequestId request)
+    {
+        // Request IDs begin at a random number in each run of a member, so a clone computes other fingerprints.
+        var seed = request.Value + entry.Term.Value + (entry.Index.Value << 24);
+        var entryMark = (uint)((seed * Scatter) >> 32) | 1;
+        var termMark = _last.TermMark;
+        if (entry.Term != _terms.Current)
+        {
+            _terms = _terms.Begin(entry.Term, _last);
+            termMark = entryMark;
+        }
+
+        return ((ulong)termMark << 32) | entryMark;
+    }
 
     private void Enqueue(in QueuedChange change, bool isWhole, StoreBatch.Reader laterRows)
     {
@@ -222,33 +189,6 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     }
 
     private void StepQueueHere() => Queue.Step(_head, _needs with { Syncs = false });
-
-    private void FollowBranch(in LogEntry entry)
-    {
-        if (
-            entry.Kind != LogEntryKind.Command
-            || !CommandFields.TryRead(entry.Data.Span, out var command)
-            || command.Kind != CommandKind.MemberAttributes
-        )
-            return;
-        try
-        {
-            var branch = MemberAttributes.Parser.ParseFrom(command.Operation).ArchiveBranch;
-            if (branch is { History: 0 })
-                Volatile.Write(ref _isBranchAsked, true);
-            else if (branch is not null && (branch.IndexMax == 0 || entry.Index.Value <= branch.IndexMax))
-                _branch = new HistoryNote(branch.ClusterHistory, branch.History);
-        }
-        catch (InvalidProtocolBufferException)
-        {
-            // The applier has refused the command, too.
-        }
-    }
-
-    private sealed record Opening(ArchiveLineage Lineage, Revision Revision)
-    {
-        public ArchiveLineage As(ulong history) => Lineage.ContinuedAs(history, Revision);
-    }
 }
 
 /// <summary>The feed after a batch: its last change, its last entry, and its earlier terms.</summary>

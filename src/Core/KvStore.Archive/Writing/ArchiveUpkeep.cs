@@ -15,7 +15,7 @@ namespace KvStore.Archive;
 internal sealed class ArchiveUpkeep : IDisposable
 {
     private readonly ArchivePlatform _platform;
-    private readonly ChangeFeed _feed;
+
     private readonly ArchiveOptions _options;
     private readonly ArchiveWriter _writer;
     private readonly FrameCodec _codec;
@@ -24,24 +24,16 @@ internal sealed class ArchiveUpkeep : IDisposable
     private readonly ArchiveCleaner _cleaner;
     private readonly FullStorePause _basePause;
     private readonly FullStorePause _mergePause;
+    private readonly UpkeepSchedule _schedule;
     private IEnumerator<TimeSpan>? _round;
-    private Instant _roundDue = new(long.MinValue);
-    private Instant _retryDue = new(long.MinValue);
-    private Instant _listed;
+    private Instant _listedAt;
     private string? _roundProblem;
-    private ulong _keyId;
-    private long _spanWithBase;
-    private long _baseLostTicks;
-    private long _gaps;
-    private string? _gapAfter;
     private long _failures;
-    private long _writerFailures;
-    private volatile string? _problem;
 
     public ArchiveUpkeep(ArchivePlatform platform, ChangeFeed feed, ArchiveWriter writer)
     {
         _platform = platform;
-        _feed = feed;
+
         _options = feed.Options;
         _writer = writer;
         var buffer = new ByteWriter();
@@ -51,22 +43,17 @@ internal sealed class ArchiveUpkeep : IDisposable
         _cleaner = new ArchiveCleaner(platform, feed, _merger);
         _basePause = new FullStorePause(_options, "a new base, without which old objects cannot go");
         _mergePause = new FullStorePause(_options, "merging small objects");
+        _schedule = new UpkeepSchedule(_options);
+        Judge = new BaseJudge(platform, feed, writer, _merger, _cleaner);
     }
 
-    /// <summary>The last span that is known to have a base. Any thread.</summary>
-    public long SpanWithBase => Volatile.Read(ref _spanWithBase);
-
-    /// <summary>When a span that had a base was last found to need a new one. Any thread.</summary>
-    public DateTime BaseLostAt => new(Volatile.Read(ref _baseLostTicks), DateTimeKind.Utc);
-
-    /// <summary>How often damage was found to have cost moments. Any thread.</summary>
-    public long Gaps => Volatile.Read(ref _gaps);
+    public BaseJudge Judge { get; }
 
     /// <summary>Any thread.</summary>
     public long Failures => Volatile.Read(ref _failures);
 
     /// <summary>Why the last round failed. Any thread.</summary>
-    public string? Problem => _problem;
+    public string? Problem => _schedule.Problem;
 
     /// <summary>Does the next piece of work, if there is one. Returns the time until the next step.</summary>
     public TimeSpan Step()
@@ -77,47 +64,29 @@ internal sealed class ArchiveUpkeep : IDisposable
         if (!state.IsWriter)
         {
             EndRound();
-            _problem = null;
-            // The next span may have the number of one that has gone.
+            _schedule.OnNotWriter();
+            // The archive has gone, and a new span may get the number of the span that had a base.
             if (state.End is null)
-                Volatile.Write(ref _spanWithBase, 0);
+                Judge.ForgetBase();
             return _options.RetryInterval;
         }
 
-        // If the old key has left the key file, nothing can be restored until there is a base with the new one.
-        if (_round is null && state.End!.Header.KeyId != _keyId)
-        {
-            _roundDue = now;
-            _keyId = state.End.Header.KeyId;
-        }
-
-        // The outage that ended the last round is over, and may have left a gap that needs a base.
-        if (_problem is not null && state.Problem is null && state.Failures != _writerFailures)
-        {
-            _roundDue = now;
-            _retryDue = now;
-            _writerFailures = state.Failures;
-        }
-        if (
-            _round is null
-            && (
-                now < _retryDue || (now < _roundDue && (state.End!.Header.Span == SpanWithBase || IsPaused(_basePause)))
-            )
-        )
+        var end = state.End!;
+        if (_round is null)
+            _schedule.NoteKey(end.Header.KeyId, now);
+        _schedule.NoteWriter(state, now);
+        if (_round is null && !ShouldBeginRound(end, now))
             return _options.PollInterval;
         try
         {
-            if ((_round ??= Round(state.End!).GetEnumerator()).MoveNext())
+            _round ??= Round(end).GetEnumerator();
+            if (_round.MoveNext())
                 return _round.Current;
             EndRound();
             if (_roundProblem is { } problem)
                 OnFailure(problem);
             else
-            {
-                _problem = _basePause.ProblemAt(now) ?? _mergePause.ProblemAt(now);
-                _roundDue = now + _options.UpkeepInterval;
-                _retryDue = now + _options.RetryInterval;
-            }
+                _schedule.OnRoundFinished(now, _basePause.ProblemAt(now) ?? _mergePause.ProblemAt(now));
         }
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {
@@ -130,8 +99,7 @@ internal sealed class ArchiveUpkeep : IDisposable
     public void OnFailure(string problem)
     {
         EndRound();
-        _roundDue = _retryDue = _platform.Node.Now + _options.UpkeepRetryInterval;
-        (_problem, _writerFailures) = (problem, _writer.State is { Problem: null } state ? state.Failures : -1);
+        _schedule.OnRoundFailed(_platform.Node.Now, problem, _writer.State);
         Interlocked.Increment(ref _failures);
         _platform.OnEvent(ArchiveEvent.Failed, problem);
     }
@@ -142,6 +110,14 @@ internal sealed class ArchiveUpkeep : IDisposable
         _codec.Dispose();
     }
 
+    private bool ShouldBeginRound(SegmentEnd end, Instant now) =>
+        _schedule.StateAt(now) switch
+        {
+            UpkeepState.BackingOff => false,
+            UpkeepState.Waiting => end.Header.Span != Judge.SpanWithBase && !IsPaused(_basePause),
+            _ => true,
+        };
+
     private void EndRound()
     {
         _round?.Dispose();
@@ -151,7 +127,7 @@ internal sealed class ArchiveUpkeep : IDisposable
     private IEnumerable<TimeSpan> Round(SegmentEnd end)
     {
         _roundProblem = null;
-        _listed = _platform.Node.Now;
+        _listedAt = _platform.Node.Now;
         using var reader = new ArchiveReader(_platform.Store, _writer.History, _platform.Keys(), _cleaner.KeptUpTo);
         yield return TimeSpan.Zero;
         // This may be a bare mount point. The writer decides how long to wait for the mount.
@@ -171,13 +147,13 @@ internal sealed class ArchiveUpkeep : IDisposable
 
         // If the newest base needs the damaged segment, the next round begins at once.
         if (_merger.LastDamaged > damaged && reader.Catalog.Bases is [.., var newest])
-            OnDamageAfter(newest, isNeeded: newest.Resume <= _merger.LastDamaged);
+            Judge.OnDamageAfter(newest, isNeeded: newest.Resume <= _merger.LastDamaged);
     }
 
     /// <summary>Each job comes with its pause for a full store. One without a pause deletes.</summary>
     private IEnumerable<(IEnumerable<TimeSpan> Steps, FullStorePause? Pause)> Jobs(ArchiveReader reader, SegmentEnd end)
     {
-        var writesBase = IsBaseDue(reader, end.Header) && !IsPaused(_basePause);
+        var writesBase = Judge.IsBaseDue(reader, end.Header) && !IsPaused(_basePause);
         // A base would wait in vain for the changes before it, and keep the deletions waiting.
         if (writesBase && _writer.State.Problem is { } problem)
             _roundProblem = problem;
@@ -196,13 +172,13 @@ internal sealed class ArchiveUpkeep : IDisposable
             Refresh(reader);
         }
 
-        foreach (var job in _cleaner.Jobs(reader, _listed))
+        foreach (var job in _cleaner.Jobs(reader, _listedAt))
             yield return (job, null);
     }
 
     private void Refresh(ArchiveReader reader)
     {
-        _listed = _platform.Node.Now;
+        _listedAt = _platform.Node.Now;
         reader.Refresh();
     }
 
@@ -236,85 +212,6 @@ internal sealed class ArchiveUpkeep : IDisposable
     private void OnBaseWritten(long span)
     {
         _basePause.Reset();
-        Volatile.Write(ref _spanWithBase, span);
-    }
-
-    private bool IsBaseDue(ArchiveReader reader, FrameHeader end)
-    {
-        var catalog = reader.Catalog;
-        if (
-            catalog.Bases.FindLast(listed =>
-                listed.Span == end.Span && !catalog.WithdrawnUploads.ContainsKey(listed.Id)
-            )
-            is not { } newest
-        )
-        {
-            if (SpanWithBase == end.Span)
-            {
-                Interlocked.Increment(ref _gaps);
-                _platform.OnEvent(ArchiveEvent.Gap, "its base has gone; is the archive still mounted?");
-                _writer.LookAgain();
-            }
-
-            LoseBase();
-            return true;
-        }
-
-        if (KeyIfUsable(reader, newest) is not { } keyId)
-        {
-            OnDamageAfter(newest, isNeeded: true);
-            return true;
-        }
-
-        Volatile.Write(ref _spanWithBase, end.Span);
-        if (keyId != _platform.Keys().CurrentId)
-            return true;
-        var changedBytes = 0L;
-        foreach (var listed in catalog.Changes)
-            changedBytes += listed.First >= newest.Resume ? listed.Bytes : 0;
-        return end.End.Index > newest.At.Index
-            && (
-                _feed.WallTime - newest.At.Time >= _options.TimeBetweenBases
-                || changedBytes > Math.Max(catalog.BytesOf(newest), _options.BaseAfterBytes)
-            );
-    }
-
-    private void OnDamageAfter(ListedBase listed, bool isNeeded)
-    {
-        if (_gapAfter != listed.Name)
-            Interlocked.Increment(ref _gaps);
-        _gapAfter = listed.Name;
-        if (isNeeded)
-            LoseBase();
-    }
-
-    private void LoseBase()
-    {
-        if (SpanWithBase == _writer.State.End?.Header.Span)
-            Volatile.Write(ref _baseLostTicks, _feed.WallTime.Ticks);
-        Volatile.Write(ref _spanWithBase, 0);
-    }
-
-    /// <summary>
-    /// The ID of the base's key. Null if a restore from the base would fail, as far as a listing shows.
-    /// </summary>
-    private ulong? KeyIfUsable(ArchiveReader reader, ListedBase listed)
-    {
-        try
-        {
-            var (header, manifest) = reader.ReadManifest(listed);
-            if (reader.Catalog.FindMissing(listed, manifest) is { } missing)
-                throw ArchiveException.Missing(missing);
-            var isUsable =
-                listed.Resume > _merger.LastDamaged
-                && !reader.Catalog.HasUnmergedFrom(listed.Resume)
-                && !_cleaner.IsUnreadable(listed);
-            return isUsable ? header.KeyId : null;
-        }
-        catch (ArchiveException unreadable)
-        {
-            _platform.OnEvent(ArchiveEvent.FoundDamage, unreadable.Message);
-            return null;
-        }
+        Judge.OnBaseWritten(span);
     }
 }

@@ -40,12 +40,12 @@ public sealed class Archiver : IDisposable
             var (writer, upkeep, failures, gaps) = _jobs;
             var state = writer.State;
             var now = _feed.WallTime;
-            var lacksBase = state.IsWriter && state.End!.Header.Span != upkeep.SpanWithBase;
+            var lacksBase = state.IsWriter && state.End!.Header.Span != upkeep.Judge.SpanWithBase;
             var lag = LagOfChanges(state, now);
             var queue = _feed.Queue.View;
             if (
                 lacksBase
-                && now - ArchiveTimes.Later(state.SpanSince, upkeep.BaseLostAt) is var withoutBase
+                && now - ArchiveTimes.Later(state.SpanSince, upkeep.Judge.BaseLostAt) is var withoutBase
                 && withoutBase > lag
             )
                 lag = withoutBase;
@@ -65,7 +65,7 @@ public sealed class Archiver : IDisposable
                 WaitingBytes = queue.WaitingBytes,
                 TimeLeft = queue.TimeLeft,
                 Failures = failures + state.Failures + upkeep.Failures + Volatile.Read(ref _queueFailures),
-                Gaps = gaps + state.Gaps + upkeep.Gaps,
+                Gaps = gaps + state.Gaps + upkeep.Judge.Gaps,
             };
         }
     }

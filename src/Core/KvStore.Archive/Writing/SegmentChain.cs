@@ -104,7 +104,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     public void Probe()
     {
         var body = new ByteWriter();
-        feed.LineageOf(history).Write(body);
+        feed.Histories.LineageOf(history).Write(body);
         var header = new FrameHeader
         {
             Kind = FrameKind.History,
@@ -205,7 +205,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
                 $"from {End?.Header.Position.ToString() ?? "a lost object"} to {header.Position}"
             );
         if (header.Number == 1)
-            feed.NoteArchivedHere(history);
+            feed.Presence.NoteArchivedHere(history);
         End = SegmentEnd.Of(segment);
         LastNumber = header.Number;
         _missingSince = null;
@@ -239,9 +239,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         if (LastNumber > 0)
         {
             _missingSince = null;
-            feed.NoteArchivedHere(history);
+            feed.Presence.NoteArchivedHere(history);
         }
-        else if (feed.WasArchivedHere(history) && Now - (_missingSince ??= Now) < _options.MountPatience)
+        else if (feed.Presence.WasArchivedHere(history) && Now - (_missingSince ??= Now) < _options.MountPatience)
         {
             OnObjectsGone();
             throw new ArchiveException(

@@ -1,0 +1,107 @@
+using System.Threading;
+using Google.Protobuf;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Protocol.Commands;
+using KvStore.StateMachine;
+
+namespace KvStore.Archive;
+
+/// <summary>
+/// Knows the history (the folder of the archive) that this member writes to, and where that history comes from. It
+/// follows the branches that the leader commits (AR-7), and keeps both facts in the member's store. The Apply lane
+/// only, unless a member says otherwise.
+/// </summary>
+internal sealed class HistoryTracker
+{
+    private ulong _clusterHistory;
+    private ulong _storedHistory;
+    private volatile HistoryNote? _branch;
+    private HistoryNote? _storedBranch;
+    private bool _isBranchAsked;
+    private volatile Opening _opened = new(new ArchiveLineage(0, 0, Revision.Zero), Revision.Zero);
+
+    /// <summary>The ID that the cluster has chosen for its history; zero before that. Any thread.</summary>
+    public ulong ClusterHistory
+    {
+        get => Volatile.Read(ref _clusterHistory);
+        set => Volatile.Write(ref _clusterHistory, value);
+    }
+
+    /// <summary>
+    /// The ID of the cluster's branch if it has one, otherwise <see cref="ClusterHistory"/>. Any thread.
+    /// </summary>
+    public ulong Current
+    {
+        get
+        {
+            var cluster = ClusterHistory;
+            return _branch is { } branch && branch.History == cluster ? branch.Id : cluster;
+        }
+    }
+
+    private static ReadOnlySpan<byte> BranchKey => "mbranch"u8;
+
+    public void Load(IOrderedStore store, Revision current)
+    {
+        _opened = new Opening(ArchiveLineage.Load(store), current);
+        _storedHistory = _opened.Lineage.History;
+        _storedBranch = HistoryNote.Load(store, BranchKey);
+        _branch = _storedBranch ?? _branch;
+    }
+
+    public void SaveLineage(StoreBatch batch)
+    {
+        var history = Current;
+        if (history == 0 || history == _storedHistory)
+            return;
+        LineageOf(history).Put(batch);
+        _storedHistory = history;
+    }
+
+    public void SaveBranch(StoreBatch batch)
+    {
+        if (_branch is not { } branch || branch == _storedBranch)
+            return;
+        _storedBranch = branch;
+        branch.Put(batch, BranchKey);
+    }
+
+    /// <summary>
+    /// Where a history comes from. A branch names no parent, because nobody knows at which change the clone took over
+    /// the old history. Any thread.
+    /// </summary>
+    public ArchiveLineage LineageOf(ulong history) =>
+        history == _branch?.Id ? new ArchiveLineage(history, 0, Revision.Zero) : _opened.As(history);
+
+    /// <summary>
+    /// True if a member has asked for the ID of the cluster's branch since the last call. Any thread.
+    /// </summary>
+    public bool TakeBranchQuestion() => Interlocked.Exchange(ref _isBranchAsked, false);
+
+    /// <summary>Takes note of an entry that begins a branch or asks for its ID. Ignores all other entries.</summary>
+    public void FollowBranch(in LogEntry entry)
+    {
+        if (entry.Kind != LogEntryKind.Command || !CommandFields.TryRead(entry.Data.Span, out var command))
+            return;
+        if (command.Kind != CommandKind.MemberAttributes)
+            return;
+        try
+        {
+            var branch = MemberAttributes.Parser.ParseFrom(command.Operation).ArchiveBranch;
+            if (branch is { History: 0 })
+                Volatile.Write(ref _isBranchAsked, true);
+            else if (branch is not null && (branch.IndexMax == 0 || entry.Index.Value <= branch.IndexMax))
+                _branch = new HistoryNote(branch.ClusterHistory, branch.History);
+        }
+        catch (InvalidProtocolBufferException)
+        {
+            // Ignore a malformed command: the state machine has refused it, too.
+        }
+    }
+
+    private sealed record Opening(ArchiveLineage Lineage, Revision Revision)
+    {
+        public ArchiveLineage As(ulong history) => Lineage.ContinuedAs(history, Revision);
+    }
+}

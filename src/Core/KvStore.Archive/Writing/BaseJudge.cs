@@ -1,0 +1,128 @@
+using System.Threading;
+
+namespace KvStore.Archive;
+
+/// <summary>
+/// Decides whether the archive needs a new base (a full copy of the store), and remembers whether the current span has
+/// a usable one. The upkeep's thread only, unless a member says otherwise.
+/// </summary>
+/// <remarks>
+/// A base is due if the span has none, or if its newest base is unusable or has another encryption key. After further
+/// changes, a base is also due if the newest is too old, or if those changes have outgrown it.
+/// </remarks>
+internal sealed class BaseJudge(
+    ArchivePlatform platform,
+    ChangeFeed feed,
+    ArchiveWriter writer,
+    SegmentMerger merger,
+    ArchiveCleaner cleaner
+)
+{
+    private long _spanWithBase;
+    private long _baseLostTicks;
+    private long _gaps;
+
+    /// <summary>
+    /// The name of the base whose damage was counted last, so that <see cref="Gaps"/> counts it once.
+    /// </summary>
+    private string? _gapAfter;
+
+    /// <summary>The number of the last span that is known to have a base; zero if none. Any thread.</summary>
+    public long SpanWithBase => Volatile.Read(ref _spanWithBase);
+
+    /// <summary>When the current span was last found to have lost its usable base. Any thread.</summary>
+    public DateTime BaseLostAt => new(Volatile.Read(ref _baseLostTicks), DateTimeKind.Utc);
+
+    /// <summary>How many times damage was found that makes some states impossible to restore. Any thread.</summary>
+    public long Gaps => Volatile.Read(ref _gaps);
+
+    public bool IsBaseDue(ArchiveReader reader, FrameHeader end)
+    {
+        var catalog = reader.Catalog;
+        var newest = catalog.Bases.FindLast(listed =>
+            listed.Span == end.Span && !catalog.WithdrawnUploads.ContainsKey(listed.Id)
+        );
+        if (newest is null)
+        {
+            OnNoBase(end.Span);
+            return true;
+        }
+
+        if (KeyIfUsable(reader, newest) is not { } keyId)
+        {
+            OnDamageAfter(newest, isNeeded: true);
+            return true;
+        }
+
+        Volatile.Write(ref _spanWithBase, end.Span);
+        if (keyId != platform.Keys().CurrentId)
+            return true;
+        var hasLaterChanges = end.End.Index > newest.At.Index;
+        return hasLaterChanges && (IsTooOld(newest) || IsOutgrown(catalog, newest));
+    }
+
+    public void OnBaseWritten(long span) => Volatile.Write(ref _spanWithBase, span);
+
+    public void ForgetBase() => Volatile.Write(ref _spanWithBase, 0);
+
+    public void OnDamageAfter(ListedBase listed, bool isNeeded)
+    {
+        if (_gapAfter != listed.Name)
+            Interlocked.Increment(ref _gaps);
+        _gapAfter = listed.Name;
+        if (isNeeded)
+            LoseBase();
+    }
+
+    private void OnNoBase(long span)
+    {
+        if (SpanWithBase == span)
+        {
+            Interlocked.Increment(ref _gaps);
+            platform.OnEvent(ArchiveEvent.Gap, "its base has gone; is the archive still mounted?");
+            writer.LookAgain();
+        }
+
+        LoseBase();
+    }
+
+    private void LoseBase()
+    {
+        if (SpanWithBase == writer.State.End?.Header.Span)
+            Volatile.Write(ref _baseLostTicks, feed.WallTime.Ticks);
+        ForgetBase();
+    }
+
+    private bool IsTooOld(ListedBase listed) => feed.WallTime - listed.At.Time >= feed.Options.TimeBetweenBases;
+
+    private bool IsOutgrown(ArchiveCatalog catalog, ListedBase newest)
+    {
+        var changedBytes = 0L;
+        foreach (var listed in catalog.Changes)
+            changedBytes += listed.First >= newest.Resume ? listed.Bytes : 0;
+        return changedBytes > Math.Max(catalog.BytesOf(newest), feed.Options.BaseAfterBytes);
+    }
+
+    /// <summary>
+    /// The ID of the base's encryption key. Null if a restore from the base would fail, as far as a listing shows.
+    /// </summary>
+    private ulong? KeyIfUsable(ArchiveReader reader, ListedBase listed)
+    {
+        try
+        {
+            var (header, manifest) = reader.ReadManifest(listed);
+            if (reader.Catalog.FindMissing(listed, manifest) is { } missing)
+                throw ArchiveException.Missing(missing);
+            var isUsable =
+                listed.Resume > merger.LastDamaged
+                && !reader.Catalog.HasUnmergedFrom(listed.Resume)
+                && !cleaner.IsUnreadable(listed);
+            return isUsable ? header.KeyId : null;
+        }
+        catch (ArchiveException unreadable)
+        {
+            platform.OnEvent(ArchiveEvent.FoundDamage, unreadable.Message);
+            return null;
+        }
+    }
+}
