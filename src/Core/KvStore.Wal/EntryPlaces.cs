@@ -24,8 +24,10 @@ internal sealed class EntryPlaces
     {
         var follows = index == _last.Next && sequence == _run.Sequence && offset - _run.Offset < RunBytes;
         _last = index;
-        if (!follows)
-            Add(_run = new EntryPlace(index, sequence, offset));
+        if (follows)
+            return;
+        _run = new EntryPlace(index, sequence, offset);
+        Add(_run);
     }
 
     public void Add(EntryPlace place)

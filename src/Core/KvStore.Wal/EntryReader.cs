@@ -51,7 +51,8 @@ internal sealed class EntryReader(
                 else
                 {
                     destination.Add(Replay.EntryOf(reader.Payload));
-                    (next, bytes) = (next.Next, bytes + destination[^1].CostBytes);
+                    next = next.Next;
+                    bytes += destination[^1].CostBytes;
                 }
 
                 if (next > last || bytes >= bytesMax || skipped >= SkippedBytesMax)

@@ -161,11 +161,9 @@ internal sealed class LogOpening
     {
         var window = new FileWindow(file);
         const int ChunkBytes = 1 << 20;
-        for (var offset = _provenEnd; offset < Math.Min(EndOffset, window.Length); offset += ChunkBytes)
-            file.WriteAt(
-                offset,
-                window.At(offset, (int)Math.Min(ChunkBytes, Math.Min(EndOffset, window.Length) - offset))
-            );
+        var end = Math.Min(EndOffset, window.Length);
+        for (var offset = _provenEnd; offset < end; offset += ChunkBytes)
+            file.WriteAt(offset, window.At(offset, (int)Math.Min(ChunkBytes, end - offset)));
         if (_tail.TornBytes > 0)
             file.Truncate(EndOffset);
         if (!IsSealed && file.Length < _options.SegmentBytes)

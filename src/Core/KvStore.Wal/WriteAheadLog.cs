@@ -307,7 +307,11 @@ public sealed class WriteAheadLog : IDisposable
     {
         var bytes = BytesOnDisk - _segments[^1].Bytes + _buffer.EndOffset;
         for (var i = 1; i < _segments.Count; i++)
-            yield return new WalCut(_segments[i].Name.FirstIndex.Previous, bytes, bytes -= _segments[i - 1].Bytes);
+        {
+            var before = bytes;
+            bytes -= _segments[i - 1].Bytes;
+            yield return new WalCut(_segments[i].Name.FirstIndex.Previous, before, bytes);
+        }
     }
 
     /// <summary>

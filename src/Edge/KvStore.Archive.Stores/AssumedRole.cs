@@ -83,14 +83,11 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
             var config = _tokens.Configure();
             where = " at " + TokenService.HostOf(config);
             using var service = new AmazonSecurityTokenServiceClient(_signer, config);
-            return
-                await _assume(service, limit.Token).ConfigureAwait(false)
-                    is { AccessKeyId: not null, Expiration: { } end } given
-                ? new CredentialsRefreshState(
-                    new ImmutableCredentials(given.AccessKeyId, given.SecretAccessKey, given.SessionToken),
-                    end
-                )
-                : throw new AmazonClientException("the answer has no credentials");
+            var given = await _assume(service, limit.Token).ConfigureAwait(false);
+            if (given is not { AccessKeyId: not null, Expiration: { } end })
+                throw new AmazonClientException("the answer has no credentials");
+            var credentials = new ImmutableCredentials(given.AccessKeyId, given.SecretAccessKey, given.SessionToken);
+            return new CredentialsRefreshState(credentials, end);
         }
         catch (Exception failed) when (failed is not OutOfMemoryException)
         {

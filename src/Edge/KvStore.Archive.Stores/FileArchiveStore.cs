@@ -120,12 +120,11 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
         if (_hasCleaned)
             return;
         _hasCleaned = true;
-        foreach (
-            var path in Directory
-                .GetFiles(folder)
-                .Where(static path => DateTime.UtcNow - File.GetLastWriteTimeUtc(path) > AbandonedAge)
-        )
-            File.Delete(path);
+        foreach (var path in Directory.GetFiles(folder))
+        {
+            if (DateTime.UtcNow - File.GetLastWriteTimeUtc(path) > AbandonedAge)
+                File.Delete(path);
+        }
     }
 
     private T Guard<T>(string name, Func<T> call)

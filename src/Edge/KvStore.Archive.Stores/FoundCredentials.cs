@@ -24,7 +24,10 @@ internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenS
     {
         var found = await search().ConfigureAwait(false);
         if (_last is not { } last || !ReferenceEquals(last.Found, found))
-            _last = last = new Replacement(found, Replace(found));
+        {
+            last = new Replacement(found, Replace(found));
+            _last = last;
+        }
         return secrets.Note(await last.Used.GetCredentialsAsync().ConfigureAwait(false));
     }
 

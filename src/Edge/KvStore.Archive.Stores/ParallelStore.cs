@@ -29,19 +29,14 @@ public sealed class ParallelStore(IArchiveStore store) : IArchiveStore, IDisposa
     public void Dispose() => (store as IDisposable)?.Dispose();
 
     // Not on the pool: the store waits, and needs the pool for its connections.
-    private static T[] AtOnce<T>(List<string> names, Func<string, T> call) =>
-        names is [var only]
-            ? [call(only)]
-            : Task.WhenAll(
-                    names.Select(name =>
-                        Task.Factory.StartNew(
-                            () => call(name),
-                            CancellationToken.None,
-                            TaskCreationOptions.LongRunning,
-                            TaskScheduler.Default
-                        )
-                    )
-                )
-                .GetAwaiter()
-                .GetResult();
+    private static T[] AtOnce<T>(List<string> names, Func<string, T> call)
+    {
+        if (names is [var only])
+            return [call(only)];
+        var calls = names.Select(name => OnOwnThread(() => call(name)));
+        return Task.WhenAll(calls).GetAwaiter().GetResult();
+    }
+
+    private static Task<T> OnOwnThread<T>(Func<T> call) =>
+        Task.Factory.StartNew(call, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 }

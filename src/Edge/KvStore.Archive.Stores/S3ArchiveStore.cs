@@ -161,7 +161,10 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         var region = url.Region ?? ConfiguredRegion.Find();
         config.ForcePathStyle = url.HasPathStyle ?? endpoint is not null;
         if (endpoint is not null)
-            (config.ServiceURL, config.AuthenticationRegion) = (endpoint, region ?? ConfiguredRegion.Default);
+        {
+            config.ServiceURL = endpoint;
+            config.AuthenticationRegion = region ?? ConfiguredRegion.Default;
+        }
         else if (region is not null)
             config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
         return config;

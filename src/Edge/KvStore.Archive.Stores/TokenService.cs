@@ -29,7 +29,10 @@ internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpC
         // Only the setter turns off the SDK's search for a region, which would erase the endpoint; the request would
         // then go to Amazon.
         if (ConfiguredEndpoint.Of(config) is { } endpoint)
-            (config.ServiceURL, config.AuthenticationRegion) = (endpoint, region);
+        {
+            config.ServiceURL = endpoint;
+            config.AuthenticationRegion = region;
+        }
         else if (StoreEndpoint is null || IsAmazons(new Uri(StoreEndpoint).Host))
             config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
         else

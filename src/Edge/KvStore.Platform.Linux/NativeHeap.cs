@@ -33,12 +33,11 @@ public static class NativeHeap
     /// </summary>
     public static void KeepSmall(int arenas)
     {
-        if (_isGlibc)
-            _ = (
-                SetOption(MapThreshold, MappedBytesMin),
-                SetOption(TrimThreshold, KeptBytesMax),
-                SetOption(ArenasMax, arenas)
-            );
+        if (!_isGlibc)
+            return;
+        _ = SetOption(MapThreshold, MappedBytesMin);
+        _ = SetOption(TrimThreshold, KeptBytesMax);
+        _ = SetOption(ArenasMax, arenas);
     }
 
     /// <summary>Returns all free pages to the system.</summary>

@@ -152,7 +152,10 @@ public sealed class ThreadPoolGuard : IDisposable
             {
                 calm = 0;
                 if (lent < lentMax)
-                    ThreadPool.SetMinThreads(_ownWorkers + (lent += Step), _ports);
+                {
+                    lent += Step;
+                    ThreadPool.SetMinThreads(_ownWorkers + lent, _ports);
+                }
             }
             else if (lent > 0 && ++calm % CalmLooks == 0 && !AreThreadsBlocked())
             {

@@ -73,8 +73,12 @@ internal sealed class AheadScan : IStoreScan
             var more = true;
             while (more && _free.TryTake(out var chunk, Timeout.Infinite))
             {
-                while (!chunk.IsFull && (more = _scan.MoveNext()))
-                    chunk.Add(_scan.Key, _scan.Value);
+                while (more && !chunk.IsFull)
+                {
+                    more = _scan.MoveNext();
+                    if (more)
+                        chunk.Add(_scan.Key, _scan.Value);
+                }
                 _filled.Add(chunk);
             }
         }

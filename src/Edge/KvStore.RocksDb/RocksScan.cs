@@ -109,5 +109,11 @@ internal sealed class ScanChunk
         return true;
     }
 
-    public void Clear() => (_written, _read, _keyAt, _valueAt) = (0, 0, 0, 0);
+    public void Clear()
+    {
+        _written = 0;
+        _read = 0;
+        _keyAt = 0;
+        _valueAt = 0;
+    }
 }

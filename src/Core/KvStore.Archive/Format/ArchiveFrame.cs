@@ -87,15 +87,15 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
     }
 
     /// <summary>True if this segment is the one that was written after the other.</summary>
-    public bool Follows(ArchiveFrame before) =>
-        Header.Number == before.Header.Number + 1
-        && (
-            Header.BeginsSpan
-                ? Header.Previous == default || Header.Previous == before.Hash
-                : Header.Previous == before.Hash
-                    && Header.Span == before.Header.Span
-                    && Header.After == before.Header.End.Index
-        );
+    public bool Follows(ArchiveFrame before)
+    {
+        if (Header.Number != before.Header.Number + 1)
+            return false;
+        var namesHash = Header.Previous == before.Hash;
+        if (Header.BeginsSpan)
+            return namesHash || Header.Previous == default;
+        return namesHash && Header.Span == before.Header.Span && Header.After == before.Header.End.Index;
+    }
 
     private static ArchiveFrame ReadFirst(string name, ReadOnlyMemory<byte> content)
     {

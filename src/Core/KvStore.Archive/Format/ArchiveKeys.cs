@@ -36,23 +36,24 @@ public sealed class ArchiveKeys
             if (lines[i] is "" or ['#', ..])
                 continue;
             var key = new byte[KeyBytes];
-            var isKey =
-                (
-                    Convert.FromHexString(lines[i], key, out _, out var length) == OperationStatus.Done
-                    && length == KeyBytes
-                ) || (Convert.TryFromBase64String(lines[i], key, out length) && length == KeyBytes);
-            if (!isKey)
+            if (!TryDecode(lines[i], key))
                 throw new FormatException(
                     $"line {i + 1} is not a key of 32 bytes; make one with `openssl rand -hex 32`"
                 );
-            keys.Add(
-                (BinaryPrimitives.ReadUInt64BigEndian(HMACSHA256.HashData(key, "kvstore archive key id"u8)) | 1, key)
-            );
+            var hash = HMACSHA256.HashData(key, "kvstore archive key id"u8);
+            keys.Add((BinaryPrimitives.ReadUInt64BigEndian(hash) | 1, key));
         }
 
         return keys.Count > 0
             ? new ArchiveKeys(keys)
             : throw new FormatException("it has no key; make one with `openssl rand -hex 32`");
+    }
+
+    private static bool TryDecode(string line, byte[] key)
+    {
+        if (Convert.FromHexString(line, key, out _, out var length) == OperationStatus.Done && length == KeyBytes)
+            return true;
+        return Convert.TryFromBase64String(line, key, out length) && length == KeyBytes;
     }
 
     public bool Has(ulong id) => _keys.Exists(known => known.Id == id);

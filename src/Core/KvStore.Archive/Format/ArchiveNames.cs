@@ -103,16 +103,12 @@ public static class ArchiveNames
     private static ulong Hex(string text) =>
         ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number) ? number : 0;
 
-    private static DateTime Time(string text) =>
-        DateTime.TryParseExact(
-            text,
-            TimeFormat,
-            CultureInfo.InvariantCulture,
-            DateTimeStyles.AdjustToUniversal | DateTimeStyles.AssumeUniversal,
-            out var time
-        )
-            ? time
-            : default;
+    private static DateTime Time(string text)
+    {
+        const DateTimeStyles Utc = DateTimeStyles.AdjustToUniversal | DateTimeStyles.AssumeUniversal;
+        var isTime = DateTime.TryParseExact(text, TimeFormat, CultureInfo.InvariantCulture, Utc, out var time);
+        return isTime ? time : default;
+    }
 }
 
 /// <summary>

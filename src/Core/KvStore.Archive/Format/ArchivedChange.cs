@@ -160,12 +160,10 @@ public sealed class ArchivedChange
         }
 
         for (var i = 0; i < change._versions.Count; i++)
-            change._versions[i] = (
-                change._versions[i] with
-                {
-                    Revision = new ItemRevision(change.At.Revision, i),
-                }
-            ).Checked(fields);
+        {
+            var numbered = change._versions[i] with { Revision = new ItemRevision(change.At.Revision, i) };
+            change._versions[i] = numbered.Checked(fields);
+        }
         if (change.Compacted < Revision.Zero || change.Compacted > change.At.Revision)
             throw fields.Invalid("a compaction has an invalid revision");
         return change;

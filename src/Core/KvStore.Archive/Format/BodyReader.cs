@@ -29,7 +29,9 @@ internal struct BodyReader(string source, ReadOnlyMemory<byte> message)
             if (!Wire.TryReadField(ref rest, out var field, out _, out var number, out var bytes))
                 throw Invalid("a field cannot be decoded");
             var end = _rest.Length - rest.Length;
-            (Field, Number, Bytes) = (field, (long)number, _rest[(end - bytes.Length)..end]);
+            Field = field;
+            Number = (long)number;
+            Bytes = _rest[(end - bytes.Length)..end];
             _rest = _rest[end..];
             if (field <= lastKnown)
                 return true;

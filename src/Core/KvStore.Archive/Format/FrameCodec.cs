@@ -51,10 +51,9 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
         var bytes = _result.GetSpan(
             ArchiveFrame.HeaderBytes + Compressor.GetCompressBound(plain.Length) + TagBytes + FrameHash.Bytes
         );
-        var packed = bytes.Slice(
-            ArchiveFrame.HeaderBytes,
-            (_compressor ??= new(CompressionLevel)).Wrap(plain, bytes[ArchiveFrame.HeaderBytes..])
-        );
+        _compressor ??= new Compressor(CompressionLevel);
+        var packedBytes = _compressor.Wrap(plain, bytes[ArchiveFrame.HeaderBytes..]);
+        var packed = bytes.Slice(ArchiveFrame.HeaderBytes, packedBytes);
         var end = ArchiveFrame.HeaderBytes + packed.Length + (keys.IsEmpty ? 0 : TagBytes);
         ArchiveFrame.WriteHeader(bytes, header, plain.Length, end - ArchiveFrame.HeaderBytes);
         if (!keys.IsEmpty)
@@ -93,7 +92,8 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
 
             _result.Clear(keptBytesMax);
             var plain = _result.Take((int)frame.PlainBytes);
-            _result.TruncateTo((_decompressor ??= new()).Unwrap(packed, plain));
+            _decompressor ??= new Decompressor();
+            _result.TruncateTo(_decompressor.Unwrap(packed, plain));
             return _result.WrittenMemory;
         }
         catch (ZstdException)

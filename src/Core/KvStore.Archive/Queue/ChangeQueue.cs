@@ -185,7 +185,7 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
             if (end > Ring.Start && (next.Flags.HasFlag(ChangeTraits.HasOwnFile) || end + next.Bytes > upTo))
                 break;
             Ring.AddSums(end, next);
-            end = end + next.Bytes;
+            end += next.Bytes;
             last = next;
             if (end >= upTo)
                 break;
@@ -200,33 +200,29 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     {
         // The writer would take a change for lost that is up to the head, and still in the ring.
         if (isFull && Ring.HeadAt(Ring.Start) is var next && next.Point.Index <= head.Last.Index)
-            (head, now) = (
-                head with
-                {
-                    Last = next.Previous,
-                    Applied = next.Previous.Index,
-                },
-                ArchiveTimes.FromMicros(next.Micros)
-            );
+        {
+            head = head with { Last = next.Previous, Applied = next.Previous.Index };
+            now = ArchiveTimes.FromMicros(next.Micros);
+        }
         var waiting = 0L;
         foreach (var file in _files.All)
             waiting += file.Last > archived ? file.Length : 0;
         var room = Math.Max(_limit - waiting, 0);
         Volatile.Write(ref _room, room);
-        var files =
-            _view.Files.Length == _files.All.Count
-            && (_view.Files is [] || (_view.Files[0], _view.Files[^1]) == (_files.All[0], _files.All[^1]))
-                ? _view.Files
-                : [.. _files.All];
+        var files = IsPublished(_view.Files) ? _view.Files : [.. _files.All];
+        var secondsLeft = Math.Min(room / Math.Max(_bytesPerSecond, 1), QueueView.TimeLeftMax.TotalSeconds);
         _view = new QueueView(files, head, now)
         {
             WaitingBytes = waiting,
-            TimeLeft = isFull
-                ? TimeSpan.Zero
-                : TimeSpan.FromSeconds(
-                    Math.Min(room / Math.Max(_bytesPerSecond, 1), QueueView.TimeLeftMax.TotalSeconds)
-                ),
+            TimeLeft = isFull ? TimeSpan.Zero : TimeSpan.FromSeconds(secondsLeft),
         };
+    }
+
+    private bool IsPublished(QueueFile[] published)
+    {
+        if (published.Length != _files.All.Count)
+            return false;
+        return published is [] || (published[0] == _files.All[0] && published[^1] == _files.All[^1]);
     }
 }
 

@@ -58,13 +58,10 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     /// <summary>True if at least so many bytes wait.</summary>
     public bool HasWaiting(long bytes)
     {
+        var files = _view.Files;
         var waiting = -_next.Offset;
-        for (
-            var place = _view.Files.Length - 1;
-            place >= 0 && waiting < bytes && _view.Files[place].First >= _next.File.First;
-            place--
-        )
-            waiting += _view.Files[place].Length;
+        for (var i = files.Length - 1; i >= 0 && waiting < bytes && files[i].First >= _next.File.First; i--)
+            waiting += files[i].Length;
         return waiting >= bytes;
     }
 
@@ -105,15 +102,9 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
             time = position.Time;
         }
 
-        return body.WrittenCount == 0
-            ? null
-            : before with
-            {
-                Number = before.Number + 1,
-                After = before.End.Index,
-                End = end,
-                Time = time,
-            };
+        if (body.WrittenCount == 0)
+            return null;
+        return before with { Number = before.Number + 1, After = before.End.Index, End = end, Time = time };
     }
 
     /// <summary>Gives up the first change that is not archived, if it is larger than this. That leaves a gap.</summary>

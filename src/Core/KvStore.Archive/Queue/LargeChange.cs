@@ -28,11 +28,9 @@ internal static class LargeChange
         var path = directory.PathOf(change.Point.Index);
         try
         {
-            if (
-                results.WrittenCount <= bytesMax
-                && TryWrite(directory.Files, path, change, results, rows, Math.Min(bytesMax, Array.MaxLength / 2))
-                    is { } written
-            )
+            var limit = Math.Min(bytesMax, Array.MaxLength / 2);
+            var fits = results.WrittenCount <= bytesMax;
+            if (fits && TryWrite(directory.Files, path, change, results, rows, limit) is { } written)
                 return written;
         }
         catch (StorageException)
@@ -62,7 +60,8 @@ internal static class LargeChange
             if (length + results.WrittenCount > bytesMax)
                 return null;
             file.WriteAt(QueuedChange.HeadBytes + length, results.WrittenSpan);
-            (length, sum) = (length + results.WrittenCount, Crc32C.Append(sum, results.WrittenSpan));
+            length += results.WrittenCount;
+            sum = Crc32C.Append(sum, results.WrittenSpan);
             results.Clear();
             ArchivedChange.WriteResults(results, ref rows, pieceBytes);
         }

@@ -70,10 +70,9 @@ internal sealed class QueueReader(QueueDirectory directory) : IDisposable
             if (offset < _windowStart || offset + bytes.Length > _windowStart + _windowLength)
             {
                 _windowLength = 0;
-                (_windowStart, _windowLength) = (
-                    offset,
-                    _open.Value.File.ReadAt(offset, _window.AsSpan(0, (int)Math.Min(WindowBytes, file.Length - offset)))
-                );
+                var window = _window.AsSpan(0, (int)Math.Min(WindowBytes, file.Length - offset));
+                _windowLength = _open.Value.File.ReadAt(offset, window);
+                _windowStart = offset;
             }
 
             return offset + bytes.Length <= _windowStart + _windowLength

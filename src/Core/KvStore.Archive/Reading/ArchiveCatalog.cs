@@ -55,10 +55,14 @@ internal sealed class ArchiveCatalog
     {
         var catalog = new ArchiveCatalog(history);
         var changes = new List<ListedChanges>();
-        foreach (
-            var folder in (ReadOnlySpan<string>)
-                [ArchiveNames.Bases, ArchiveNames.Parts, ArchiveNames.Segments, ArchiveNames.Merged]
-        )
+        ReadOnlySpan<string> folders =
+        [
+            ArchiveNames.Bases,
+            ArchiveNames.Parts,
+            ArchiveNames.Segments,
+            ArchiveNames.Merged,
+        ];
+        foreach (var folder in folders)
         {
             var after =
                 folder == ArchiveNames.Segments && mergedUpTo > 0 ? ArchiveNames.OfSegment(history, mergedUpTo) : "";
@@ -83,11 +87,10 @@ internal sealed class ArchiveCatalog
         var others = changes.FindAll(listed => !catalog.WithdrawnMerges.ContainsKey(listed.Name));
         // A withdrawn object counts only if an earlier release, or a member that saw the withdrawal too late, has
         // deleted segments of it.
-        foreach (
-            var listed in changes.FindAll(listed =>
-                !catalog.WithdrawnMerges.ContainsKey(listed.Name) || !HasAll(others, listed)
-            )
-        )
+        var usable = changes.FindAll(listed =>
+            !catalog.WithdrawnMerges.ContainsKey(listed.Name) || !HasAll(others, listed)
+        );
+        foreach (var listed in usable)
         {
             if (catalog.Changes is [.., var wider] && listed.Last <= wider.Last)
                 catalog.Covered.Add((listed, wider));
@@ -106,7 +109,10 @@ internal sealed class ArchiveCatalog
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = Changes[middle].Last < number ? (middle + 1, high) : (low, middle);
+            if (Changes[middle].Last < number)
+                low = middle + 1;
+            else
+                high = middle;
         }
 
         return low;
@@ -171,27 +177,16 @@ internal sealed class ArchiveCatalog
 
     private void AddWithdrawal(ListedObject listed)
     {
-        if (
-            ArchiveNames.ReadChanges(
-                History,
-                listed with
-                {
-                    Name = ArchiveNames.Moved(History, ArchiveNames.Merged, listed.Name),
-                }
-            ) is
-            { } merged
-        )
-            (WithdrawnMerges[merged.Name], LastWithdrawn) = (merged.Last, Math.Max(LastWithdrawn, merged.Last));
-        else if (
-            ArchiveNames.ReadPart(
-                History,
-                listed with
-                {
-                    Name = ArchiveNames.Moved(History, ArchiveNames.Parts, listed.Name),
-                }
-            )
-            is var (id, number)
-        )
+        var asMerged = listed with { Name = ArchiveNames.Moved(History, ArchiveNames.Merged, listed.Name) };
+        if (ArchiveNames.ReadChanges(History, asMerged) is { } merged)
+        {
+            WithdrawnMerges[merged.Name] = merged.Last;
+            LastWithdrawn = Math.Max(LastWithdrawn, merged.Last);
+            return;
+        }
+
+        var asPart = listed with { Name = ArchiveNames.Moved(History, ArchiveNames.Parts, listed.Name) };
+        if (ArchiveNames.ReadPart(History, asPart) is var (id, number))
             WithdrawnUploads[id] = Math.Max(number, WithdrawnUploads.GetValueOrDefault(id));
         else
             Strangers.Add(listed.Name);

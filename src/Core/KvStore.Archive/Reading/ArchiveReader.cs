@@ -71,11 +71,8 @@ public sealed class ArchiveReader : IDisposable
     {
         var first = Catalog.Changes is [var oldest, ..] ? oldest.First : long.MaxValue;
         // Objects before the oldest base may be what an interrupted deletion has left.
-        for (
-            var at = Catalog.Bases is [var oldestBase, ..] ? Catalog.PlaceOf(oldestBase.Resume) : 0;
-            at > 0 && at < Catalog.Changes.Count;
-            at--
-        )
+        var firstNeeded = Catalog.Bases is [var oldestBase, ..] ? Catalog.PlaceOf(oldestBase.Resume) : 0;
+        for (var at = firstNeeded; at > 0 && at < Catalog.Changes.Count; at--)
         {
             if (Catalog.Changes[at].First > Catalog.Changes[at - 1].Last + 1)
                 first = Math.Max(first, Catalog.Changes[at].First);
@@ -143,7 +140,7 @@ public sealed class ArchiveReader : IDisposable
                         $"{segment.Source} does not follow {before.Source}: one of them does not belong here"
                     );
                 before = segment;
-                next = next + 1;
+                next++;
                 yield return segment;
             }
         }

@@ -45,11 +45,8 @@ public static class ArchiveSpans
     {
         var highest = reader.Catalog.Bases is [.., var newest] ? newest.At.Revision : Revision.Zero;
         var place = reader.Catalog.Changes.Count - 1;
-        return
-            ReadBackwards(reader, reader.Catalog.Changes, ref place, 0) is [.., { Header.End.Revision: var last }]
-            && last > highest
-            ? last
-            : highest;
+        var segments = ReadBackwards(reader, reader.Catalog.Changes, ref place, 0);
+        return segments is [.., { Header.End.Revision: var last }] && last > highest ? last : highest;
     }
 
     private static ArchiveSpan Describe(ArchiveReader reader, List<ListedBase> bases)
@@ -72,10 +69,8 @@ public static class ArchiveSpans
             }
 
             low = probe + 1;
-            if (
-                segments.FindLast(segment => segment.Header.Span == newest.Span)?.Header is { } header
-                && header.Number > lastNumber
-            )
+            var header = segments.FindLast(segment => segment.Header.Span == newest.Span)?.Header;
+            if (header is not null && header.Number > lastNumber)
             {
                 end = header.Position;
                 lastNumber = header.Number;

@@ -40,12 +40,7 @@ public sealed class ArchiveVerification
         // What no replay has read: changes without a base, merged segments, and all that follows a fault.
         reader.TakesClearFrames = true;
         var hasFaults = verification._faults.Count > 0;
-        foreach (
-            var listed in catalog.Changes.FindAll(listed =>
-                hasFaults
-                || !verification._replayed.Exists(range => range.First <= listed.First && listed.Last <= range.Last)
-            )
-        )
+        foreach (var listed in catalog.Changes.FindAll(listed => hasFaults || !verification.WasReplayed(listed)))
             verification.Try(() => verification.Decode(listed));
         foreach (var (covered, _) in catalog.Covered)
             verification.Try(() => reader.TryReadSegments(covered));
@@ -53,6 +48,9 @@ public sealed class ArchiveVerification
         verification.Try(() => ArchiveReplay.To(reader, ArchiveMoment.Latest));
         return verification;
     }
+
+    private bool WasReplayed(ListedChanges listed) =>
+        _replayed.Exists(range => range.First <= listed.First && listed.Last <= range.Last);
 
     private void Verify(ArchiveSpan span, ListedBase listed, ListedBase? next)
     {

@@ -62,9 +62,12 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         }
     }
 
-    private bool IsDue(string name) =>
-        _listed - (_useless[name] = _uselessBefore.GetValueOrDefault(name, platform.Node.Now))
-        >= _options.DeletionGrace;
+    private bool IsDue(string name)
+    {
+        var since = _uselessBefore.GetValueOrDefault(name, platform.Node.Now);
+        _useless[name] = since;
+        return _listed - since >= _options.DeletionGrace;
+    }
 
     private IEnumerable<TimeSpan> DeleteMerged(ArchiveReader reader)
     {
@@ -76,7 +79,10 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         foreach (var (covered, merged) in due)
         {
             if (merged != verified)
-                (verified, isSound) = (merged, Verify(reader, merged));
+            {
+                isSound = Verify(reader, merged);
+                verified = merged;
+            }
             if (isSound)
                 names.Add(covered.Name);
             foreach (var pause in names.Count < _options.CallsAtOnce ? [TimeSpan.Zero] : Delete(names))
@@ -194,11 +200,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     {
         foreach (var (id, parts) in catalog.Parts)
         {
-            if (
-                catalog.Bases.Exists(listed => listed.Id == id)
-                || !IsDue(parts[^1].Name)
-                || !(_expired.Contains(id) || GiveUp(catalog, id))
-            )
+            if (catalog.Bases.Exists(listed => listed.Id == id) || !IsDue(parts[^1].Name))
+                continue;
+            if (!_expired.Contains(id) && !GiveUp(catalog, id))
                 continue;
             foreach (var pause in Delete(parts.ConvertAll(static part => part.Name)))
                 yield return pause;
@@ -214,8 +218,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     {
         if (!catalog.WithdrawnUploads.ContainsKey(upload))
             platform.TryWithdraw(catalog.History, catalog.Parts[upload][^1].Name);
-        return !ArchiveCatalog
-            .Read(platform.Store, catalog.History, KeptUpTo)
-            .Bases.Exists(listed => listed.Id == upload);
+        var fresh = ArchiveCatalog.Read(platform.Store, catalog.History, KeptUpTo);
+        return !fresh.Bases.Exists(listed => listed.Id == upload);
     }
 }

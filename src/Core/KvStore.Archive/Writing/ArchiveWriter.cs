@@ -130,14 +130,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             || status.IsRemoved
             || status.Quarantine is not null
             || platform.Node.Applied.IsSuspected(status.Self);
-        var duty = _duty.Of(
-            status,
-            isBarred,
-            lacksChanges: feedState == FeedState.Gap
-                && !isUnsure
-                && end is not null
-                && _chain.State != ChainState.Unknown
-        );
+        var knowsEnd = end is not null && _chain.State != ChainState.Unknown;
+        var duty = _duty.Of(status, isBarred, lacksChanges: feedState == FeedState.Gap && !isUnsure && knowsEnd);
         return (duty, isUnsure && duty is Duty.Watching or Duty.Barred ? FeedState.Behind : feedState);
     }
 
@@ -229,12 +223,10 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
 
         // A leader that was replaced sees the same as a copy does. But only a copy can still commit an entry in the
         // place of an archived one.
-        if (
-            feedState == FeedState.Behind
-            && status.IsLeader
-            && _chain.End!.Header.End.Index is var archived
-            && status.LastIndex < archived
-        )
+        if (feedState != FeedState.Behind || !status.IsLeader)
+            return;
+        var archived = _chain.End!.Header.End.Index;
+        if (status.LastIndex < archived)
         {
             _branches.Propose(status, archived);
             throw new ArchiveException(
@@ -255,7 +247,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         }
         catch (OutOfMemoryException)
         {
-            if (++_memoryFailures >= MemoryFailuresMax)
+            _memoryFailures++;
+            if (_memoryFailures >= MemoryFailuresMax)
                 _cursor.SkipIfLarger(_options.QueueBytes / 2);
             throw new ArchiveException("this member has not enough memory for the next changes");
         }

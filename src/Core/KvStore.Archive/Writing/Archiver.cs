@@ -43,12 +43,11 @@ public sealed class Archiver : IDisposable
             var lacksBase = state.IsWriter && state.End!.Header.Span != upkeep.Judge.SpanWithBase;
             var lag = LagOfChanges(state, now);
             var queue = _feed.Queue.View;
-            if (
-                lacksBase
-                && now - ArchiveTimes.Later(state.SpanSince, upkeep.Judge.BaseLostAt) is var withoutBase
-                && withoutBase > lag
-            )
-                lag = withoutBase;
+            if (lacksBase)
+            {
+                var withoutBase = now - ArchiveTimes.Later(state.SpanSince, upkeep.Judge.BaseLostAt);
+                lag = withoutBase > lag ? withoutBase : lag;
+            }
             return new ArchiveHealth
             {
                 History = writer.History,
@@ -78,14 +77,13 @@ public sealed class Archiver : IDisposable
     {
         var before = _feed.Queue.View.Head.Last;
         _feed.StepQueue(QueueNeeds());
-        if (
-            _feed.Queue.View.Problem is var problem
-            && problem != _queueProblem
-            && (_queueProblem = problem) is not null
-        )
+        var problem = _feed.Queue.View.Problem;
+        var isNew = problem != _queueProblem;
+        _queueProblem = problem;
+        if (isNew && problem is not null)
         {
             Interlocked.Increment(ref _queueFailures);
-            _platform.OnEvent(ArchiveEvent.Failed, problem!);
+            _platform.OnEvent(ArchiveEvent.Failed, problem);
         }
 
         // The writer's own pause comes on top of this one.

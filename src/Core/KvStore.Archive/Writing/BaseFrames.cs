@@ -78,7 +78,7 @@ internal sealed class BaseFrames
         _body.Clear(2 * _partBytes);
         while (_table <= RecordTable.MissingLease && CopyTable())
         {
-            _table = _table + 1;
+            _table++;
             _from = null;
         }
         return _body.WrittenCount > 0;

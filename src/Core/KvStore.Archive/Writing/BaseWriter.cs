@@ -46,9 +46,12 @@ internal sealed class BaseWriter(
                 yield return Wait(deadline, "the member did not copy its store: is its disk full?");
             var index = MetaRecords.ReadConsistent(copy.Store).Index;
             var copied = feed.WallTime;
-            WriterState state;
-            while ((state = writer.State).End?.Header.Span == end.Header.Span && state.Covered < index)
+            var state = writer.State;
+            while (state.End?.Header.Span == end.Header.Span && state.Covered < index)
+            {
                 yield return Wait(deadline, "the changes before it are not archived yet");
+                state = writer.State;
+            }
             if (state.End?.Header.Span != end.Header.Span || index < end.Header.End.Index)
                 yield break;
             Check.That(
@@ -65,20 +68,9 @@ internal sealed class BaseWriter(
                 Time = ArchiveTimes.Later(copied, state.End!.Header.Time),
                 Previous = end.Hash,
             };
-            foreach (
-                var pause in Upload(
-                    BaseFrames.Of(
-                        copy.Store,
-                        header,
-                        _options.ObjectBytes,
-                        codec,
-                        body,
-                        platform.Keys(),
-                        platform.Random
-                    ),
-                    onWritten
-                )
-            )
+            var keys = platform.Keys();
+            var frames = BaseFrames.Of(copy.Store, header, _options.ObjectBytes, codec, body, keys, platform.Random);
+            foreach (var pause in Upload(frames, onWritten))
                 yield return pause;
         }
         finally

@@ -17,12 +17,12 @@ internal sealed class FullStorePause(ArchiveOptions options, string what)
 
     public string Begin(Instant now, string cause)
     {
-        _length = TimeSpan.FromTicks(
-            Math.Min(Math.Max(2 * _length.Ticks, options.UpkeepInterval.Ticks), options.FullStorePauseMax.Ticks)
-        );
+        var doubled = Math.Max(2 * _length.Ticks, options.UpkeepInterval.Ticks);
+        _length = TimeSpan.FromTicks(Math.Min(doubled, options.FullStorePauseMax.Ticks));
         _until = now + _length;
-        return _problem =
+        _problem =
             $"the store has no room for {what}: {cause}; the next attempt comes within {Math.Ceiling(_length.TotalMinutes)} minutes";
+        return _problem;
     }
 
     public void Reset() => _length = TimeSpan.Zero;

@@ -60,12 +60,20 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     private Instant Now => platform.Node.Now;
 
     /// <summary>Another member may have written meanwhile.</summary>
-    public void OnNewLeader(bool isSelf) => (_unanswered, _mustLook) = (null, _mustLook || isSelf);
+    public void OnNewLeader(bool isSelf)
+    {
+        _unanswered = null;
+        _mustLook |= isSelf;
+    }
 
     public void DoubtEnd() => _mustLook = true;
 
     /// <summary>The history's own object may have gone, too.</summary>
-    public void OnObjectsGone() => (_mustLook, IsProbed) = (true, false);
+    public void OnObjectsGone()
+    {
+        _mustLook = true;
+        IsProbed = false;
+    }
 
     /// <summary>Finds the last segment. False if it is the one that the last look or upload knew.</summary>
     public bool Look()
@@ -74,15 +82,14 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         var hadLooked = HasLooked;
         var before = LastNumber;
         var found = default(ListedChanges);
-        foreach (
-            var listed in platform.Store.List(
-                ArchiveNames.Folder(history, ArchiveNames.Segments),
-                ArchiveNames.OfSegment(history, Math.Max(LastNumber - 1, 0))
-            )
-        )
+        var after = ArchiveNames.OfSegment(history, Math.Max(LastNumber - 1, 0));
+        foreach (var listed in platform.Store.List(ArchiveNames.Folder(history, ArchiveNames.Segments), after))
             found = ArchiveNames.ReadChanges(history, listed) ?? found;
         if (found is null)
-            (End, LastNumber) = (null, ArchiveCatalog.Read(platform.Store, history).LastNumber);
+        {
+            LastNumber = ArchiveCatalog.Read(platform.Store, history).LastNumber;
+            End = null;
+        }
         else if (found.Last != End?.Header.Number)
         {
             End = ReadEnd(found);
@@ -241,7 +248,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
             _missingSince = null;
             feed.Presence.NoteArchivedHere(history);
         }
-        else if (feed.Presence.WasArchivedHere(history) && Now - (_missingSince ??= Now) < _options.MountPatience)
+        else if (feed.Presence.WasArchivedHere(history) && IsWithinMountTimeout())
         {
             OnObjectsGone();
             throw new ArchiveException(
@@ -249,6 +256,13 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
                     + $"mounted? After {(int)_options.MountPatience.TotalSeconds} seconds, the cluster begins a new archive there"
             );
         }
+    }
+
+    private bool IsWithinMountTimeout()
+    {
+        var now = Now;
+        _missingSince ??= now;
+        return now - _missingSince.Value < _options.MountPatience;
     }
 
     private bool IsStored(SegmentEnd end)

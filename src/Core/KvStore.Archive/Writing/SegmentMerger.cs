@@ -88,18 +88,17 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
         {
             var count = 1;
             var bytes = segments[first].Bytes;
-            while (
-                first + count < segments.Count
-                && count < options.CallsAtOnce
-                && (bytes += segments[first + count].Bytes) <= 2 * options.ObjectBytes
-            )
+            while (first + count < segments.Count && count < options.CallsAtOnce)
+            {
+                bytes += segments[first + count].Bytes;
+                if (bytes > 2 * options.ObjectBytes)
+                    break;
                 count++;
+            }
+
+            var names = segments.GetRange(first, count).ConvertAll(static listed => listed.Name);
             // They were just listed, so another member has merged and deleted one that is missing.
-            foreach (
-                var content in platform.Store.ReadAll(
-                    segments.GetRange(first, count).ConvertAll(static listed => listed.Name)
-                )
-            )
+            foreach (var content in platform.Store.ReadAll(names))
             {
                 var listed = segments[first++];
                 yield return (listed, content ?? throw ArchiveException.Missing(listed.Name));

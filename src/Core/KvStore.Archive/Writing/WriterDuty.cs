@@ -48,11 +48,14 @@ internal sealed class WriterDuty(ArchiveOptions options)
             _standsIn = false;
             _checksWithoutProgress = 0;
         }
-        return isBarred ? Duty.Barred
-            : _isStopping ? Duty.Stopping
-            : status.IsLeader && (_standsIn || !lacksChanges || status.Members.Count == 1) ? Duty.Leading
-            : _standsIn ? Duty.StandingIn
-            : Duty.Watching;
+
+        if (isBarred)
+            return Duty.Barred;
+        if (_isStopping)
+            return Duty.Stopping;
+        if (status.IsLeader && (_standsIn || !lacksChanges || status.Members.Count == 1))
+            return Duty.Leading;
+        return _standsIn ? Duty.StandingIn : Duty.Watching;
     }
 
     public void BeginStop() => _isStopping = true;
@@ -83,14 +86,18 @@ internal sealed class WriterDuty(ArchiveOptions options)
         _checkDue = now + options.CheckInterval;
         _checksWithoutProgress = 0;
         _checksWithoutProgress = look() ? 0 : checks + 1;
-        _standsIn =
-            _checksWithoutProgress > (feed == FeedState.Continues ? 0 : options.ChecksBeforeGap / (leads ? 2 : 1));
+        var checksBeforeGap = options.ChecksBeforeGap / (leads ? 2 : 1);
+        _standsIn = _checksWithoutProgress > (feed == FeedState.Continues ? 0 : checksBeforeGap);
         _mayLeaveGap = feed != FeedState.Continues;
     }
 
     /// <summary>After an upload whose place in the chain is not certain.</summary>
-    public void OnDoubtfulUpload(bool isOurs) =>
-        (_standsIn, _checksWithoutProgress, _checkDue) = (_standsIn && isOurs, 0, null);
+    public void OnDoubtfulUpload(bool isOurs)
+    {
+        _standsIn &= isOurs;
+        _checksWithoutProgress = 0;
+        _checkDue = null;
+    }
 
     /// <summary>Before the next gap, this member must wait for the others again.</summary>
     public void OnGap() => _mayLeaveGap = false;

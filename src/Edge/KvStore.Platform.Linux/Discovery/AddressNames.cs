@@ -25,12 +25,8 @@ public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = Addres
             return known;
         try
         {
-            return
-            [
-                .. (await dns.FindAsync(Question(address), stop).ConfigureAwait(false)).Select(static record =>
-                    record.Target
-                ),
-            ];
+            var records = await dns.FindAsync(Question(address), stop).ConfigureAwait(false);
+            return [.. records.Select(static record => record.Target)];
         }
         catch (Exception silent) when (silent is IOException or InvalidDataException)
         {
@@ -53,13 +49,11 @@ public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = Addres
     private static string Question(IPAddress address)
     {
         var bytes = address.GetAddressBytes().AsEnumerable().Reverse();
-        return bytes.Count() == 4
-            ? string.Join('.', bytes) + ".in-addr.arpa."
-            : string.Join(
-                '.',
-                bytes.Select(static value =>
-                    string.Create(CultureInfo.InvariantCulture, $"{value & 15:x}.{value >> 4:x}")
-                )
-            ) + ".ip6.arpa.";
+        if (bytes.Count() == 4)
+            return string.Join('.', bytes) + ".in-addr.arpa.";
+        var nibbles = bytes.Select(static value =>
+            string.Create(CultureInfo.InvariantCulture, $"{value & 15:x}.{value >> 4:x}")
+        );
+        return string.Join('.', nibbles) + ".ip6.arpa.";
     }
 }

@@ -45,12 +45,12 @@ public sealed record SearchList(IReadOnlyList<string> Domains, int DotsMin)
         return name.Count(static c => c == '.') >= DotsMin ? [name, .. inDomains] : [.. inDomains, name];
     }
 
-    private SearchList With(string option) =>
-        option.Split(':', 2) is ["ndots", var digits]
-        && int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var dots)
-            ? this with
-            {
-                DotsMin = Math.Min(dots, DotsMinMax),
-            }
-            : this;
+    private SearchList With(string option)
+    {
+        if (option.Split(':', 2) is not ["ndots", var digits])
+            return this;
+        if (!int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var dots))
+            return this;
+        return this with { DotsMin = Math.Min(dots, DotsMinMax) };
+    }
 }

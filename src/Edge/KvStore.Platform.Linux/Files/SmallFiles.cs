@@ -40,18 +40,12 @@ public static class SmallFiles
             : throw NotText(path, bytes);
     }
 
-    private static IOException NotText(string path, byte[] bytes) =>
-        new(
-            $"{path} "
-                + (
-                    SavedFiles.PackingOf(bytes)
-                    ?? (
-                        bytes is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..]
-                            ? "is in UTF-16; save it as UTF-8"
-                            : "is damaged, or is not text in UTF-8"
-                    )
-                )
-        );
+    private static IOException NotText(string path, byte[] bytes)
+    {
+        var isUtf16 = bytes is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..];
+        var otherwise = isUtf16 ? "is in UTF-16; save it as UTF-8" : "is damaged, or is not text in UTF-8";
+        return new IOException($"{path} " + (SavedFiles.PackingOf(bytes) ?? otherwise));
+    }
 
     private static byte[] ReadBytes(string path, int bytesMax)
     {

@@ -173,12 +173,9 @@ public sealed class SpaceRelease : IDisposable
     internal bool MayFindMore()
     {
         var grown = DateTime.UtcNow - GrowthMax;
-        if (
-            _changed.Count > 0
-            && _changed.All(directory =>
-                directory.Value < grown && Directory.GetLastWriteTimeUtc(directory.Key) == directory.Value
-            )
-        )
+        bool IsSettled(KeyValuePair<string, DateTime> directory) =>
+            directory.Value < grown && Directory.GetLastWriteTimeUtc(directory.Key) == directory.Value;
+        if (_changed.Count > 0 && _changed.All(IsSettled))
             return false;
         _changed.Clear();
         foreach (var directory in _directories.Where(Directory.Exists))

@@ -48,7 +48,11 @@ internal sealed class LaneRuns
     }
 
     /// <summary>Makes this the lane's own thread. Lanes that it takes wait until <see cref="RunTaken"/>.</summary>
-    public void BelongTo(IThreadLane lane) => (_running, _isOfLane) = (lane, true);
+    public void BelongTo(IThreadLane lane)
+    {
+        _running = lane;
+        _isOfLane = true;
+    }
 
     /// <summary>
     /// Runs the taken lanes. As soon as the thread's own lane has a message, wakes the threads of the others instead.

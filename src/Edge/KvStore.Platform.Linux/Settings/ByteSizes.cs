@@ -20,15 +20,10 @@ public static class ByteSizes
         var unit = text.AsSpan().TrimStart("0123456789.");
         var factor = FactorOf(unit.Trim(' ').ToString().ToUpperInvariant());
         error = "expected a size such as 4096, 512MB or 1.5GiB";
-        if (
-            factor == 0
-            || !decimal.TryParse(
-                text.AsSpan(0, text.Length - unit.Length),
-                NumberStyles.AllowDecimalPoint,
-                CultureInfo.InvariantCulture,
-                out var number
-            )
-        )
+        if (factor == 0)
+            return false;
+        var digits = text.AsSpan(0, text.Length - unit.Length);
+        if (!decimal.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
             return false;
         error = "the size is too large";
         if (number > long.MaxValue / factor)
