@@ -10,7 +10,7 @@ internal sealed class EntryReader(
     LogDirectory directory,
     WalIdentity identity,
     List<SegmentExtent> segments,
-    EntryPlaces places,
+    EntryLocations locations,
     TermRuns terms
 )
 {
@@ -25,7 +25,7 @@ internal sealed class EntryReader(
     /// <summary>See <see cref="WriteAheadLog.ReadSome"/>.</summary>
     public void Read(LogIndex next, LogIndex last, long bytesMax, List<LogEntry> destination)
     {
-        var (_, sequence, offset) = places.Before(next, segments);
+        var (_, sequence, offset) = locations.Before(next, segments);
         long bytes = 0,
             skipped = 0;
         for (; ; sequence++, offset = 0)
@@ -57,7 +57,7 @@ internal sealed class EntryReader(
 
                 if (next > last || bytes >= bytesMax || skipped >= SkippedBytesMax)
                 {
-                    places.Add(new EntryPlace(next, sequence, offset));
+                    locations.Add(new EntryLocation(next, sequence, offset));
                     return;
                 }
             }

@@ -39,7 +39,7 @@ internal sealed class LogOpening
 
     public TermRuns Terms => _replay.Terms;
 
-    public EntryPlaces Places => _replay.Places;
+    public EntryLocations Locations => _replay.Locations;
 
     public long EndOffset { get; private set; }
 

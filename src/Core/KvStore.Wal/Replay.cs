@@ -36,7 +36,7 @@ internal sealed class Replay(long loadedBytesMax)
 
     public bool IsSealed { get; private set; }
 
-    public EntryPlaces Places { get; } = new();
+    public EntryLocations Locations { get; } = new();
 
     /// <summary>The terms of the whole log, after <see cref="Finish"/>.</summary>
     public TermRuns Terms { get; } = new();
@@ -90,7 +90,7 @@ internal sealed class Replay(long loadedBytesMax)
             Start = start,
             Mark = Snapshot.Index,
             EarlierTerms = Terms.UpTo(start.Index),
-            Entries = Load(new EntryReader(directory, Identity, segments, Places, Terms)),
+            Entries = Load(new EntryReader(directory, Identity, segments, Locations, Terms)),
             WasEmpty = false,
             RepairedBytes = repairedBytes,
         };
@@ -247,7 +247,7 @@ internal sealed class Replay(long loadedBytesMax)
         _loadedBytes += MemoryOf(entry);
         _readTerms.CutFrom(index);
         _readTerms.Add(index, term);
-        Places.OnWritten(index, _segment.Sequence, _offset);
+        Locations.OnWritten(index, _segment.Sequence, _offset);
     }
 
     public static LogEntry EntryOf(ReadOnlySpan<byte> payload)

@@ -24,7 +24,7 @@ public sealed class WriteAheadLog : IDisposable
     /// Zeros written after the end of the log. With 256 KiB, one sync in ten reaches new space in a busy log, and one
     /// in a thousand in a quiet log. Found by measuring sizes between 64 KiB and 4 MiB.
     /// </summary>
-    private static readonly byte[] Zeros = new byte[256 << 10];
+    private static readonly byte[] _zeros = new byte[256 << 10];
 
     private readonly LogDirectory _directory;
     private readonly WalOptions _options;
@@ -34,7 +34,7 @@ public sealed class WriteAheadLog : IDisposable
     private readonly List<SegmentExtent> _segments;
     private readonly RecordBuffer _buffer = new();
     private readonly TermRuns _terms;
-    private readonly EntryPlaces _places;
+    private readonly EntryLocations _locations;
     private readonly EntryReader _reader;
     private IFile? _file;
     private HardState _hardState;
@@ -69,8 +69,8 @@ public sealed class WriteAheadLog : IDisposable
         _hardState = recovered.HardState;
         _mark = opening?.Mark ?? LogMark.None;
         _terms = opening?.Terms ?? new TermRuns();
-        _places = opening?.Places ?? new EntryPlaces();
-        _reader = new EntryReader(directory, _identity, _segments, _places, _terms);
+        _locations = opening?.Locations ?? new EntryLocations();
+        _reader = new EntryReader(directory, _identity, _segments, _locations, _terms);
         LastIndex = recovered.Start.Index + (ulong)recovered.Entries.Count;
         if (opening is null)
             _terms.StartAfter(LogIndex.Zero, Term.Zero);
@@ -224,7 +224,7 @@ public sealed class WriteAheadLog : IDisposable
             _terms.CutFrom(entry.Index);
         Check.That(entry.Term >= _terms.At(entry.Index.Previous), "terms never decrease along the log");
         MakeRoom(RecordBuffer.EntrySize(entry.Data.Length));
-        _places.OnWritten(entry.Index, _buffer.Sequence, _buffer.EndOffset);
+        _locations.OnWritten(entry.Index, _buffer.Sequence, _buffer.EndOffset);
         _buffer.AddEntry(entry, _syncedEnd);
         _terms.Add(entry.Index, entry.Term);
         LastIndex = entry.Index;
@@ -448,11 +448,11 @@ public sealed class WriteAheadLog : IDisposable
     // which then take a third less time. Unwritten space reads as zeros anyway. A large batch does not need this.
     private void ZeroAhead(long batchBytes)
     {
-        if (_buffer.EndOffset <= _zeroedEnd || batchBytes > Zeros.Length / 4)
+        if (_buffer.EndOffset <= _zeroedEnd || batchBytes > _zeros.Length / 4)
             return;
-        _zeroedEnd = Math.Min(_buffer.EndOffset + Zeros.Length, _segments[^1].Bytes);
+        _zeroedEnd = Math.Min(_buffer.EndOffset + _zeros.Length, _segments[^1].Bytes);
         if (_zeroedEnd > _buffer.EndOffset)
-            _file!.WriteAt(_buffer.EndOffset, Zeros.AsSpan(0, (int)(_zeroedEnd - _buffer.EndOffset)));
+            _file!.WriteAt(_buffer.EndOffset, _zeros.AsSpan(0, (int)(_zeroedEnd - _buffer.EndOffset)));
     }
 
     private void CountBytes()

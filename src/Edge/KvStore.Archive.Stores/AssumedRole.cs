@@ -10,7 +10,7 @@ namespace KvStore.Archive.Stores;
 internal sealed class AssumedRole : RefreshingAWSCredentials
 {
     /// <summary>Less than a request to the store may take, so that the error names the role.</summary>
-    private static readonly TimeSpan AnswerTimeMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _answerTimeMax = TimeSpan.FromSeconds(10);
 
     private readonly string _role;
     private readonly AWSCredentials _signer;
@@ -76,7 +76,7 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
 
     protected override async Task<CredentialsRefreshState> GenerateNewCredentialsAsync()
     {
-        using var limit = new CancellationTokenSource(AnswerTimeMax);
+        using var limit = new CancellationTokenSource(_answerTimeMax);
         var where = "";
         try
         {

@@ -8,7 +8,7 @@ namespace KvStore.Archive.Stores;
 /// </summary>
 internal static class ConfiguredEndpoint
 {
-    private static readonly string[] Variables = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"];
+    private static readonly string[] _variables = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"];
 
     /// <summary>
     /// Null if there is none. The SDK searches only once for each config, and forgets the result when it gets or seeks
@@ -17,7 +17,9 @@ internal static class ConfiguredEndpoint
     public static string? Of(ClientConfig config)
     {
         // The SDK ends its search at a variable that is set but empty, and would then go to Amazon.
-        foreach (var variable in Variables.Where(static variable => Environment.GetEnvironmentVariable(variable) is ""))
+        foreach (
+            var variable in _variables.Where(static variable => Environment.GetEnvironmentVariable(variable) is "")
+        )
             Environment.SetEnvironmentVariable(variable, null);
         return config.ServiceURL is { Length: > 0 } endpoint ? endpoint : null;
     }

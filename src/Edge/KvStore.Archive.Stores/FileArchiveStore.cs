@@ -12,7 +12,7 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
     private const string UnfinishedFolder = "unfinished";
 
     /// <summary>No other member still writes a file that is so old.</summary>
-    private static readonly TimeSpan AbandonedAge = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _abandonedAge = TimeSpan.FromHours(1);
 
     private readonly OsFileSystem _files = new();
     private volatile bool _hasCleaned;
@@ -122,7 +122,7 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
         _hasCleaned = true;
         foreach (var path in Directory.GetFiles(folder))
         {
-            if (DateTime.UtcNow - File.GetLastWriteTimeUtc(path) > AbandonedAge)
+            if (DateTime.UtcNow - File.GetLastWriteTimeUtc(path) > _abandonedAge)
                 File.Delete(path);
         }
     }

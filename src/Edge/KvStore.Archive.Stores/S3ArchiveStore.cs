@@ -21,7 +21,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
     private const int BytesPerSecondMin = 128 << 10;
 
     /// <summary>For an answer, with the SDK's own repetitions. The time for a body is added.</summary>
-    private static readonly TimeSpan AnswerTimeMax = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan _answerTimeMax = TimeSpan.FromSeconds(15);
 
     private readonly ArchiveUrl.OfBucket _url;
     private readonly Secrets _secrets = new();
@@ -39,7 +39,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
     /// <summary>The most names in one page of a listing. S3 gives no more than this default.</summary>
     public int PageNames { get; set; } = 1000;
 
-    internal UploadPatience Patience { get; } = new();
+    internal UploadTimeouts Timeouts { get; } = new();
 
     public bool TryCreate(string name, ReadOnlyMemory<byte> content) => Call("write", name, async limit =>
         {
@@ -63,7 +63,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             request.Headers.ContentType = "application/octet-stream";
             var client = _client.Value;
             var started = Stopwatch.GetTimestamp();
-            limit.CancelAfter(Patience.For(name, TimeFor(content.Length)));
+            limit.CancelAfter(Timeouts.For(name, TimeFor(content.Length)));
             try
             {
                 await client.PutObjectAsync(request, limit.Token).ConfigureAwait(false);
@@ -83,7 +83,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             }
             finally
             {
-                Patience.OnEnded(name, limit.IsCancellationRequested ? null : Stopwatch.GetElapsedTime(started));
+                Timeouts.OnEnded(name, limit.IsCancellationRequested ? null : Stopwatch.GetElapsedTime(started));
             }
         });
 
@@ -195,7 +195,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
     private static string ChecksumOf(ReadOnlySpan<byte> content) => Convert.ToBase64String(MD5.HashData(content));
 
     private static TimeSpan TimeFor(long bytes) =>
-        AnswerTimeMax + TimeSpan.FromSeconds(Math.Max(bytes, 0) / BytesPerSecondMin);
+        _answerTimeMax + TimeSpan.FromSeconds(Math.Max(bytes, 0) / BytesPerSecondMin);
 
     private async Task<bool> ExistsAsync(string name, CancellationToken limit)
     {
@@ -243,7 +243,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
     /// <summary>The caller has a thread of its own for this wait.</summary>
     private T Call<T>(string act, string name, Func<CancellationTokenSource, Task<T>> call)
     {
-        using var limit = new CancellationTokenSource(AnswerTimeMax);
+        using var limit = new CancellationTokenSource(_answerTimeMax);
         try
         {
             return call(limit).GetAwaiter().GetResult();

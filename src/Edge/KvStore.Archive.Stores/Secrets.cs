@@ -14,7 +14,7 @@ internal sealed partial class Secrets
     /// </summary>
     private const int KnownMax = 32;
 
-    private static readonly string[] Variables = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_ACCESS_KEY_ID"];
+    private static readonly string[] _variables = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_ACCESS_KEY_ID"];
 
     private ImmutableList<string> _known = [];
 
@@ -36,7 +36,7 @@ internal sealed partial class Secrets
     {
         var secrets = Volatile
             .Read(ref _known)
-            .Concat(Variables.Select(static name => Environment.GetEnvironmentVariable(name) ?? ""))
+            .Concat(_variables.Select(static name => Environment.GetEnvironmentVariable(name) ?? ""))
             .Select(static secret => secret.Trim())
             .Where(static secret => secret.Length > 0);
         // The longest first, because one may be a part of another.

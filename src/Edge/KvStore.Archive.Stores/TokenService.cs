@@ -12,7 +12,7 @@ namespace KvStore.Archive.Stores;
 /// <param name="Http">Null: the SDK's own connections.</param>
 internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpClientFactory? Http)
 {
-    private static readonly string[] AmazonsDomains = [".amazonaws.com", ".amazonaws.com.cn"];
+    private static readonly string[] _amazonsDomains = [".amazonaws.com", ".amazonaws.com.cn"];
 
     public static string HostOf(AmazonSecurityTokenServiceConfig config) =>
         new Uri(
@@ -43,5 +43,5 @@ internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpC
     }
 
     private static bool IsAmazons(string host) =>
-        Array.Exists(AmazonsDomains, domain => host.EndsWith(domain, StringComparison.Ordinal));
+        Array.Exists(_amazonsDomains, domain => host.EndsWith(domain, StringComparison.Ordinal));
 }

@@ -15,18 +15,18 @@ public sealed class ThreadPoolGuard : IDisposable
     /// The time between two checks: the longest normal sync of the log on a healthy disk. Shorter waits are common;
     /// callers notice longer ones.
     /// </summary>
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _checkInterval = TimeSpan.FromMilliseconds(10);
 
     /// <summary>
     /// After this many checks in a row without waiting work, the checks pause, because they would be most of an idle
     /// member's work.
     /// </summary>
-    private const int IdleLooks = 100;
+    private const int IdleChecks = 100;
 
     /// <summary>
     /// The same number after a tick that found waiting work, which usually was about to start anyway.
     /// </summary>
-    private const int IdleLooksAfterTick = 3;
+    private const int IdleChecksAfterTick = 3;
 
     /// <summary>Threads added at once.</summary>
     private const int Step = 8;
@@ -34,29 +34,29 @@ public sealed class ThreadPoolGuard : IDisposable
     /// <summary>
     /// Maximum number of added threads while all threads wait: as many reads as a disk handles at once.
     /// </summary>
-    private const int LentToWaitMax = 64;
+    private const int AddedToWaitMax = 64;
 
     /// <summary>
     /// Maximum number of added threads while some compute. They share the processors, and each may hold a large answer.
     /// </summary>
-    private const int LentToComputeMax = Step;
+    private const int AddedToComputeMax = Step;
 
     /// <summary>
     /// After this many checks in a row without completed work, the cause is assumed to be long calls, not a busy
     /// machine.
     /// </summary>
-    private const int LongLooks = 10;
+    private const int LongChecks = 10;
 
     /// <summary>
     /// After this many such checks, a process that has used less than a tenth of a processor meanwhile only waits.
     /// </summary>
-    private const int QuietLooks = 4;
+    private const int QuietChecks = 4;
 
     /// <summary>
     /// After this many checks without a problem, the added threads are removed. Not earlier, because a disk that was
     /// slow is often slow again soon.
     /// </summary>
-    private const int CalmLooks = 100;
+    private const int CalmChecks = 100;
 
     /// <summary>
     /// The state of each thread is in a file. On a busy machine, where work is slow for lack of processors, reading
@@ -111,24 +111,24 @@ public sealed class ThreadPoolGuard : IDisposable
 
     private void Run()
     {
-        var lent = 0;
+        var added = 0;
         var calm = 0;
         var stuck = 0;
         var idle = 0;
         var before = (Completed: 0L, Paused: TimeSpan.Zero);
         while (!_isStopped)
         {
-            if (idle < IdleLooks)
+            if (idle < IdleChecks)
             {
-                _wake.Wait(LookInterval);
+                _wake.Wait(_checkInterval);
             }
             else
             {
                 Rest();
-                idle = IdleLooks - IdleLooksAfterTick;
+                idle = IdleChecks - IdleChecksAfterTick;
             }
 
-            if (lent == 0 && ThreadPool.PendingWorkItemCount == 0)
+            if (added == 0 && ThreadPool.PendingWorkItemCount == 0)
             {
                 before = default;
                 stuck = 0;
@@ -147,24 +147,24 @@ public sealed class ThreadPoolGuard : IDisposable
             if (stuck == 1)
                 _stuckSince = (Stopwatch.GetTimestamp(), Environment.CpuUsage.TotalTime);
 
-            var lentMax = LentMax(stuck);
-            if (lentMax > 0)
+            var addedMax = AddedMax(stuck);
+            if (addedMax > 0)
             {
                 calm = 0;
-                if (lent < lentMax)
+                if (added < addedMax)
                 {
-                    lent += Step;
-                    ThreadPool.SetMinThreads(_ownWorkers + lent, _ports);
+                    added += Step;
+                    ThreadPool.SetMinThreads(_ownWorkers + added, _ports);
                 }
             }
-            else if (lent > 0 && ++calm % CalmLooks == 0 && !AreThreadsBlocked())
+            else if (added > 0 && ++calm % CalmChecks == 0 && !AreThreadsBlocked())
             {
                 TakeBack();
-                lent = 0;
+                added = 0;
             }
         }
 
-        if (lent > 0)
+        if (added > 0)
             TakeBack();
     }
 
@@ -175,13 +175,13 @@ public sealed class ThreadPoolGuard : IDisposable
         _rests = false;
     }
 
-    private int LentMax(int stuck) =>
+    private int AddedMax(int stuck) =>
         stuck switch
         {
             0 => 0,
-            >= QuietLooks when UsesNoProcessor() => LentToWaitMax,
-            _ when AreAllWaiting() => LentToWaitMax,
-            >= LongLooks => LentToComputeMax,
+            >= QuietChecks when UsesNoProcessor() => AddedToWaitMax,
+            _ when AreAllWaiting() => AddedToWaitMax,
+            >= LongChecks => AddedToComputeMax,
             _ => 0,
         };
 

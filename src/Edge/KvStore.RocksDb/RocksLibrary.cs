@@ -13,13 +13,13 @@ public static class RocksLibrary
     /// <summary>The name in the declarations of the binding. No file with this name is opened.</summary>
     internal const string Name = "rocksdb";
 
-    private static readonly Lazy<Loaded> Library = new(Load, LazyThreadSafetyMode.ExecutionAndPublication);
+    private static readonly Lazy<Loaded> _library = new(Load, LazyThreadSafetyMode.ExecutionAndPublication);
 
     /// <summary>The path of the bundled library, or the name of the system's. Loads the library if necessary.</summary>
-    public static string LoadedName => Library.Value.Name;
+    public static string LoadedName => _library.Value.Name;
 
     internal static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
-        name == Name ? Library.Value.Handle : 0;
+        name == Name ? _library.Value.Handle : 0;
 
     internal static string Bundled =>
         Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsMacOS() ? "librocksdb.dylib" : "librocksdb.so");

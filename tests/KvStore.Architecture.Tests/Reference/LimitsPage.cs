@@ -152,7 +152,7 @@ internal static class LimitsPage
                 Row("Events of one revision", static budget =>
                     budget.Limit(_node, new EntryLimits()).Watch.PassBytesMax
                 ),
-                Row("Changes on their way to the archive's queue on disk", static budget => budget.ArchiveQueueBytes()),
+                Row("Changes on their way to the archive's queue on disk", static budget => budget.ArchiveRingBytes()),
             ]
         );
     }
@@ -217,7 +217,7 @@ internal static class LimitsPage
             ("Time that objects are kept beyond `--archive-retention`", Time(archive.RestoreGrace)),
             (
                 "Time that a member waits for an archive that has vanished, before it begins a new one",
-                Time(archive.MountPatience)
+                Time(archive.MountTimeout)
             ),
         ];
     }

@@ -14,7 +14,7 @@ internal sealed class ArchivedCluster
 
     public static readonly ArchiveOptions Usual = new()
     {
-        QueueBytes = 64 << 10,
+        RingBytes = 64 << 10,
         LogSegmentBytes = 4 << 10,
         Retention = TimeSpan.Zero,
     };

@@ -42,7 +42,7 @@ public sealed class Minio : IAsyncLifetime
     internal static S3ArchiveStore Open(string url, string password = Password) =>
         new((ArchiveUrl.OfBucket)ArchiveUrl.Parse(url), new BasicAWSCredentials(User, password))
         {
-            Patience = { ShortMin = TimeSpan.MaxValue },
+            Timeouts = { ShortMin = TimeSpan.MaxValue },
         };
 
     internal AmazonS3Client Administrator() =>

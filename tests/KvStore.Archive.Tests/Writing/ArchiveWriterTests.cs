@@ -148,8 +148,8 @@ public sealed class ArchiveWriterTests
             1,
             ArchivedCluster.Usual with
             {
-                QueueBytes = 16 << 10,
-                QueueFileBytesMax = 52 << 10,
+                RingBytes = 16 << 10,
+                QueueDiskBytesMax = 52 << 10,
             }
         ).UntilArchived();
         archive.IsStoreDown = true;
@@ -191,7 +191,7 @@ public sealed class ArchiveWriterTests
     [Fact]
     public void ChangeLargerThanTheQueue_LeavesTheMomentBeforeItRestorable()
     {
-        var archive = new ArchivedCluster(1, ArchivedCluster.Usual with { QueueFileBytesMax = 80_000 }).UntilArchived();
+        var archive = new ArchivedCluster(1, ArchivedCluster.Usual with { QueueDiskBytesMax = 80_000 }).UntilArchived();
         archive.Put();
         var (before, state) = (archive.Put(), archive.State);
         archive.Put("large", new string('x', 100_000));

@@ -57,7 +57,7 @@ public sealed class ChangeQueueTests
         archive.Run(12);
         archive
             .Cluster.Members.Should()
-            .OnlyContain(member => QueuedBytes(member) <= ArchivedCluster.Usual.QueueBytes, "archived changes go");
+            .OnlyContain(member => QueuedBytes(member) <= ArchivedCluster.Usual.RingBytes, "archived changes go");
     }
 
     [Fact]
@@ -83,7 +83,7 @@ public sealed class ChangeQueueTests
     [Fact]
     public void FullFiles_LetTheChangesThatWaitInTheRingFollow()
     {
-        var archive = new ArchivedCluster(1, ArchivedCluster.Usual with { QueueFileBytesMax = 10_000 }).UntilArchived();
+        var archive = new ArchivedCluster(1, ArchivedCluster.Usual with { QueueDiskBytesMax = 10_000 }).UntilArchived();
         archive.IsStoreDown = true;
         archive.Write(12, valueBytes: 1000);
         archive.IsStoreDown = false;

@@ -17,9 +17,9 @@ public sealed class SpaceReleaseTests : IDisposable
     {
         using var release = new SpaceRelease([_folder.Path], filesMax: 10);
         using var table = Make("db/1.sst", 20 * Megabyte);
-        release.Look();
+        release.Poll();
         File.Delete(_folder.Combine("db/1.sst"));
-        release.Look();
+        release.Poll();
 
         RandomAccess.GetLength(table).Should().Be(20 * Megabyte);
         release.Step().Should().BeTrue();
@@ -36,16 +36,16 @@ public sealed class SpaceReleaseTests : IDisposable
         using var release = new SpaceRelease([_folder.Path], filesMax: 10);
         using var table = Make("db/1.sst", 20 * Megabyte);
         Directory.CreateDirectory(_folder.Combine("checkpoint"));
-        release.Look();
+        release.Poll();
         Link(_folder.Combine("db/1.sst"), _folder.Combine("checkpoint/1.sst"));
         File.Delete(_folder.Combine("db/1.sst"));
-        release.Look();
+        release.Poll();
 
         release.Step().Should().BeFalse();
         RandomAccess.GetLength(table).Should().Be(20 * Megabyte);
 
         File.Delete(_folder.Combine("checkpoint/1.sst"));
-        release.Look();
+        release.Poll();
         release.Step().Should().BeTrue();
     }
 
@@ -55,10 +55,10 @@ public sealed class SpaceReleaseTests : IDisposable
         using var release = new SpaceRelease([_folder.Path], filesMax: 100);
         for (var i = 0; i < SpaceRelease.WaitingMax + 3; i++)
             Make($"{i}.wal", 9 * Megabyte).Dispose();
-        release.Look();
+        release.Poll();
         foreach (var file in Directory.GetFiles(_folder.Path))
             File.Delete(file);
-        release.Look();
+        release.Poll();
 
         // Two steps each.
         for (var i = 0; i < SpaceRelease.WaitingMax * 2; i++)
@@ -71,11 +71,11 @@ public sealed class SpaceReleaseTests : IDisposable
     {
         using var release = new SpaceRelease([_folder.Path], filesMax: 1);
         using var first = Make("1.wal", 9 * Megabyte);
-        release.Look();
+        release.Poll();
         using var second = Make("2.wal", 9 * Megabyte);
-        release.Look();
+        release.Poll();
         File.Delete(_folder.Combine("2.wal"));
-        release.Look();
+        release.Poll();
 
         release.Step().Should().BeFalse();
     }

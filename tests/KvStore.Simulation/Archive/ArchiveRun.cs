@@ -44,11 +44,11 @@ public sealed class ArchiveRun
         _keys = chance.Chance(1, 2) ? ArchiveKeys.None : ArchiveKeys.Parse(new string('7', 64));
         _options = new ArchiveOptions
         {
-            QueueBytes = 1 << (int)chance.Between(14, 18),
+            RingBytes = 1 << (int)chance.Between(14, 18),
             // In a third of the runs, an outage of a few seconds fills the queue and leaves a gap.
-            QueueFileBytesMax = 1L << (int)(chance.Chance(1, 3) ? chance.Between(11, 13) : chance.Between(16, 24)),
+            QueueDiskBytesMax = 1L << (int)(chance.Chance(1, 3) ? chance.Between(11, 13) : chance.Between(16, 24)),
             LogSegmentBytes = run.Options.Wal.SegmentBytes,
-            FullStorePauseMax = TimeSpan.FromSeconds(10),
+            FullStoreBackoffMax = TimeSpan.FromSeconds(10),
             Retention = TimeSpan.FromSeconds(chance.Chance(1, 3) ? 0 : chance.Between(8, 30)),
             CheckInterval = TimeSpan.FromSeconds(1),
             ChecksBeforeGap = 2,
@@ -57,7 +57,7 @@ public sealed class ArchiveRun
             DeletionGrace = TimeSpan.FromSeconds(chance.Between(2, 6)),
             RestoreGrace = 3 * ClockErrorMax,
             BaseInterval = TimeSpan.FromSeconds(chance.Between(4, 20)),
-            BasePatience = TimeSpan.FromSeconds(5),
+            BaseTimeout = TimeSpan.FromSeconds(5),
             IsInDirectory = chance.Chance(1, 2),
         };
         Repeat(TimeSpan.FromSeconds(1), Administer);

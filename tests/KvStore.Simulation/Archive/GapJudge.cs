@@ -54,8 +54,8 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
         (_waitingBytes, _bytesInMemory) = (_waitingBytes + bytes + EntryBytes, _bytesInMemory + bytes + EntryBytes);
         // Beside them, the files have up to a ring of archived changes.
         if (
-            _bytesInMemory > options.QueueBytes
-            || _waitingBytes + options.QueueBytes > options.QueueFileBytesMax
+            _bytesInMemory > options.RingBytes
+            || _waitingBytes + options.RingBytes > options.QueueDiskBytesMax
             || IsDiskFull
         )
             _lackedUpTo = LogIndex.Max(_lackedUpTo, index);

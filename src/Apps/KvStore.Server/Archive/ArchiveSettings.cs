@@ -84,8 +84,8 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
     {
         var options = new ArchiveOptions
         {
-            QueueBytes = memory.ArchiveQueueBytes(),
-            QueueFileBytesMax = QueueDiskBytes,
+            RingBytes = memory.ArchiveRingBytes(),
+            QueueDiskBytesMax = QueueDiskBytes,
             Retention = Retention,
             SegmentInterval = Interval,
             UrlHash = UrlHash,

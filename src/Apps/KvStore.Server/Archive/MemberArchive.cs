@@ -86,7 +86,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
             ("url", settings.Url.Text),
             ("encrypted", settings.KeyFile is not null),
             ("retention", GoDuration.Format(settings.Retention)),
-            ("queue-bytes", memory.ArchiveQueueBytes()),
+            ("queue-bytes", memory.ArchiveRingBytes()),
             ("queue-disk-bytes", settings.QueueDiskBytes)
         );
         Feed.WakeQueue = _queueWork.Set;

@@ -79,7 +79,7 @@ internal sealed record MemoryBudget
 
     private long CacheShareBytes => Math.Min(Bytes / 8, BlockCacheBytesMax);
 
-    private long ArchiveBytes => HasArchive ? this.ArchiveQueueBytes() * 3L / 2 : 0;
+    private long ArchiveBytes => HasArchive ? this.ArchiveRingBytes() * 3L / 2 : 0;
 
     /// <summary>
     /// The budget of this process. The runtime finds the limit of its control group, of either version, and limits the

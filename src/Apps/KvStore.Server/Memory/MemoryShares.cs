@@ -80,7 +80,7 @@ internal static class MemoryShares
     /// The archive's queue in memory, which fits at least one request of etcd's largest size. Its other buffers take
     /// half as much, and more only for a backlog or a large change.
     /// </summary>
-    public static int ArchiveQueueBytes(this MemoryBudget budget) =>
+    public static int ArchiveRingBytes(this MemoryBudget budget) =>
         (int)Math.Clamp(budget.Bytes / 32, 2 * Mebi, 64 * Mebi);
 
     public static PeerTransportOptions Limit(this MemoryBudget budget, PeerTransportOptions peers) =>

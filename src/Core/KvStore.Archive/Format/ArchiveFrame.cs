@@ -46,7 +46,7 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
             header.Span,
             (long)header.After.Value,
             (long)header.End.Index.Value,
-            (long)header.End.Mark,
+            (long)header.End.Fingerprint,
             header.End.Revision.Value,
             ArchiveTimes.ToMicros(header.Time),
         ];

@@ -21,7 +21,7 @@ public static class ArchiveTimes
     /// </summary>
     public static readonly TimeSpan ClockErrorMax = TimeSpan.FromMinutes(1);
 
-    private static readonly long MicrosMax = ToMicros(DateTime.MaxValue);
+    private static readonly long _microsMax = ToMicros(DateTime.MaxValue);
 
     /// <summary>RFC 3339, with every digit that is stored.</summary>
     public static string Text(DateTime time) =>
@@ -31,7 +31,7 @@ public static class ArchiveTimes
         Math.Max(0, (time - DateTime.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 
     internal static DateTime FromMicros(long micros) =>
-        DateTime.UnixEpoch.AddTicks(Math.Clamp(micros, 0, MicrosMax) * TimeSpan.TicksPerMicrosecond);
+        DateTime.UnixEpoch.AddTicks(Math.Clamp(micros, 0, _microsMax) * TimeSpan.TicksPerMicrosecond);
 
     /// <summary>The later of the two, as it would be read from an archive.</summary>
     internal static DateTime Later(DateTime first, DateTime second) =>

@@ -22,7 +22,7 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
     /// A frame only claims its length. If that is larger than any usual object, the body is first measured without
     /// keeping it.
     /// </summary>
-    private const int BelievedBytes = 16 << 20;
+    private const int TrustedBytesMax = 16 << 20;
 
     private const int TagBytes = 16;
 
@@ -84,7 +84,7 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
             if (
                 frame.PlainBytes > Array.MaxLength
                 || Decompressor.GetDecompressedSize(packed) != frame.PlainBytes
-                || (frame.PlainBytes > BelievedBytes && !Holds(packed, frame.PlainBytes))
+                || (frame.PlainBytes > TrustedBytesMax && !Holds(packed, frame.PlainBytes))
             )
             {
                 throw ArchiveException.Damaged(frame.Source, "its body has the wrong length");

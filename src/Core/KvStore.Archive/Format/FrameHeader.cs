@@ -44,19 +44,20 @@ internal enum FrameKind : byte
 
 /// <summary>The last entry that changed something, and the revision after it.</summary>
 /// <param name="Index">Its place in the log.</param>
-/// <param name="Mark">
+/// <param name="Fingerprint">
 /// Tells it from an entry at the same place in a copy of the cluster. Zero: not known, and the entry may be any.
 /// </param>
 /// <param name="Revision">The revision after it.</param>
-internal readonly record struct ChangePoint(LogIndex Index, ulong Mark, Revision Revision)
+internal readonly record struct ChangePoint(LogIndex Index, ulong Fingerprint, Revision Revision)
 {
     /// <summary>The half of the mark that is made from this entry.</summary>
-    public uint EntryMark => (uint)Mark;
+    public uint EntryFingerprint => (uint)Fingerprint;
 
     /// <summary>
-    /// The <see cref="EntryMark"/> of the first change in this entry's term. Zero if the member did not see that.
+    /// The <see cref="EntryFingerprint"/> of the first change in this entry's term. Zero if the member did not see
+    /// that.
     /// </summary>
-    public uint TermMark => (uint)(Mark >> 32);
+    public uint TermFingerprint => (uint)(Fingerprint >> 32);
 }
 
 /// <summary>A SHA-256 hash.</summary>

@@ -31,7 +31,7 @@ internal sealed class ArchivePresence(QueueDirectory directory, ulong urlHash)
     public bool WasArchivedHere(ulong history)
     {
         var here = new HistoryNote(history, urlHash);
-        return _note == here || directory.HasPlace(here);
+        return _note == here || directory.HasUrlNote(here);
     }
 
     /// <summary>
@@ -44,6 +44,6 @@ internal sealed class ArchivePresence(QueueDirectory directory, ulong urlHash)
         if (_note == here)
             return;
         _note = here;
-        directory.TryAddPlace(here);
+        directory.TryAddUrlNote(here);
     }
 }

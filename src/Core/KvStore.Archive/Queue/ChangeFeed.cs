@@ -85,7 +85,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     public void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision)
     {
         _results.Clear(options.ObjectBytes);
-        var isWhole = ArchivedChange.WriteResults(_results, ref rows, options.QueueBytes / 2);
+        var isWhole = ArchivedChange.WriteResults(_results, ref rows, options.RingBytes / 2);
         if (_results.WrittenCount == 0)
         {
             Histories.FollowBranch(entry);
@@ -99,7 +99,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
             "changes come in the order of the log, and their revisions never fall"
         );
         ArchivedChange.WriteUser(_results, command.Caller);
-        var point = new ChangePoint(entry.Index, NextMark(entry, command.Request), revision);
+        var point = new ChangePoint(entry.Index, NextFingerprint(entry, command.Request), revision);
         var change =
             command.Micros > 0
                 ? new QueuedChange(_last, point, command.Micros, _results.WrittenCount, ChangeTraits.None)
@@ -113,7 +113,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         Span<byte> value = stackalloc byte[StoredBytes];
         BinaryPrimitives.WriteUInt64BigEndian(value, applied.Value);
         BinaryPrimitives.WriteUInt64BigEndian(value[8..], _last.Index.Value);
-        BinaryPrimitives.WriteUInt64BigEndian(value[16..], _last.Mark);
+        BinaryPrimitives.WriteUInt64BigEndian(value[16..], _last.Fingerprint);
         batch.Put(StoreKey, value);
         Histories.SaveLineage(batch);
         if (!ReferenceEquals(_terms, _storedTerms))
@@ -155,19 +155,19 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     /// <summary>
     /// Computes the fingerprint of the next change. If the change begins a term, records the end of the last term.
     /// </summary>
-    private ulong NextMark(in LogEntry entry, RequestId request)
+    private ulong NextFingerprint(in LogEntry entry, RequestId request)
     {
         // Request IDs begin at a random number in each run of a member, so a clone computes other fingerprints.
         var seed = request.Value + entry.Term.Value + (entry.Index.Value << 24);
-        var entryMark = (uint)((seed * Scatter) >> 32) | 1;
-        var termMark = _last.TermMark;
+        var entryFingerprint = (uint)((seed * Scatter) >> 32) | 1;
+        var termFingerprint = _last.TermFingerprint;
         if (entry.Term != _terms.Current)
         {
             _terms = _terms.Begin(entry.Term, _last);
-            termMark = entryMark;
+            termFingerprint = entryFingerprint;
         }
 
-        return ((ulong)termMark << 32) | entryMark;
+        return ((ulong)termFingerprint << 32) | entryFingerprint;
     }
 
     private void Enqueue(in QueuedChange change, bool isWhole, StoreBatch.Reader laterRows)
@@ -184,7 +184,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         )
             Queue.Ring.TryAdd(large with { Flags = ChangeTraits.HasOwnFile }, []);
         // During an outage, a kill must not find a change in the flushed store that is not in the files.
-        if (_needs.IsBehind || Queue.Ring.UsedBytes > options.QueueBytes / 8)
+        if (_needs.IsBehind || Queue.Ring.UsedBytes > options.RingBytes / 8)
             WakeQueue();
     }
 

@@ -17,12 +17,12 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     : IDisposable
 {
     /// <summary>How often the free space is asked for, as <see cref="DiskSpace.SpareBytes"/> demands.</summary>
-    private static readonly TimeSpan MeasureInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _measureInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// What a loss of power may take while the archive is behind. The log's syncs share the disk, so these are few.
     /// </summary>
-    private static readonly TimeSpan SyncInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _syncInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly QueueFiles _files = new(directory);
     private volatile QueueView _view = new([], FeedHead.None, wallClock());
@@ -34,7 +34,7 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     private DateTime _synced;
     private double _bytesPerSecond;
 
-    public ChangeRing Ring { get; } = new(options.QueueBytes);
+    public ChangeRing Ring { get; } = new(options.RingBytes);
 
     public QueueDirectory Directory => directory;
 
@@ -108,17 +108,17 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
             _isLoaded = true;
         }
 
-        if (IsDue(_measured.At, MeasureInterval, now))
+        if (IsDue(_measured.At, _measureInterval, now))
             Measure(needs.StoreFileBytes(), now);
         // The newest archived changes stay a little longer: the archive may turn out to be a bare mount point.
-        while (_files.Bytes > Math.Min(options.QueueBytes, _limit / 2) && _files.All[0].Last <= needs.Archived)
+        while (_files.Bytes > Math.Min(options.RingBytes, _limit / 2) && _files.All[0].Last <= needs.Archived)
             _files.RemoveAt(0);
         // Others need the space.
         while (_files.Bytes > _limit && _files.All.Count > 1)
             _files.RemoveAt(needs.KeepsOldest ? _files.All.Count - 1 : 0);
         var isFull = !Drain(needs);
         Publish(head, needs.Archived, isFull, now);
-        if (!needs.Syncs || _files.IsSynced || !(needs.IsLastStep || IsDue(_synced, SyncInterval, now)))
+        if (!needs.Syncs || _files.IsSynced || !(needs.IsLastStep || IsDue(_synced, _syncInterval, now)))
             return null;
         _synced = now;
         return _files.TakeUnsynced();
@@ -128,9 +128,9 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     {
         var disk = directory.Files.SpaceOf(directory.Path);
         // A disk without spare space must still pass changes on to an archive that works.
-        var least = Math.Min(options.QueueBytes, (disk.FreeBytes / 8) + (_files.Bytes / 8));
+        var least = Math.Min(options.RingBytes, (disk.FreeBytes / 8) + (_files.Bytes / 8));
         _limit = Math.Min(
-            options.QueueFileBytesMax,
+            options.QueueDiskBytesMax,
             Math.Max(least, disk.SpareBytes(_files.Bytes, options.LogSegmentBytes, storeFileBytes))
         );
         var seconds = (now - _measured.At).TotalSeconds;

@@ -12,7 +12,7 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     private QueueView _view = queue.View;
 
     /// <summary>The place of the first change that is not archived, as of the last <see cref="Compare"/>.</summary>
-    private Place _next;
+    private QueuePosition _next;
     private LogIndex _passed;
 
     /// <summary>The last change that this member has but cannot pass on.</summary>
@@ -45,8 +45,8 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
                 : FeedState.Gap;
         var isSame =
             previous.Index == end.Index
-                ? previous.EntryMark == end.EntryMark || previous.Mark == 0 || end.Mark == 0
-                : end.Mark == 0;
+                ? previous.EntryFingerprint == end.EntryFingerprint || previous.Fingerprint == 0 || end.Fingerprint == 0
+                : end.Fingerprint == 0;
         if (!isSame || previous.Revision != end.Revision)
             return FeedState.Differs;
         if (next is not { } change)
@@ -119,7 +119,7 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     /// <summary>
     /// Moves on to the first change after an entry. What cannot be read is passed over, and then shows as a gap.
     /// </summary>
-    private QueuedChange? Seek(ref Place at, LogIndex after)
+    private QueuedChange? Seek(ref QueuePosition at, LogIndex after)
     {
         if (after >= Head.Last.Index)
             return null;
@@ -127,7 +127,7 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
         {
             if (file.Last <= after || file.First < at.File.First)
                 continue;
-            at = new Place(file, file.First == at.File.First ? at.Offset : 0);
+            at = new QueuePosition(file, file.First == at.File.First ? at.Offset : 0);
             for (; _reader.HeadAt(file, at.Offset) is { } change; at = at with { Offset = at.Offset + change.Bytes })
             {
                 if (change.Point.Index > after)
@@ -138,7 +138,7 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
         return null;
     }
 
-    private readonly record struct Place(QueueFile File, long Offset);
+    private readonly record struct QueuePosition(QueueFile File, long Offset);
 }
 
 internal enum FeedState

@@ -14,14 +14,14 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
 
     internal string PathOf(LogIndex first) => string.Create(CultureInfo.InvariantCulture, $"{Path}/{first.Value:d20}");
 
-    internal bool HasPlace(HistoryNote place) => Files.Exists(PathOf(place));
+    internal bool HasUrlNote(HistoryNote note) => Files.Exists(PathOf(note));
 
     /// <summary>Records in an empty file that a history has segments at a URL.</summary>
-    internal void TryAddPlace(HistoryNote place)
+    internal void TryAddUrlNote(HistoryNote note)
     {
         try
         {
-            Files.Create(PathOf(place)).Dispose();
+            Files.Create(PathOf(note)).Dispose();
             Sync([]);
         }
         catch (StorageException)
@@ -43,7 +43,7 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
         Files.SyncDirectory(Path[..Path.LastIndexOf('/')]);
     }
 
-    private string PathOf(HistoryNote place) => $"{Path}/place-{place.History:x16}-{place.Id:x16}";
+    private string PathOf(HistoryNote note) => $"{Path}/place-{note.History:x16}-{note.Id:x16}";
 }
 
 /// <param name="First">The index of its first change.</param>
@@ -147,13 +147,13 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         _open = null;
     }
 
-    public void RemoveAt(int place)
+    public void RemoveAt(int slot)
     {
-        if (place == _all.Count - 1)
+        if (slot == _all.Count - 1)
             Close();
-        if (directory.PathOf(_all[place].First) is var path && directory.Files.Exists(path))
+        if (directory.PathOf(_all[slot].First) is var path && directory.Files.Exists(path))
             directory.Files.Delete(path);
-        Forget(place);
+        Forget(slot);
     }
 
     /// <summary>The files for <see cref="QueueDirectory.Sync"/>.</summary>
@@ -177,10 +177,10 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         _unsyncedFrom ??= file.First;
     }
 
-    private void Forget(int place)
+    private void Forget(int slot)
     {
-        Bytes -= _all[place].Length;
-        _all.RemoveAt(place);
+        Bytes -= _all[slot].Length;
+        _all.RemoveAt(slot);
     }
 
     /// <summary>The cut must be durable: another entry may get the index of one that it removes.</summary>

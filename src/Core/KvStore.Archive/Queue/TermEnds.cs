@@ -45,7 +45,7 @@ internal sealed record TermEnds(Term Current, ChangePoint[] Points)
         foreach (var point in Points)
         {
             BinaryPrimitives.WriteUInt64BigEndian(value.Take(sizeof(ulong)), point.Index.Value);
-            BinaryPrimitives.WriteUInt64BigEndian(value.Take(sizeof(ulong)), point.Mark);
+            BinaryPrimitives.WriteUInt64BigEndian(value.Take(sizeof(ulong)), point.Fingerprint);
         }
 
         batch.Put(StoreKey, value.WrittenSpan);
@@ -54,14 +54,16 @@ internal sealed record TermEnds(Term Current, ChangePoint[] Points)
     public TermEnds Begin(Term next, ChangePoint last) =>
         new(
             next,
-            Points.Length < PointsMax ? [.. Points, last] : [Points[1] with { Mark = 0 }, .. Points.AsSpan(2), last]
+            Points.Length < PointsMax
+                ? [.. Points, last]
+                : [Points[1] with { Fingerprint = 0 }, .. Points.AsSpan(2), last]
         );
 
     /// <summary>True if a change that is not after the member's last one is known to be none of the member's.</summary>
     public bool Excludes(ChangePoint change, ChangePoint last)
     {
-        var place = Array.FindIndex(Points, end => end.Index >= change.Index);
-        var own = (place < 0 ? last : Points[place]).TermMark;
-        return own != 0 && change.TermMark != 0 && own != change.TermMark;
+        var slot = Array.FindIndex(Points, end => end.Index >= change.Index);
+        var own = (slot < 0 ? last : Points[slot]).TermFingerprint;
+        return own != 0 && change.TermFingerprint != 0 && own != change.TermFingerprint;
     }
 }

@@ -72,12 +72,12 @@ internal sealed class ArchiveCatalog
 
         foreach (var listed in store.List(ArchiveNames.Folder(history, ArchiveNames.Withdrawn), ""))
             catalog.AddWithdrawal(listed);
-        for (var place = catalog.Bases.Count - 1; place >= 0; place--)
+        for (var slot = catalog.Bases.Count - 1; slot >= 0; slot--)
         {
-            if (!catalog.IsAbandoned(place))
+            if (!catalog.IsAbandoned(slot))
                 continue;
-            catalog.Abandoned.Add(catalog.Bases[place]);
-            catalog.Bases.RemoveAt(place);
+            catalog.Abandoned.Add(catalog.Bases[slot]);
+            catalog.Bases.RemoveAt(slot);
         }
 
         changes.Sort(
@@ -101,8 +101,8 @@ internal sealed class ArchiveCatalog
         return catalog;
     }
 
-    /// <summary>The place in <see cref="Changes"/> of the first object that has this segment or a later one.</summary>
-    public int PlaceOf(long number)
+    /// <summary>The slot in <see cref="Changes"/> of the first object that has this segment or a later one.</summary>
+    public int SlotOf(long number)
     {
         var low = 0;
         var high = Changes.Count;
@@ -137,7 +137,7 @@ internal sealed class ArchiveCatalog
         }
 
         var next = listed.Resume;
-        foreach (var changes in Changes[PlaceOf(next)..])
+        foreach (var changes in Changes[SlotOf(next)..])
         {
             if (changes.First > next)
                 return ArchiveNames.OfSegment(History, next);
@@ -151,8 +151,8 @@ internal sealed class ArchiveCatalog
     /// True if merging has passed over a segment from this number on. It does that only at damage (AR-5).
     /// </summary>
     public bool HasUnmergedFrom(long number) =>
-        Changes.FindIndex(listed => !listed.IsMerged && listed.First >= number) is >= 0 and var place
-        && place < Changes.FindLastIndex(static listed => listed.IsMerged);
+        Changes.FindIndex(listed => !listed.IsMerged && listed.First >= number) is >= 0 and var slot
+        && slot < Changes.FindLastIndex(static listed => listed.IsMerged);
 
     private static bool HasAll(List<ListedChanges> sorted, ListedChanges wanted)
     {
@@ -166,13 +166,13 @@ internal sealed class ArchiveCatalog
     /// Earlier releases withdraw nothing, and a full store may refuse it. A base before this one in its span has all
     /// its moments.
     /// </summary>
-    private bool IsAbandoned(int place)
+    private bool IsAbandoned(int slot)
     {
-        var listed = Bases[place];
-        var parts = Parts.GetValueOrDefault(Bases[place].Id, []).Count;
+        var listed = Bases[slot];
+        var parts = Parts.GetValueOrDefault(Bases[slot].Id, []).Count;
         return WithdrawnUploads.TryGetValue(listed.Id, out var last)
             ? parts <= last
-            : parts == 0 && place > 0 && Bases[place - 1].Span == listed.Span;
+            : parts == 0 && slot > 0 && Bases[slot - 1].Span == listed.Span;
     }
 
     private void AddWithdrawal(ListedObject listed)

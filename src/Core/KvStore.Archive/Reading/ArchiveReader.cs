@@ -71,7 +71,7 @@ public sealed class ArchiveReader : IDisposable
     {
         var first = Catalog.Changes is [var oldest, ..] ? oldest.First : long.MaxValue;
         // Objects before the oldest base may be what an interrupted deletion has left.
-        var firstNeeded = Catalog.Bases is [var oldestBase, ..] ? Catalog.PlaceOf(oldestBase.Resume) : 0;
+        var firstNeeded = Catalog.Bases is [var oldestBase, ..] ? Catalog.SlotOf(oldestBase.Resume) : 0;
         for (var at = firstNeeded; at > 0 && at < Catalog.Changes.Count; at--)
         {
             if (Catalog.Changes[at].First > Catalog.Changes[at - 1].Last + 1)
@@ -186,7 +186,7 @@ public sealed class ArchiveReader : IDisposable
     {
         for (var isFresh = false; ; isFresh = true)
         {
-            var at = Catalog.PlaceOf(number);
+            var at = Catalog.SlotOf(number);
             if (at < Catalog.Changes.Count && Catalog.Changes[at].First <= number)
             {
                 foreach (var ahead in Catalog.Changes[at..Math.Min(Catalog.Changes.Count, at + ExpectedObjects)])

@@ -30,7 +30,7 @@ public static class ArchiveSpans
         var catalog = reader.Catalog;
         var holes = new List<string>();
         var next = catalog.Bases is [var oldest, ..] ? oldest.Resume : long.MaxValue;
-        foreach (var listed in catalog.Changes[catalog.PlaceOf(next)..])
+        foreach (var listed in catalog.Changes[catalog.SlotOf(next)..])
         {
             if (listed.First > next)
                 holes.Add(ArchiveNames.OfSegment(catalog.History, next));
@@ -44,8 +44,8 @@ public static class ArchiveSpans
     public static Revision HighestRevision(ArchiveReader reader)
     {
         var highest = reader.Catalog.Bases is [.., var newest] ? newest.At.Revision : Revision.Zero;
-        var place = reader.Catalog.Changes.Count - 1;
-        var segments = ReadBackwards(reader, reader.Catalog.Changes, ref place, 0);
+        var slot = reader.Catalog.Changes.Count - 1;
+        var segments = ReadBackwards(reader, reader.Catalog.Changes, ref slot, 0);
         return segments is [.., { Header.End.Revision: var last }] && last > highest ? last : highest;
     }
 
@@ -56,15 +56,15 @@ public static class ArchiveSpans
         var end = newest.At;
         var lastNumber = newest.Resume - 1;
         // A search by halves, which begins with the last object because most histories have no gap.
-        var low = catalog.PlaceOf(newest.Resume);
+        var low = catalog.SlotOf(newest.Resume);
         var high = catalog.Changes.Count - 1;
         for (var probe = high; low <= high; probe = (low + high + 1) / 2)
         {
-            var place = probe;
-            var segments = ReadBackwards(reader, catalog.Changes, ref place, low);
+            var slot = probe;
+            var segments = ReadBackwards(reader, catalog.Changes, ref slot, low);
             if (segments is [var first, ..] && first.Header.Span > newest.Span)
             {
-                high = place - 1;
+                high = slot - 1;
                 continue;
             }
 
@@ -89,20 +89,20 @@ public static class ArchiveSpans
     }
 
     /// <summary>
-    /// The segments of the last readable object from <paramref name="place"/> down to <paramref name="low"/>.
+    /// The segments of the last readable object from <paramref name="slot"/> down to <paramref name="low"/>.
     /// </summary>
     private static List<ArchiveFrame> ReadBackwards(
         ArchiveReader reader,
         List<ListedChanges> changes,
-        ref int place,
+        ref int slot,
         int low
     )
     {
-        for (; place >= low; place--)
+        for (; slot >= low; slot--)
         {
             try
             {
-                return reader.ReadSegments(changes[place]);
+                return reader.ReadSegments(changes[slot]);
             }
             catch (ArchiveException)
             {

@@ -72,7 +72,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     private IEnumerable<TimeSpan> DeleteMerged(ArchiveReader reader)
     {
         var verified = default(ListedChanges);
-        var isSound = false;
+        var isIntact = false;
         var names = new List<string>();
         var due = reader.Catalog.Covered.FindAll(pair => IsDue($"{pair.Covered.Name} in {pair.By.Name}"));
         _dueUpTo = due is [.., var last] ? last.Covered.Last : 0;
@@ -80,10 +80,10 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         {
             if (merged != verified)
             {
-                isSound = Verify(reader, merged);
+                isIntact = Verify(reader, merged);
                 verified = merged;
             }
-            if (isSound)
+            if (isIntact)
                 names.Add(covered.Name);
             foreach (var pause in names.Count < _options.CallsAtOnce ? [TimeSpan.Zero] : Delete(names))
                 yield return pause;
@@ -91,7 +91,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
 
         foreach (var pause in Delete(names))
             yield return pause;
-        KeptUpTo = isSound ? 0 : KeptUpTo;
+        KeptUpTo = isIntact ? 0 : KeptUpTo;
         _dueUpTo = 0;
     }
 

@@ -7,12 +7,12 @@ public sealed record ArchiveOptions
     /// The memory for changes on their way to the member's disk. A disk that hangs for longer than it lasts leaves a
     /// gap.
     /// </summary>
-    public required int QueueBytes { get; init; }
+    public required int RingBytes { get; init; }
 
     /// <summary>
     /// The most disk space for changes that wait. It lasts twelve minutes at the 4 MB a second of a large Kubernetes.
     /// </summary>
-    public long QueueFileBytesMax { get; init; } = 3L << 30;
+    public long QueueDiskBytesMax { get; init; } = 3L << 30;
 
     /// <summary>Of the member's log, which comes first on its disk.</summary>
     public long LogSegmentBytes { get; init; } = 64L << 20;
@@ -30,18 +30,18 @@ public sealed record ArchiveOptions
     /// How long a member waits for an archive that has gone, before it begins a new one. Longer than systemd waits for
     /// a mount.
     /// </summary>
-    public TimeSpan MountPatience { get; init; } = TimeSpan.FromMinutes(2);
+    public TimeSpan MountTimeout { get; init; } = TimeSpan.FromMinutes(2);
 
     /// <summary>
     /// The size at which a segment, a part or a merged object is full. About six are in memory at a time.
     /// </summary>
-    public int ObjectBytes => QueueBytes / 16;
+    public int ObjectBytes => RingBytes / 16;
 
     /// <summary>
     /// A segment takes a backlog up to this size. Uploads go one at a time, so it bounds the rate of changes. It is
     /// also the size of a file of the queue.
     /// </summary>
-    public int SegmentBytesMax => QueueBytes / 4;
+    public int SegmentBytesMax => RingBytes / 4;
 
     /// <summary>
     /// The least time between two segments that are not full. It leaves half of the promised second for the upload.
@@ -105,10 +105,10 @@ public sealed record ArchiveOptions
     public long BaseAfterBytes { get; init; } = 64L << 20;
 
     /// <summary>The longest pause after a base or a merge that did not fit.</summary>
-    public TimeSpan FullStorePauseMax { get; init; } = TimeSpan.FromHours(1);
+    public TimeSpan FullStoreBackoffMax { get; init; } = TimeSpan.FromHours(1);
 
     /// <summary>
     /// How long a base waits for the member or the store. Meanwhile it keeps files of the member on disk.
     /// </summary>
-    public TimeSpan BasePatience { get; init; } = TimeSpan.FromMinutes(1);
+    public TimeSpan BaseTimeout { get; init; } = TimeSpan.FromMinutes(1);
 }

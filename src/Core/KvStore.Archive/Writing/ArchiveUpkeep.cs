@@ -22,8 +22,8 @@ internal sealed class ArchiveUpkeep : IDisposable
     private readonly BaseWriter _bases;
     private readonly SegmentMerger _merger;
     private readonly ArchiveCleaner _cleaner;
-    private readonly FullStorePause _basePause;
-    private readonly FullStorePause _mergePause;
+    private readonly FullStoreBackoff _baseBackoff;
+    private readonly FullStoreBackoff _mergeBackoff;
     private readonly UpkeepSchedule _schedule;
     private IEnumerator<TimeSpan>? _round;
     private Instant _listedAt;
@@ -41,8 +41,8 @@ internal sealed class ArchiveUpkeep : IDisposable
         _bases = new BaseWriter(platform, feed, writer, _codec, buffer);
         _merger = new SegmentMerger(platform, _options, buffer);
         _cleaner = new ArchiveCleaner(platform, feed, _merger);
-        _basePause = new FullStorePause(_options, "a new base, without which old objects cannot go");
-        _mergePause = new FullStorePause(_options, "merging small objects");
+        _baseBackoff = new FullStoreBackoff(_options, "a new base, without which old objects cannot go");
+        _mergeBackoff = new FullStoreBackoff(_options, "merging small objects");
         _schedule = new UpkeepSchedule(_options);
         Judge = new BaseJudge(platform, feed, writer, _merger, _cleaner);
     }
@@ -86,7 +86,7 @@ internal sealed class ArchiveUpkeep : IDisposable
             if (_roundProblem is { } problem)
                 OnFailure(problem);
             else
-                _schedule.OnRoundFinished(now, _basePause.ProblemAt(now) ?? _mergePause.ProblemAt(now));
+                _schedule.OnRoundFinished(now, _baseBackoff.ProblemAt(now) ?? _mergeBackoff.ProblemAt(now));
         }
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {
@@ -114,7 +114,7 @@ internal sealed class ArchiveUpkeep : IDisposable
         _schedule.StateAt(now) switch
         {
             UpkeepState.BackingOff => false,
-            UpkeepState.Waiting => end.Header.Span != Judge.SpanWithBase && !IsPaused(_basePause),
+            UpkeepState.Waiting => end.Header.Span != Judge.SpanWithBase && !IsBackingOff(_baseBackoff),
             _ => true,
         };
 
@@ -133,15 +133,15 @@ internal sealed class ArchiveUpkeep : IDisposable
         // This may be a bare mount point. The writer decides how long to wait for the mount.
         if (reader.Catalog.LastNumber == 0)
         {
-            _writer.LookAgain();
+            _writer.OnObjectsMissing();
             yield break;
         }
 
         var damaged = _merger.LastDamaged;
-        foreach (var (job, pause) in Jobs(reader, end))
+        foreach (var (job, backoff) in Jobs(reader, end))
         {
             using var steps = job.GetEnumerator();
-            while (TryStep(steps, pause))
+            while (TryStep(steps, backoff))
                 yield return steps.Current;
         }
 
@@ -151,24 +151,27 @@ internal sealed class ArchiveUpkeep : IDisposable
     }
 
     /// <summary>Each job comes with its pause for a full store. One without a pause deletes.</summary>
-    private IEnumerable<(IEnumerable<TimeSpan> Steps, FullStorePause? Pause)> Jobs(ArchiveReader reader, SegmentEnd end)
+    private IEnumerable<(IEnumerable<TimeSpan> Steps, FullStoreBackoff? Backoff)> Jobs(
+        ArchiveReader reader,
+        SegmentEnd end
+    )
     {
-        var writesBase = Judge.IsBaseDue(reader, end.Header) && !IsPaused(_basePause);
+        var writesBase = Judge.IsBaseDue(reader, end.Header) && !IsBackingOff(_baseBackoff);
         // A base would wait in vain for the changes before it, and keep the deletions waiting.
         if (writesBase && _writer.State.Problem is { } problem)
             _roundProblem = problem;
         else if (writesBase)
-            yield return (_bases.Run(_writer.State.End ?? end, OnBaseWritten), _basePause);
+            yield return (_bases.Run(_writer.State.End ?? end, OnBaseWritten), _baseBackoff);
         yield return (_cleaner.Delete(_bases.Unfinished), null);
         if (writesBase)
             Refresh(reader);
-        if (!IsPaused(_mergePause))
+        if (!IsBackingOff(_mergeBackoff))
         {
-            yield return (_merger.Run(reader.Catalog), _mergePause);
-            if (IsPaused(_mergePause))
+            yield return (_merger.Run(reader.Catalog), _mergeBackoff);
+            if (IsBackingOff(_mergeBackoff))
                 _merger.GiveBack(reader.History);
             else
-                _mergePause.Reset();
+                _mergeBackoff.Reset();
             Refresh(reader);
         }
 
@@ -182,16 +185,16 @@ internal sealed class ArchiveUpkeep : IDisposable
         reader.Refresh();
     }
 
-    private bool IsPaused(FullStorePause job) => job.ProblemAt(_platform.Node.Now) is not null;
+    private bool IsBackingOff(FullStoreBackoff job) => job.ProblemAt(_platform.Node.Now) is not null;
 
     /// <summary>False at the end of a job, and after its failure.</summary>
-    private bool TryStep(IEnumerator<TimeSpan> steps, FullStorePause? pause)
+    private bool TryStep(IEnumerator<TimeSpan> steps, FullStoreBackoff? backoff)
     {
         try
         {
             return steps.MoveNext();
         }
-        catch (StorageException refused) when (refused.Failure == StorageFailure.PermissionDenied && pause is null)
+        catch (StorageException refused) when (refused.Failure == StorageFailure.PermissionDenied && backoff is null)
         {
             // A store may keep its objects on purpose.
             _bases.Unfinished.Clear();
@@ -201,7 +204,7 @@ internal sealed class ArchiveUpkeep : IDisposable
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {
             var problem = failed is StorageException { Failure: StorageFailure.NoSpace }
-                ? pause?.Begin(_platform.Node.Now, failed.Message)
+                ? backoff?.Begin(_platform.Node.Now, failed.Message)
                 : null;
             _roundProblem ??= problem ?? failed.Message;
         }
@@ -211,7 +214,7 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     private void OnBaseWritten(long span)
     {
-        _basePause.Reset();
+        _baseBackoff.Reset();
         Judge.OnBaseWritten(span);
     }
 }

@@ -67,7 +67,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     }
 
     /// <summary>Objects have gone, so the segments and the history's own object may have, too. Any thread.</summary>
-    public void LookAgain() => _hasLostObjects = true;
+    public void OnObjectsMissing() => _hasLostObjects = true;
 
     public void OnFailure(string problem)
     {
@@ -124,7 +124,9 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         // After a start without an archive, a member cannot tell where its last change was. With the same revision, no
         // key can be missing.
         var isUnsure =
-            feedState == FeedState.Gap && _cursor.Head.Last is { Mark: 0 } last && last.Revision == end?.Revision;
+            feedState == FeedState.Gap
+            && _cursor.Head.Last is { Fingerprint: 0 } last
+            && last.Revision == end?.Revision;
         var isBarred =
             _differs
             || status.IsRemoved
@@ -140,16 +142,16 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     {
         var state = _state;
         var end = _chain.End;
-        var mustLook = _chain.State == ChainState.Unknown;
+        var mustFindEnd = _chain.State == ChainState.Unknown;
         var isWriter = writes && _chain.IsProbed && end is not null;
         var behindSince = feedState switch
         {
             FeedState.Continues => _cursor.NextTime,
-            FeedState.Archived or FeedState.Behind when state.Problem is null && !(writes && mustLook) => null,
+            FeedState.Archived or FeedState.Behind when state.Problem is null && !(writes && mustFindEnd) => null,
             _ => state.BehindSince ?? (DateTime?)feed.WallTime,
         };
         // What was just another member's work is not this member's lag.
-        if (writes && mustLook && _chain.HasLooked && state.Problem is null && !state.HasDuty)
+        if (writes && mustFindEnd && _chain.HasListed && state.Problem is null && !state.HasDuty)
             behindSince = feed.WallTime;
         var isSameSpan = state.IsWriter && state.End?.Header.Span == end?.Header.Span;
         _state = state with
@@ -158,8 +160,9 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             IsWriter = isWriter,
             End = end,
             // With an outdated end, it would keep archived changes.
-            KeepsOldest = writes && !mustLook && feedState != FeedState.Gap,
-            Covered = feedState == FeedState.Archived ? _cursor.Head.Applied : end?.Header.End.Index ?? LogIndex.Zero,
+            KeepsOldest = writes && !mustFindEnd && feedState != FeedState.Gap,
+            ArchivedUpTo =
+                feedState == FeedState.Archived ? _cursor.Head.Applied : end?.Header.End.Index ?? LogIndex.Zero,
             BehindSince = behindSince,
             SpanSince = isSameSpan ? state.SpanSince : state.BehindSince ?? feed.WallTime,
         };
@@ -172,9 +175,9 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
 
     private bool Watch(FeedState feedState, NodeStatus status)
     {
-        if (!_duty.IsCheckDue(feedState, _chain.HasLooked, Now))
+        if (!_duty.IsCheckDue(feedState, _chain.HasListed, Now))
             return false;
-        _duty.Check(_chain.Look, feedState, status.IsLeader, Now);
+        _duty.Check(_chain.FindEnd, feedState, status.IsLeader, Now);
         OnSuccess();
         return true;
     }
@@ -192,11 +195,11 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             return false;
         if (_chain.State == ChainState.Unknown || (!isIdle && !_chain.TrustsEnd))
         {
-            _chain.Look();
+            _chain.FindEnd();
             return true;
         }
 
-        RefuseCopy(feedState, status);
+        RefuseClone(feedState, status);
         switch (_chain.State)
         {
             case ChainState.Unprobed:
@@ -210,7 +213,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         }
     }
 
-    private void RefuseCopy(FeedState feedState, NodeStatus status)
+    private void RefuseClone(FeedState feedState, NodeStatus status)
     {
         if (feedState == FeedState.Differs)
         {
@@ -249,7 +252,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         {
             _memoryFailures++;
             if (_memoryFailures >= MemoryFailuresMax)
-                _cursor.SkipIfLarger(_options.QueueBytes / 2);
+                _cursor.SkipIfLarger(_options.RingBytes / 2);
             throw new ArchiveException("this member has not enough memory for the next changes");
         }
         finally

@@ -10,10 +10,10 @@ namespace KvStore.Archive;
 public sealed class Archiver : IDisposable
 {
     /// <summary>An upload that takes longer may be the start of an outage.</summary>
-    private static readonly TimeSpan UsualUploadMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _usualUploadMax = TimeSpan.FromSeconds(1);
 
     /// <summary>With the default interval, an archive that works has each change sooner.</summary>
-    private static readonly TimeSpan UnsyncedMax = TimeSpan.FromSeconds(1.5);
+    private static readonly TimeSpan _unsyncedMax = TimeSpan.FromSeconds(1.5);
 
     private readonly ArchivePlatform _platform;
     private readonly ChangeFeed _feed;
@@ -70,7 +70,7 @@ public sealed class Archiver : IDisposable
     }
 
     /// <summary>True unless the archive is known to have all that this member has applied. Any thread.</summary>
-    public bool HasUnarchivedChanges => _feed.Head.Last.Index > _jobs.Writer.State.Covered;
+    public bool HasUnarchivedChanges => _feed.Head.Last.Index > _jobs.Writer.State.ArchivedUpTo;
 
     /// <summary>Also call this as soon as possible after <see cref="ChangeFeed.WakeQueue"/>.</summary>
     public TimeSpan StepQueue()
@@ -154,10 +154,10 @@ public sealed class Archiver : IDisposable
         var lag = state.Problem is null ? LagOfChanges(state, _feed.WallTime) : TimeSpan.MaxValue;
         return new QueueNeeds
         {
-            Archived = state.Covered,
+            Archived = state.ArchivedUpTo,
             KeepsOldest = state.KeepsOldest,
-            Syncs = lag > UnsyncedMax,
-            IsBehind = lag > _feed.Options.SegmentInterval + UsualUploadMax,
+            Syncs = lag > _unsyncedMax,
+            IsBehind = lag > _feed.Options.SegmentInterval + _usualUploadMax,
             StoreFileBytes = () => _platform.Node.Sizes.TotalBytes,
         };
     }

@@ -23,16 +23,16 @@ internal sealed class BaseAges(ArchiveOptions options)
         var usualMax = options.TimeBetweenBases + options.UpkeepInterval + options.RestoreGrace;
         var proven = TimeSpan.Zero;
         var later = date;
-        for (var place = bases.Count - 1; place >= 0; place--)
+        for (var slot = bases.Count - 1; slot >= 0; slot--)
         {
-            var time = bases[place].At.Time;
-            var seen = now - _firstSeen[bases[place].Name];
+            var time = bases[slot].At.Time;
+            var seen = now - _firstSeen[bases[slot].Name];
             if (later > time && later - time <= usualMax)
                 proven += later - time;
             proven = seen > proven ? seen : proven;
             later = time;
             if (proven >= age && date - time >= age)
-                return place;
+                return slot;
         }
 
         return -1;

@@ -80,7 +80,7 @@ internal sealed class BaseJudge(
         {
             Interlocked.Increment(ref _gaps);
             platform.OnEvent(ArchiveEvent.Gap, "its base has gone; is the archive still mounted?");
-            writer.LookAgain();
+            writer.OnObjectsMissing();
         }
 
         LoseBase();

@@ -34,7 +34,7 @@ internal sealed class BaseWriter(
     public IEnumerable<TimeSpan> Run(SegmentEnd end, Action<long> onWritten)
     {
         var copy = new StoreCopy();
-        var deadline = platform.Node.Now + _options.BasePatience;
+        var deadline = platform.Node.Now + _options.BaseTimeout;
         while (
             platform.Node.Status.AppliedIndex < end.Header.End.Index
             || !platform.Node.TryAsk(RequestId.None, new NodeRequest.CopyStore(copy))
@@ -47,7 +47,7 @@ internal sealed class BaseWriter(
             var index = MetaRecords.ReadConsistent(copy.Store).Index;
             var copied = feed.WallTime;
             var state = writer.State;
-            while (state.End?.Header.Span == end.Header.Span && state.Covered < index)
+            while (state.End?.Header.Span == end.Header.Span && state.ArchivedUpTo < index)
             {
                 yield return Wait(deadline, "the changes before it are not archived yet");
                 state = writer.State;
@@ -55,7 +55,7 @@ internal sealed class BaseWriter(
             if (state.End?.Header.Span != end.Header.Span || index < end.Header.End.Index)
                 yield break;
             Check.That(
-                end.Header.End.Index <= index && index <= state.Covered,
+                end.Header.End.Index <= index && index <= state.ArchivedUpTo,
                 "AR-4: the span has every change up to its base"
             );
             var header = new FrameHeader
@@ -98,7 +98,7 @@ internal sealed class BaseWriter(
                 Unfinished.RemoveRange(earlier, Unfinished.Count - earlier);
             else
                 Unfinished.Add(frame.Source);
-            while (platform.Node.Now < deadline && !TryUpload(frame, began + _options.BasePatience))
+            while (platform.Node.Now < deadline && !TryUpload(frame, began + _options.BaseTimeout))
                 yield return _options.RetryInterval;
             if (platform.Node.Now >= deadline)
                 throw new ArchiveException("cannot write a base: its upload has paused for too long");

@@ -9,7 +9,7 @@ namespace KvStore.Archive;
 /// </summary>
 /// <remarks>
 /// <code>
-///            Look            Probe           Seal
+///            FindEnd            Probe           Seal
 ///   Unknown ─────► Unprobed ──────► Ready ◄───────► Unanswered
 ///      ▲                              │     Upload       │
 ///      └──── new leader, objects gone ┴── number lost ───┘
@@ -25,7 +25,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
 {
     private readonly ArchiveOptions _options = feed.Options;
     private readonly FrameCodec _codec = new(2 * feed.Options.ObjectBytes);
-    private bool _mustLook = true;
+    private bool _mustFindEnd = true;
     private Instant _confirmed;
     private Instant? _missingSince;
 
@@ -39,7 +39,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     private ArchiveFrame? _unanswered;
 
     public ChainState State =>
-        _mustLook ? ChainState.Unknown
+        _mustFindEnd ? ChainState.Unknown
         : !IsProbed ? ChainState.Unprobed
         : _unanswered is null ? ChainState.Ready
         : ChainState.Unanswered;
@@ -51,11 +51,11 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
 
     public long LastNumber { get; private set; }
 
-    public bool HasLooked { get; private set; }
+    public bool HasListed { get; private set; }
 
     public bool IsProbed { get; private set; }
 
-    public bool TrustsEnd => !_mustLook && Now - _confirmed < _options.DeletionGrace / 2;
+    public bool TrustsEnd => !_mustFindEnd && Now - _confirmed < _options.DeletionGrace / 2;
 
     private Instant Now => platform.Node.Now;
 
@@ -63,23 +63,23 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     public void OnNewLeader(bool isSelf)
     {
         _unanswered = null;
-        _mustLook |= isSelf;
+        _mustFindEnd |= isSelf;
     }
 
-    public void DoubtEnd() => _mustLook = true;
+    public void DoubtEnd() => _mustFindEnd = true;
 
     /// <summary>The history's own object may have gone, too.</summary>
     public void OnObjectsGone()
     {
-        _mustLook = true;
+        _mustFindEnd = true;
         IsProbed = false;
     }
 
     /// <summary>Finds the last segment. False if it is the one that the last look or upload knew.</summary>
-    public bool Look()
+    public bool FindEnd()
     {
         var started = Now;
-        var hadLooked = HasLooked;
+        var hadListed = HasListed;
         var before = LastNumber;
         var found = default(ListedChanges);
         var after = ArchiveNames.OfSegment(history, Math.Max(LastNumber - 1, 0));
@@ -97,14 +97,14 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         }
         AwaitMount();
         // Another member may have begun the archive between the two listings.
-        _mustLook =
+        _mustFindEnd =
             found is null
             && LastNumber > 0
             && platform.Store.Read(ArchiveNames.OfSegment(history, LastNumber)) is not null;
-        HasLooked = true;
+        HasListed = true;
         _confirmed = started;
         _unanswered = null;
-        return !hadLooked || LastNumber != before;
+        return !hadListed || LastNumber != before;
     }
 
     /// <summary>Creates the history's own object, and makes sure that the store refuses to create it again.</summary>
@@ -197,7 +197,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         _unanswered = null;
         if (!isOurs || !TrustsEnd)
         {
-            _mustLook = true;
+            _mustFindEnd = true;
             return isOurs ? UploadResult.Late : UploadResult.Lost;
         }
 
@@ -253,7 +253,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
             OnObjectsGone();
             throw new ArchiveException(
                 $"the folder {ArchiveNames.Folder(history)}, which this cluster has written, is missing or empty: is it "
-                    + $"mounted? After {(int)_options.MountPatience.TotalSeconds} seconds, the cluster begins a new archive there"
+                    + $"mounted? After {(int)_options.MountTimeout.TotalSeconds} seconds, the cluster begins a new archive there"
             );
         }
     }
@@ -262,7 +262,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     {
         var now = Now;
         _missingSince ??= now;
-        return now - _missingSince.Value < _options.MountPatience;
+        return now - _missingSince.Value < _options.MountTimeout;
     }
 
     private bool IsStored(SegmentEnd end)

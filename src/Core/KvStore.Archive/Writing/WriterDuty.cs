@@ -61,7 +61,7 @@ internal sealed class WriterDuty(ArchiveOptions options)
     public void BeginStop() => _isStopping = true;
 
     /// <summary>A member that has nothing to add need not look.</summary>
-    public bool IsCheckDue(FeedState feed, bool hasLooked, Instant now)
+    public bool IsCheckDue(FeedState feed, bool hasListed, Instant now)
     {
         if (feed is FeedState.Archived or FeedState.Behind)
         {
@@ -69,23 +69,23 @@ internal sealed class WriterDuty(ArchiveOptions options)
             return false;
         }
 
-        _checkDue ??= hasLooked ? now + options.CheckInterval : now;
+        _checkDue ??= hasListed ? now + options.CheckInterval : now;
         return now >= _checkDue;
     }
 
-    /// <param name="look">
+    /// <param name="findEnd">
     /// Returns false if the archive has not advanced since the last look. A failure proves nothing of the other
     /// members.
     /// </param>
     /// <param name="feed">What this member could add.</param>
     /// <param name="leads">It is the leader.</param>
     /// <param name="now">The time.</param>
-    public void Check(Func<bool> look, FeedState feed, bool leads, Instant now)
+    public void Check(Func<bool> findEnd, FeedState feed, bool leads, Instant now)
     {
         var checks = _checksWithoutProgress;
         _checkDue = now + options.CheckInterval;
         _checksWithoutProgress = 0;
-        _checksWithoutProgress = look() ? 0 : checks + 1;
+        _checksWithoutProgress = findEnd() ? 0 : checks + 1;
         var checksBeforeGap = options.ChecksBeforeGap / (leads ? 2 : 1);
         _standsIn = _checksWithoutProgress > (feed == FeedState.Continues ? 0 : checksBeforeGap);
         _mayLeaveGap = feed != FeedState.Continues;

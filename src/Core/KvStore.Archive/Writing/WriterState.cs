@@ -18,7 +18,7 @@ internal sealed record WriterState
     public bool KeepsOldest { get; init; }
 
     /// <summary>The span of <see cref="End"/> has every change up to this entry.</summary>
-    public LogIndex Covered { get; init; }
+    public LogIndex ArchivedUpTo { get; init; }
 
     /// <summary>The time of the oldest change that is not known to be archived.</summary>
     public DateTime? BehindSince { get; init; }

@@ -87,12 +87,12 @@ internal readonly struct RecordFrame
     /// </summary>
     public static uint ChecksumOf(ReadOnlySpan<byte> headerAndPayload, ulong sequence, long offset)
     {
-        Span<byte> place = stackalloc byte[24];
-        BinaryPrimitives.WriteUInt64LittleEndian(place, sequence);
-        BinaryPrimitives.WriteInt64LittleEndian(place[8..], offset);
-        BinaryPrimitives.WriteInt32LittleEndian(place[16..], headerAndPayload.Length - HeaderBytes);
-        headerAndPayload[8..12].CopyTo(place[20..]);
-        return Crc32C.Append(Crc32C.Of(place), headerAndPayload[12..]);
+        Span<byte> location = stackalloc byte[24];
+        BinaryPrimitives.WriteUInt64LittleEndian(location, sequence);
+        BinaryPrimitives.WriteInt64LittleEndian(location[8..], offset);
+        BinaryPrimitives.WriteInt32LittleEndian(location[16..], headerAndPayload.Length - HeaderBytes);
+        headerAndPayload[8..12].CopyTo(location[20..]);
+        return Crc32C.Append(Crc32C.Of(location), headerAndPayload[12..]);
     }
 }
 

@@ -20,7 +20,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
     private const int DatagramBytesMax = 4096;
 
     /// <summary>As in the C library's resolver: five seconds per server, and each is asked twice.</summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
     private const int Rounds = 2;
 
     /// <summary>Uses this machine's name servers and search list.</summary>
@@ -79,7 +79,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
             foreach (var server in servers)
             {
                 using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
-                limit.CancelAfter(_patience);
+                limit.CancelAfter(_timeout);
                 try
                 {
                     return await AskAsync(server, name, limit.Token).ConfigureAwait(false);

@@ -5,7 +5,7 @@ namespace KvStore.Platform.Linux;
 /// <summary>Knows the forms in which editors, mail and other tools deliver a file.</summary>
 public static class SavedFiles
 {
-    private const int TarMarkAt = 257;
+    private const int TarMagicAt = 257;
 
     /// <summary>
     /// Text from UTF-8, UTF-16 or UTF-32, without its byte-order mark. A byte of any other encoding becomes U+FFFD.
@@ -38,8 +38,8 @@ public static class SavedFiles
             [0x37, 0x7A, 0xBC, 0xAF, ..] => "is compressed with 7-Zip; unpack it with `7z x`",
             [0x50, 0x4B, 3, 4, ..] => "is compressed in a zip file; unpack it with `unzip`",
             [0x42, 0x5A, 0x68, _, 0x31, 0x41, 0x59, 0x26, ..] => "is compressed with bzip2; unpack it with `bzip2 -dc`",
-            { Length: > TarMarkAt }
-                when head[TarMarkAt..] is [0x75, 0x73, 0x74, 0x61, 0x72, 0 or 0x20, 0x30 or 0x20, ..] =>
+            { Length: > TarMagicAt }
+                when head[TarMagicAt..] is [0x75, 0x73, 0x74, 0x61, 0x72, 0 or 0x20, 0x30 or 0x20, ..] =>
                 "is a tar file; unpack it with `tar -xf`",
             _ when head.StartsWith("Salted__"u8) => "is encrypted with OpenSSL; decrypt it with `openssl enc -d`",
             _ when head.StartsWith("age-encryption.org/"u8) || head.StartsWith("-----BEGIN AGE "u8) =>

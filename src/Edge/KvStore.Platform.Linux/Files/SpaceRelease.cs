@@ -25,7 +25,7 @@ public sealed class SpaceRelease : IDisposable
     /// Pause between two steps, which frees 400 MB/s. For comparison: six tables freed within 150 ms delay every read
     /// by 120 ms.
     /// </summary>
-    private static readonly TimeSpan StepPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _stepPause = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// If more removed files than this wait, the pauses get shorter, because loading a store can remove files faster
@@ -42,15 +42,15 @@ public sealed class SpaceRelease : IDisposable
     /// <summary>
     /// Time between two checks of the directories. A table exists for longer than that before it is merged.
     /// </summary>
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
     /// A table has reached its full size after this time, even on a slow disk. A log segment has its size from the
     /// start.
     /// </summary>
-    private static readonly TimeSpan GrowthMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _growthMax = TimeSpan.FromSeconds(10);
 
-    private static readonly EnumerationOptions Everything = new() { RecurseSubdirectories = true };
+    private static readonly EnumerationOptions _everything = new() { RecurseSubdirectories = true };
 
     private readonly string[] _directories;
     private readonly int _filesMax;
@@ -93,7 +93,7 @@ public sealed class SpaceRelease : IDisposable
     }
 
     /// <summary>Opens new files and finds those that were removed.</summary>
-    internal void Look()
+    internal void Poll()
     {
         foreach (var (path, file) in _held)
         {
@@ -142,26 +142,26 @@ public sealed class SpaceRelease : IDisposable
 
     private void Run()
     {
-        long? looked = null;
+        long? polled = null;
         var pause = TimeSpan.Zero;
         while (!_stopped.Wait(pause))
         {
             try
             {
-                if (looked is null || Stopwatch.GetElapsedTime(looked.Value) >= LookInterval)
+                if (polled is null || Stopwatch.GetElapsedTime(polled.Value) >= _pollInterval)
                 {
                     if (MayFindMore())
-                        Look();
-                    looked = Stopwatch.GetTimestamp();
+                        Poll();
+                    polled = Stopwatch.GetTimestamp();
                 }
 
-                pause = Step() ? StepPause * UnhurriedMax / Math.Max(UnhurriedMax, _removed.Count) : LookInterval;
+                pause = Step() ? _stepPause * UnhurriedMax / Math.Max(UnhurriedMax, _removed.Count) : _pollInterval;
             }
             catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
             {
                 // A directory was removed while it was read. Files that are not open here are freed by the system as
                 // usual.
-                pause = LookInterval;
+                pause = _pollInterval;
             }
         }
     }
@@ -172,7 +172,7 @@ public sealed class SpaceRelease : IDisposable
     /// </summary>
     internal bool MayFindMore()
     {
-        var grown = DateTime.UtcNow - GrowthMax;
+        var grown = DateTime.UtcNow - _growthMax;
         bool IsSettled(KeyValuePair<string, DateTime> directory) =>
             directory.Value < grown && Directory.GetLastWriteTimeUtc(directory.Key) == directory.Value;
         if (_changed.Count > 0 && _changed.All(IsSettled))
@@ -180,7 +180,7 @@ public sealed class SpaceRelease : IDisposable
         _changed.Clear();
         foreach (var directory in _directories.Where(Directory.Exists))
         {
-            foreach (var place in Directory.EnumerateDirectories(directory, "*", Everything).Prepend(directory))
+            foreach (var place in Directory.EnumerateDirectories(directory, "*", _everything).Prepend(directory))
                 _changed[place] = Directory.GetLastWriteTimeUtc(place);
         }
 
@@ -191,7 +191,7 @@ public sealed class SpaceRelease : IDisposable
     {
         if (!Directory.Exists(directory))
             return;
-        foreach (var file in new DirectoryInfo(directory).EnumerateFiles("*", Everything))
+        foreach (var file in new DirectoryInfo(directory).EnumerateFiles("*", _everything))
         {
             if (_held.Count + _removed.Count >= _filesMax)
                 return;

@@ -100,12 +100,12 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
                 return false;
             ref var slot = ref SlotAt(position);
             if (
-                Volatile.Read(ref slot.Turn) != LapOf(position)
+                Volatile.Read(ref slot.Sequence) != LapOf(position)
                 || Interlocked.CompareExchange(ref _at.Tail, position + 1, position) != position
             )
                 continue;
             slot.Message = message;
-            Volatile.Write(ref slot.Turn, LapOf(position) + 1);
+            Volatile.Write(ref slot.Sequence, LapOf(position) + 1);
             if (TryTakeFromParked())
                 RunOrWake(poster);
             return true;
@@ -233,11 +233,11 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
         while (count < _batch.Length)
         {
             ref var slot = ref SlotAt(head);
-            if (Volatile.Read(ref slot.Turn) != LapOf(head) + 1)
+            if (Volatile.Read(ref slot.Sequence) != LapOf(head) + 1)
                 break;
             _batch[count++] = slot.Message;
             slot.Message = default!;
-            Volatile.Write(ref slot.Turn, LapOf(head) + _slots);
+            Volatile.Write(ref slot.Sequence, LapOf(head) + _slots);
             head++;
         }
 
@@ -261,7 +261,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
         _wake.Wait();
     }
 
-    public bool HasNext => Volatile.Read(ref SlotAt(_at.Head).Turn) == LapOf(_at.Head) + 1;
+    public bool HasNext => Volatile.Read(ref SlotAt(_at.Head).Sequence) == LapOf(_at.Head) + 1;
 
     public bool PostsLast => _handler.PostsLast;
 
@@ -285,7 +285,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
         /// The slot's state: the first position of the current lap if it is free, one more if it contains a message. So
         /// all slots start with zero, and memory of unused slots is never touched.
         /// </summary>
-        public long Turn;
+        public long Sequence;
 
         public TMessage Message;
     }

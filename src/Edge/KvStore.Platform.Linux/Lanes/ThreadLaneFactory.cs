@@ -12,17 +12,17 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
     /// Waking a thread costs about 20 µs of processor time in total. To save that, a sender runs a batch itself if it
     /// takes no more than about twice as long.
     /// </summary>
-    private static readonly TimeSpan DefaultBriefRun = TimeSpan.FromMicroseconds(50);
+    private static readonly TimeSpan _defaultBriefRun = TimeSpan.FromMicroseconds(50);
 
     /// <summary>
     /// The limit for batches that wait for the disk, which leave the processor to others. It allows several syncs of a
     /// solid-state disk (0.1 to 0.3 ms). It is a fraction of one sync of a spinning disk (10 ms), for which a pool
     /// thread should not wait.
     /// </summary>
-    private static readonly TimeSpan DefaultBriefWait = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan _defaultBriefWait = TimeSpan.FromMilliseconds(1);
 
     /// <summary>The precision of timers.</summary>
-    private static readonly TimeSpan ShortestDelay = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan _shortestDelay = TimeSpan.FromMilliseconds(1);
 
     private readonly Action<string, Exception> _onFatal;
     private readonly TimeSpan _briefRun;
@@ -43,8 +43,8 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
     {
         ArgumentNullException.ThrowIfNull(onFatal);
         _onFatal = onFatal;
-        _briefRun = briefRun ?? DefaultBriefRun;
-        _briefWait = briefRun ?? DefaultBriefWait;
+        _briefRun = briefRun ?? _defaultBriefRun;
+        _briefWait = briefRun ?? _defaultBriefWait;
     }
 
     public ILane<TMessage> Create<TMessage>(
@@ -101,7 +101,7 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
         {
             // At least one millisecond: without a delay, an action that schedules the next one would call itself
             // recursively.
-            await Task.Delay(delay > ShortestDelay ? delay : ShortestDelay, TimeProvider.System)
+            await Task.Delay(delay > _shortestDelay ? delay : _shortestDelay, TimeProvider.System)
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             if (!_isEnding)
                 act();

@@ -7,7 +7,7 @@ namespace KvStore.Archive.Stores;
 /// for it. But a slow link must still carry it. So only a first attempt has a short limit, which follows the last
 /// upload to the same folder. Any thread.
 /// </summary>
-internal sealed class UploadPatience
+internal sealed class UploadTimeouts
 {
     /// <summary>Null after an upload without an answer.</summary>
     private readonly ConcurrentDictionary<string, TimeSpan?> _lastTook = new(StringComparer.Ordinal);

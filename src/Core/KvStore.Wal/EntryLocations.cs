@@ -7,16 +7,16 @@ namespace KvStore.Wal;
 /// or after it. This stays true when entries are overwritten. The name of a segment says the same, so places only save
 /// time, and only the latest are remembered.
 /// </summary>
-internal sealed class EntryPlaces
+internal sealed class EntryLocations
 {
     /// <summary>A search for a recent entry skips at most this much.</summary>
     private const long RunBytes = 256 << 10;
 
     /// <summary>Enough for the last 256 MiB of the log.</summary>
-    private const int PlacesMax = 1024;
+    private const int LocationsMax = 1024;
 
-    private readonly Queue<EntryPlace> _places = new(PlacesMax);
-    private EntryPlace _run;
+    private readonly Queue<EntryLocation> _locations = new(LocationsMax);
+    private EntryLocation _run;
     private LogIndex _last;
 
     /// <summary>Call this for every entry record, in the order of the files.</summary>
@@ -26,31 +26,34 @@ internal sealed class EntryPlaces
         _last = index;
         if (follows)
             return;
-        _run = new EntryPlace(index, sequence, offset);
+        _run = new EntryLocation(index, sequence, offset);
         Add(_run);
     }
 
-    public void Add(EntryPlace place)
+    public void Add(EntryLocation location)
     {
-        if (_places.Count == PlacesMax)
-            _places.Dequeue();
-        _places.Enqueue(place);
+        if (_locations.Count == LocationsMax)
+            _locations.Dequeue();
+        _locations.Enqueue(location);
     }
 
     /// <summary>The last place that is known not to be after an entry.</summary>
-    public EntryPlace Before(LogIndex index, List<SegmentExtent> segments)
+    public EntryLocation Before(LogIndex index, List<SegmentExtent> segments)
     {
         var segment = segments.FindLastIndex(segment => segment.Name.FirstIndex <= index);
         // Entries that a later leader has overwritten may lie below the first index of the oldest segment.
-        var best = new EntryPlace(index, segments[Math.Max(segment, 0)].Name.Sequence, 0);
-        foreach (var place in _places)
+        var best = new EntryLocation(index, segments[Math.Max(segment, 0)].Name.Sequence, 0);
+        foreach (var location in _locations)
         {
-            if (place.Index <= index && (place.Sequence, place.Offset).CompareTo((best.Sequence, best.Offset)) > 0)
-                best = place;
+            if (
+                location.Index <= index
+                && (location.Sequence, location.Offset).CompareTo((best.Sequence, best.Offset)) > 0
+            )
+                best = location;
         }
 
         return best;
     }
 }
 
-internal readonly record struct EntryPlace(LogIndex Index, ulong Sequence, long Offset);
+internal readonly record struct EntryLocation(LogIndex Index, ulong Sequence, long Offset);

@@ -6,7 +6,7 @@ namespace KvStore.Archive;
 /// Keeps one job of the upkeep from a store that had no room for it. The pause doubles, because each attempt fills the
 /// store for a moment.
 /// </summary>
-internal sealed class FullStorePause(ArchiveOptions options, string what)
+internal sealed class FullStoreBackoff(ArchiveOptions options, string what)
 {
     private Instant _until = new(long.MinValue);
     private TimeSpan _length;
@@ -18,7 +18,7 @@ internal sealed class FullStorePause(ArchiveOptions options, string what)
     public string Begin(Instant now, string cause)
     {
         var doubled = Math.Max(2 * _length.Ticks, options.UpkeepInterval.Ticks);
-        _length = TimeSpan.FromTicks(Math.Min(doubled, options.FullStorePauseMax.Ticks));
+        _length = TimeSpan.FromTicks(Math.Min(doubled, options.FullStoreBackoffMax.Ticks));
         _until = now + _length;
         _problem =
             $"the store has no room for {what}: {cause}; the next attempt comes within {Math.Ceiling(_length.TotalMinutes)} minutes";

@@ -12,14 +12,14 @@ internal static class Futex
     private const int PrivateWake = 1 | PrivateFlag;
     private const int PrivateFlag = 128;
 
-    private static readonly nint Number = NumberOn(RuntimeInformation.ProcessArchitecture);
+    private static readonly nint _number = NumberOn(RuntimeInformation.ProcessArchitecture);
 
     /// <summary>
     /// Waits until it is woken. Returns at once if the word is not <paramref name="value"/>, and sometimes without a
     /// reason, so callers must check again.
     /// </summary>
     public static void WaitWhile(nint address, int value) =>
-        Libc.SystemCall(Number, address, PrivateWait, value, 0, 0, 0);
+        Libc.SystemCall(_number, address, PrivateWait, value, 0, 0, 0);
 
     /// <summary>As <see cref="WaitWhile(nint, int)"/>, with a time limit.</summary>
     /// <param name="address">The address of the word.</param>
@@ -32,10 +32,10 @@ internal static class Futex
     {
         memory[0] = (nint)(longest.Ticks / TimeSpan.TicksPerSecond);
         memory[1] = (nint)(longest.Ticks % TimeSpan.TicksPerSecond * TimeSpan.NanosecondsPerTick);
-        Libc.SystemCall(Number, address, PrivateWait, value, Marshal.UnsafeAddrOfPinnedArrayElement(memory, 0), 0, 0);
+        Libc.SystemCall(_number, address, PrivateWait, value, Marshal.UnsafeAddrOfPinnedArrayElement(memory, 0), 0, 0);
     }
 
-    public static void WakeOne(nint address) => Libc.SystemCall(Number, address, PrivateWake, 1, 0, 0, 0);
+    public static void WakeOne(nint address) => Libc.SystemCall(_number, address, PrivateWake, 1, 0, 0, 0);
 
     private static nint NumberOn(Architecture architecture) =>
         architecture switch
