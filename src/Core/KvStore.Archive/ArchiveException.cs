@@ -1,14 +1,17 @@
 namespace KvStore.Archive;
 
 /// <summary>
-/// The archive does not have what is needed. The message is for an operator, and names the object if there is one.
+/// An object of the archive is missing, damaged or unreadable. The message is for an operator, and names the object if
+/// there is one.
 /// </summary>
 public sealed class ArchiveException(string message) : Exception(message)
 {
-    /// <summary>True if an object is missing, changed or foreign. False for a wrong key or a newer format.</summary>
+    /// <summary>
+    /// True if an object is missing, altered or does not belong here. False for a wrong key or a newer format.
+    /// </summary>
     public bool IsDamage { get; private init; }
 
-    /// <summary>True if the moment that was asked for is older than the history.</summary>
+    /// <summary>True if the requested restore target is older than the archive's first state.</summary>
     public bool IsTooEarly { get; internal init; }
 
     internal static ArchiveException Damaged(string name, string how) =>

@@ -1,12 +1,11 @@
 namespace KvStore.Platform;
 
 /// <summary>
-/// The place of an archive: named objects that never change, in a directory or a bucket. Names use '/'. Any thread.
+/// The storage of an archive: named, immutable objects in a directory or a bucket. Names use '/'. Any thread.
 /// </summary>
 /// <remarks>
-/// What may fail. Every call may wait for long, and every failure is a <see cref="StorageException"/>. A call that has
-/// failed may have had its effect, or have it at any later time. An object is never seen in part, and is listed as soon
-/// as it is created.
+/// Every call may block for long, and every failure is a <see cref="StorageException"/>. A failed call may have taken
+/// effect, or do so at any later time. An object is never seen in part, and is listed as soon as it is created.
 /// </remarks>
 public interface IArchiveStore
 {
@@ -16,12 +15,10 @@ public interface IArchiveStore
     /// <summary>Null if the object does not exist.</summary>
     byte[]? Read(string name);
 
-    /// <summary>
-    /// Announces a later <see cref="Read"/>, so that a store far away can fetch several objects at once.
-    /// </summary>
+    /// <summary>Announces a later <see cref="Read"/>, so that a distant store can prefetch the object.</summary>
     void Expect(string name) { }
 
-    /// <summary>Like <see cref="Read"/> for each. A store far away may fetch them at once.</summary>
+    /// <summary>Reads several objects, possibly in parallel.</summary>
     IReadOnlyList<byte[]?> ReadAll(List<string> names) => names.ConvertAll(Read);
 
     /// <summary>
@@ -29,16 +26,16 @@ public interface IArchiveStore
     /// </summary>
     IReadOnlyList<ListedObject> List(string folder, string after);
 
-    /// <summary>The names of the folders at the top.</summary>
+    /// <summary>The names of the top-level folders.</summary>
     IReadOnlyList<string> ListFolders();
 
     /// <summary>
-    /// Does nothing if the object does not exist. <see cref="StorageFailure.PermissionDenied"/>: the store keeps it on
-    /// purpose.
+    /// Does nothing if the object does not exist. Throws <see cref="StorageFailure.PermissionDenied"/> if the store
+    /// keeps it on purpose.
     /// </summary>
     void Delete(string name);
 
-    /// <summary>Like <see cref="Delete"/> for each, in any order. After a failure, any of them may be gone.</summary>
+    /// <summary>Deletes several objects, in any order. After a failure, any of them may be gone.</summary>
     void DeleteAll(List<string> names) => names.ForEach(Delete);
 }
 

@@ -54,12 +54,9 @@ public interface IFileSystem
     /// </summary>
     IDisposable Lock(string path);
 
-    /// <summary>
-    /// Like <see cref="Lock"/>, with the system's other kind of lock, which covers bytes. etcd uses it for its log.
-    /// </summary>
+    /// <summary>Like <see cref="Lock"/>, but with a byte-range lock (fcntl), which etcd uses for its log.</summary>
     IDisposable LockContents(string path) => Lock(path);
 
-    /// <summary>The size and the free space of the disk that has a directory.</summary>
     DiskSpace SpaceOf(string directory) => DiskSpace.Unlimited;
 }
 

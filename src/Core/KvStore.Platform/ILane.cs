@@ -63,8 +63,8 @@ public interface ILaneHandler<TMessage>
     void Handle(ReadOnlySpan<TMessage> batch);
 
     /// <summary>
-    /// True if only short work follows in the current batch. A lane that this batch posts to may then run on the same
-    /// thread after the batch. Read by that other lane when it gets the message.
+    /// True if only short work is left in the current batch. A lane that gets a message from this batch reads this, and
+    /// may then run on the same thread after the batch.
     /// </summary>
     bool PostsLast => false;
 }
@@ -76,15 +76,15 @@ public enum LaneRunPolicy
     OwnThread,
 
     /// <summary>
-    /// Calling threads, as with <see cref="Callers"/>, while there seems to be only one caller: the last batches had
-    /// one message each. For a handler that waits for a disk. With many callers, the lane's own thread waits instead,
-    /// and their messages gather into the next batch. Never a shared thread.
+    /// Like <see cref="Callers"/>, but only while there seems to be a single caller: the last batches had one message
+    /// each. For a handler that waits for a disk. With many callers, the lane's own thread waits instead, and their
+    /// messages gather into the next batch. Never a shared thread.
     /// </summary>
     LoneCallers,
 
     /// <summary>
-    /// Calling threads: never a shared thread, nor that of another lane. For a handler whose work may take too long for
-    /// others to wait: deleting a range of a million keys, or reading a store that hangs.
+    /// Threads that serve one caller, but never a shared thread or another lane's. For a handler that may take too long
+    /// for others to wait: deleting a million keys, or reading a store that hangs.
     /// </summary>
     Callers,
 
@@ -95,14 +95,14 @@ public enum LaneRunPolicy
     AnyPoster,
 }
 
-/// <summary>What the thread that posts to a lane serves.</summary>
+/// <summary>The kind of thread that posts to a lane. It decides which handlers that thread may run itself.</summary>
 public enum PostingThread
 {
-    /// <summary>One caller, which waits for the result of the message.</summary>
+    /// <summary>The thread serves one caller, which waits for the result of the message.</summary>
     Caller,
 
     /// <summary>
-    /// Work that must go on while a file hangs: the ticks, the reader of a peer's messages, the sending of grouped
+    /// The thread does work that must go on while a file hangs: ticks, reading a peer's messages, sending grouped
     /// commands, and calls that another member could answer. It runs only lanes that do no I/O
     /// (<see cref="LaneRunPolicy.AnyPoster"/>).
     /// </summary>

@@ -22,8 +22,8 @@ public interface IOrderedStore : IDisposable
     bool TryGet(ReadOnlySpan<byte> key, IBufferWriter<byte> destination);
 
     /// <summary>
-    /// As <see cref="TryGet"/>, but it never waits for the disk. False says nothing about the key; an empty value may
-    /// count as missing.
+    /// Like <see cref="TryGet"/>, but never waits for the disk. False does not mean that the key is missing, and an
+    /// empty value may return false.
     /// </summary>
     bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) => TryGet(key, destination);
 

@@ -26,7 +26,7 @@ public interface IPeerNetwork
     int FrameBytesMax(MemberId member) => RequestSizes.FrameBytesMax;
 
     /// <summary>
-    /// What a member has said that it understands, when it last connected. Nothing, if it has not been heard from.
+    /// The features that a member announced when it last connected; none if it has not been heard from.
     /// </summary>
     PeerFeatures FeaturesOf(MemberId member) => PeerFeatures.None;
 
@@ -66,7 +66,7 @@ public enum PeerFeatures
 {
     None = 0,
 
-    /// <summary>An answer to a heartbeat says whether its sender is sick or full.</summary>
+    /// <summary>A heartbeat response says whether its sender is unhealthy or full.</summary>
     Fitness = 1,
 
     /// <summary>A forwarded proposal can be limited to one term.</summary>
@@ -84,18 +84,17 @@ public enum PeerFeatures
     /// <summary>The leader tells a member that is behind how far it has caught up.</summary>
     CatchUpReports = 16,
 
-    /// <summary>On request, a member opens the connections that another one cannot open to it.</summary>
+    /// <summary>On request, a member dials a peer that cannot dial it.</summary>
     CallBacks = 32,
 
     /// <summary>
-    /// A comparison covers each table by itself, lists its records, and aligns the hashes of passwords.
+    /// The comparison of members' data can check each table separately, list its records, and align password hashes.
     /// </summary>
     ComparedTables = 64,
 
     /// <summary>A learner can be a read replica. A learner whose data differs is told so, and stops serving.</summary>
     ReadReplicas = 128,
 
-    /// <summary>All that this release knows.</summary>
     All =
         Fitness
         | ProposalsInTerm

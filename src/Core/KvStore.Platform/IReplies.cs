@@ -11,8 +11,8 @@ public interface IReplies<TReply>
     void Complete(RequestId request, in TReply reply);
 
     /// <summary>
-    /// The request is accepted, and its duration depends on the size of the data. From now on, the wait ends only at
-    /// the caller's own deadline, when the caller leaves, or when the member stops.
+    /// Lifts the server's timeout from an accepted request whose duration depends on the size of the data. The wait
+    /// then ends only at the caller's own deadline, when the caller leaves, or when the member stops.
     /// </summary>
     void Prolong(RequestId request);
 }

@@ -28,6 +28,6 @@ public static class RequestSizes
     /// </summary>
     public const int FormerFrameBytesMax = 16 << 20;
 
-    /// <summary>Much more than the names, numbers and lengths around a request need.</summary>
+    /// <summary>A generous allowance for the fields around a request.</summary>
     private const int SurroundingBytesMax = 1 << 20;
 }

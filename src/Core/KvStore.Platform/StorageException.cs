@@ -1,6 +1,8 @@
 namespace KvStore.Platform;
 
-/// <summary>A failure of the disk or the store, translated once, at the call of the disk or the store.</summary>
+/// <summary>
+/// A failure of the disk or the store. The code that calls the system translates its errors into this type, once.
+/// </summary>
 public sealed class StorageException : Exception
 {
     public StorageException()
@@ -48,6 +50,8 @@ public enum StorageFailure
     /// </summary>
     TooManyFiles,
 
-    /// <summary>A read that must not wait for the disk needs it. Nothing is wrong with the store.</summary>
+    /// <summary>
+    /// A read that must not wait for the disk found its data only on disk. Nothing is wrong with the store.
+    /// </summary>
     NotInMemory,
 }

@@ -18,8 +18,8 @@ public sealed class StoreBatch
     private const int HeaderBytes = 12;
 
     /// <summary>
-    /// A batch is written at 8 MiB, when the buffer may have doubled to more. Only a single large request needs a
-    /// larger buffer.
+    /// The largest buffer that is kept for reuse. A batch is written at 8 MiB, when the buffer may have doubled beyond
+    /// that. Only a single large request needs more.
     /// </summary>
     private const int KeptBytesMax = 32 << 20;
 
@@ -32,7 +32,6 @@ public sealed class StoreBatch
 
     public int Count { get; private set; }
 
-    /// <summary>Bytes of the encoded batch.</summary>
     public int Length => _bytes.WrittenCount;
 
     public void Clear()

@@ -30,7 +30,7 @@ public sealed class WorkMeter
     }
 
     /// <summary>
-    /// Work in memory follows that may need so many steps, or far fewer. They count only until the next step, which may
+    /// Announces work in memory of up to this many steps. They count only until the next step, because that step may
     /// hang.
     /// </summary>
     public void Expect(long steps)

@@ -10,19 +10,22 @@ namespace KvStore.Primitives;
 /// </summary>
 public sealed class LargeArrays : ArrayPool<byte>
 {
-    /// <summary>Smaller arrays are not worth the call of <see cref="Allocate"/>.</summary>
+    /// <summary>Smaller arrays are allocated directly, without the retries of <see cref="Allocate"/>.</summary>
     internal const int RetriedBytesMin = 2 << 10;
 
-    /// <summary>Larger arrays live among the large objects, which only a full collection examines.</summary>
+    /// <summary>Larger arrays are on the large object heap, which only a full collection examines.</summary>
     private const int SmallBytesMax = 64 << 10;
 
-    /// <summary>Above it, a power of two may be too long for an array.</summary>
+    /// <summary>Larger arrays are not pooled here: the next power of two may be too long for an array.</summary>
     private const int PooledBytesMax = 1 << 30;
 
-    /// <summary>About as many as a busy member uses at once.</summary>
+    /// <summary>About as many arrays of one size as a busy member uses at once.</summary>
     private const int KeptOfEachSize = 32;
 
-    /// <summary>A few seconds, in which closed connections free their memory.</summary>
+    /// <summary>
+    /// A failed allocation is tried this many times. That takes a few seconds, in which closed connections free their
+    /// memory.
+    /// </summary>
     private const int AttemptsMax = 20;
 
     private readonly WeakReference<byte[]>?[] _kept = new WeakReference<byte[]>?[
@@ -33,7 +36,7 @@ public sealed class LargeArrays : ArrayPool<byte>
 
     public static LargeArrays Pool { get; } = new();
 
-    /// <summary>Set by a process with a limited heap.</summary>
+    /// <summary>How to stay within the heap limit; null if the process has none.</summary>
     public static HeapLimit? Limit { get; set; }
 
     /// <summary>
@@ -43,8 +46,8 @@ public sealed class LargeArrays : ArrayPool<byte>
     public static Func<int, bool>? MakeRoom { get; set; }
 
     /// <summary>
-    /// An array that is not cleared and not pooled. At the limit of the heap, large arrays fail first, and a lane
-    /// cannot give up its work. So this tries again after <see cref="HeapLimit.TryMakeRoom"/>.
+    /// Allocates an array that is not cleared and not pooled. At the heap limit, large arrays fail first, and a lane
+    /// cannot give up its work, so this retries after <see cref="HeapLimit.TryMakeRoom"/>.
     /// </summary>
     public static byte[] Allocate(int length)
     {

@@ -48,8 +48,8 @@ public enum TraceKind
     PeerFrameRefused,
 
     /// <summary>
-    /// A = peer whose message revealed it (0: found at start), B = last index of the log, C = index that the log is
-    /// known to have held. Detail gives the reason.
+    /// The member's log does not match the cluster's. A = peer whose message revealed it (0: found at start), B = last
+    /// index of the log, C = index that the log is known to have held. Detail gives the reason.
     /// </summary>
     RaftQuarantined,
 
@@ -81,7 +81,8 @@ public enum TraceKind
     Applied,
 
     /// <summary>
-    /// The lane starts to apply entries, or continues after a commit. The time of the next entry is measured from here.
+    /// The Apply lane starts to apply entries, or continues after a commit. The time of the next entry is measured from
+    /// here.
     /// </summary>
     ApplyStarted,
 
@@ -134,7 +135,7 @@ public enum TraceKind
     /// <summary>A = watchers that became unsynced.</summary>
     WatchersLagging,
 
-    // Log (at the end, because the numbers are public)
+    // Log events that were added later, at the end because the enum's numbers are public
 
     /// <summary>
     /// A = first entry that the log has now. Earlier ones were kept for a member that is behind; Detail says why they

@@ -116,7 +116,9 @@ public static class Wire
         return field != 0;
     }
 
-    /// <summary>The default value if the bytes are invalid.</summary>
+    /// <summary>
+    /// Reads a field's tag and the number after it. Returns the default value if the bytes are invalid.
+    /// </summary>
     private static FieldHead ReadHead(ReadOnlySpan<byte> source)
     {
         var (tag, tagLength) = ReadVarint(source);
@@ -139,7 +141,7 @@ public static class Wire
         return length == 0 ? default : new FieldHead((uint)tag, tagLength + length, number);
     }
 
-    /// <summary>The length is zero if the bytes are invalid.</summary>
+    /// <summary>Returns a length of zero if the bytes are not a valid varint.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static (ulong Value, int Length) ReadVarint(ReadOnlySpan<byte> source)
     {

@@ -253,7 +253,7 @@ public static class EtcdErrors
         "RangeStream does not support revision filters"
     );
 
-    // KvStore's own, because etcd has no text for them.
+    // KvStore's own errors, for cases in which etcd has no text.
 
     public static readonly EtcdError InvalidAlarm = new(GrpcCode.InvalidArgument, "etcdserver: invalid alarm");
 

@@ -3,10 +3,13 @@ namespace KvStore.Protocol;
 /// <summary>Errors that etcd does not have.</summary>
 public static class KvStoreErrors
 {
-    /// <summary>Begins the error in a member's status that says why it completes no write.</summary>
+    /// <summary>The prefix of the error in a member's status that says why the member completes no write.</summary>
     public const string StalledPrefix = "kvstore: stalled: ";
 
-    /// <summary>The error in a member's status that says why it has raised the NOSPACE alarm below its quota.</summary>
+    /// <summary>
+    /// The error in a member's status when it has raised the NOSPACE alarm for lack of memory, although its quota is
+    /// not used up.
+    /// </summary>
     public const string KeysBeyondMemory =
         "kvstore: the keys do not fit into this member's memory: compact, delete keys, or raise its memory limit";
 
@@ -48,7 +51,7 @@ public static class KvStoreErrors
         "kvstore: this member cannot write its audit log, so the call had no effect: use another member or try again later"
     );
 
-    /// <summary>Unavailable is the code by which clients know that a write may have taken effect.</summary>
+    /// <summary>Has the code Unavailable, by which clients know that a write may have taken effect.</summary>
     public static readonly EtcdError AppliedWithoutResponse = new(
         GrpcCode.Unavailable,
         "kvstore: the request was applied, but its response is too large for this member: read the keys in pages"
@@ -83,7 +86,7 @@ public static class KvStoreErrors
     public static readonly EtcdError MergeFailed = new(GrpcCode.Internal, "kvstore: defragmenting this member failed");
 
     /// <summary>
-    /// The words by which clients tell the refusal of a prefix's rate, which passes, from that of its size.
+    /// Clients search for these words to tell a prefix's rate limit, which is transient, from its size limit.
     /// </summary>
     public const string RateWords = "per second on each member";
 

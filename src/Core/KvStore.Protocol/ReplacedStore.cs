@@ -3,8 +3,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Protocol;
 
 /// <summary>
-/// The answer that ends a watch whose store has come back with a lower revision. It looks like a compaction, because
-/// after that every etcd client reads its keys again. Only the .NET client and the gRPC proxy make it.
+/// The response that ends a watch after the store was restored to a lower revision. It looks like a compaction, because
+/// that makes every etcd client read its keys again. Only the .NET client and the gRPC proxy create it.
 /// </summary>
 public static class ReplacedStore
 {

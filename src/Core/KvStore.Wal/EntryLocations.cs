@@ -3,13 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Where to begin the search for an entry on disk. A place says that its entry, and all later ones, were written there
-/// or after it. This stays true when entries are overwritten. The name of a segment says the same, so places only save
-/// time, and only the latest are remembered.
+/// A sparse index of where entries are in the log's files. A location says that its entry, and all later ones, were
+/// written there or after it, which stays true when entries are overwritten. A segment's name says the same, so
+/// locations only save time, and only the latest are kept.
 /// </summary>
 internal sealed class EntryLocations
 {
-    /// <summary>A search for a recent entry skips at most this much.</summary>
+    /// <summary>The distance between two locations, so a search for a recent entry skips at most this much.</summary>
     private const long RunBytes = 256 << 10;
 
     /// <summary>Enough for the last 256 MiB of the log.</summary>
@@ -37,7 +37,7 @@ internal sealed class EntryLocations
         _locations.Enqueue(location);
     }
 
-    /// <summary>The last place that is known not to be after an entry.</summary>
+    /// <summary>The last known location at or before an entry.</summary>
     public EntryLocation Before(LogIndex index, List<SegmentExtent> segments)
     {
         var segment = segments.FindLastIndex(segment => segment.Name.FirstIndex <= index);

@@ -14,7 +14,7 @@ internal sealed class EntryReader(
     TermRuns terms
 )
 {
-    /// <summary>Below the garbage collector's threshold for large objects.</summary>
+    /// <summary>The size of the read buffer: below the garbage collector's threshold for large objects.</summary>
     private const int WindowBytes = 64 << 10;
 
     /// <summary>
@@ -22,7 +22,6 @@ internal sealed class EntryReader(
     /// </summary>
     private const long SkippedBytesMax = 4 << 20;
 
-    /// <summary>See <see cref="WriteAheadLog.ReadSome"/>.</summary>
     public void Read(LogIndex next, LogIndex last, long bytesMax, List<LogEntry> destination)
     {
         var (_, sequence, offset) = locations.Before(next, segments);
@@ -64,11 +63,11 @@ internal sealed class EntryReader(
         }
     }
 
-    /// <summary>False at the end of a segment that has a successor.</summary>
+    /// <summary>Moves to the next record. False at the end of a segment that has a successor.</summary>
     private bool MoveNext(SegmentReader reader, SegmentName name, LogIndex wanted)
     {
         var offset = reader.NextOffset;
-        // The start does not read old segments, so their heads are checked here.
+        // Opening the log does not read old segments, so their head records are checked here.
         if (
             !reader.MoveNext()
             || (offset == 0 && Replay.IdentityOf(reader.Payload) != identity)

@@ -5,12 +5,12 @@ namespace KvStore.Wal;
 
 /// <summary>
 /// Reads an existing log, repairs its end and returns the position where writing continues. It changes nothing on disk
-/// until the log is checked, so a log that is refused can still be examined. Segments before the mark are only for
-/// other members, and are not read.
+/// until the log is checked, so a refused log can still be examined. Segments before the snapshot mark are kept only
+/// for lagging members, and are not read.
 /// </summary>
 internal sealed class LogOpening
 {
-    /// <summary>Enough for the three records with which a segment begins, as a rule.</summary>
+    /// <summary>Usually enough for the three records with which a segment begins.</summary>
     private const int HeadBytes = 4096;
 
     private readonly LogDirectory _directory;
@@ -49,7 +49,8 @@ internal sealed class LogOpening
     {
         names = NewestRun(names);
         var kept = CountKept(names);
-        // After a disk has filled up, the member needs this space to start at all.
+        // If the disk has no spare space, drop the segments that are kept only for lagging members: this member may
+        // need the space to start at all.
         if (kept > 0 && _directory.Space().SpareBytes(heldBytes: 0, _options.SegmentBytes, storeFileBytes: 0) == 0)
             _stale.AddRange(names[..kept]);
         else
@@ -82,7 +83,8 @@ internal sealed class LogOpening
     }
 
     /// <summary>
-    /// The number of segments that end before the mark in the head of the last one. Zero if that head is damaged.
+    /// The number of segments that end before the snapshot mark at the start of the last segment. Zero if that start is
+    /// damaged.
     /// </summary>
     private int CountKept(List<SegmentName> names)
     {

@@ -10,8 +10,8 @@ namespace KvStore.Wal;
 /// refused with the file and the offset.
 /// </summary>
 /// <remarks>
-/// It keeps no data of entries. Only the end of the log shows which of them are needed, and the collector would move
-/// all others several times before they are dropped.
+/// It does not keep the entries' data: only the end of the log shows which entries are needed, and the garbage
+/// collector would move the rest several times.
 /// </remarks>
 internal sealed class Replay(long loadedBytesMax)
 {
@@ -19,7 +19,7 @@ internal sealed class Replay(long loadedBytesMax)
     private readonly TermRuns _readTerms = new();
     private LogIndex _first = new(1);
 
-    // Below _first if entries were unloaded.
+    // The first entry in the files. Below _first if entries were dropped from memory.
     private LogIndex _firstOnDisk = new(1);
     private bool _inFirstSegment = true;
     private (LogIndex Index, Term Term) _unloaded;
@@ -64,7 +64,7 @@ internal sealed class Replay(long loadedBytesMax)
     }
 
     /// <summary>
-    /// The contents of the log, after the last segment. Reads the entries that it returns from the directory.
+    /// Returns the contents of the log, loading its entries from disk. Call it after the last segment is read.
     /// </summary>
     public WalRecovery Finish(LogDirectory directory, List<SegmentExtent> segments, long repairedBytes)
     {
@@ -96,8 +96,8 @@ internal sealed class Replay(long loadedBytesMax)
         };
     }
 
-    // The mark has the terms up to its index, and the records the later ones. Segments may be gone that the mark counts
-    // on.
+    // The snapshot mark has the terms up to its index, and the entry records have the later terms. The mark may list
+    // terms of segments that are gone.
     private void JoinTerms(LogIndex oldestOnDisk)
     {
         foreach (var (first, term) in Snapshot.Kept)
@@ -113,7 +113,7 @@ internal sealed class Replay(long loadedBytesMax)
         }
     }
 
-    // Entries were only compared with each other, and not with the mark.
+    // Checks that terms never decrease. So far, entries were compared only with each other, not with the snapshot mark.
     private void MustRise(List<(LogIndex First, Term Term)> runs)
     {
         for (var i = 1; i < runs.Count; i++)
@@ -169,7 +169,7 @@ internal sealed class Replay(long loadedBytesMax)
         Identity = identity;
     }
 
-    /// <summary>Null unless the payload is the head of a segment.</summary>
+    /// <summary>The identity in a segment's head record; null for any other record.</summary>
     public static WalIdentity? IdentityOf(ReadOnlySpan<byte> payload) =>
         (RecordType)payload[0] == RecordType.Head && payload.Length == RecordBuffer.HeadPayloadBytes
             ? new WalIdentity(new ClusterId(Number(payload, 18)), new MemberId(Number(payload, 26)))
@@ -212,8 +212,8 @@ internal sealed class Replay(long loadedBytesMax)
             Unload();
     }
 
-    // Only committed entries, because no later record replaces them. Half of the memory is freed, so that the list
-    // seldom moves.
+    // Drops old entries from memory; only committed ones, because no later record replaces those. Frees half of the
+    // limit, so that the list seldom moves.
     private void Unload()
     {
         var count = 0;
@@ -268,7 +268,7 @@ internal sealed class Replay(long loadedBytesMax)
             payload.Length - RecordBuffer.EntryPrefixBytes
         );
 
-    // With the head of its array, and its places in this list and in raft's.
+    // The 128 bytes are for the array's header, and for the entry's slots in this list and in Raft's.
     private static long MemoryOf(in EntryHead entry) => entry.DataBytes + 128L;
 
     private void Remove(int start, int count)
@@ -298,7 +298,7 @@ internal sealed class Replay(long loadedBytesMax)
         }
     }
 
-    // No real log gets this far. The arithmetic on larger indexes could overflow.
+    // Refuses an index that no real log reaches, because arithmetic on it could overflow.
     private void MustBeSensible(LogIndex index)
     {
         if (index.Value > long.MaxValue)

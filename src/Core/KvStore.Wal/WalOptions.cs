@@ -2,7 +2,6 @@ using KvStore.Primitives;
 
 namespace KvStore.Wal;
 
-/// <summary>The limits of a log.</summary>
 public sealed record WalOptions
 {
     /// <summary>
@@ -11,8 +10,8 @@ public sealed record WalOptions
     public const long SegmentBytesMin = 4 << 10;
 
     /// <summary>
-    /// Half of the range of a record's "durable" field. The other half is for a last record that is too large for a
-    /// segment.
+    /// Half of the offsets that a record's 32-bit "durable" field can express. The other half is for a last record that
+    /// overflows the segment.
     /// </summary>
     public const long SegmentBytesMax = 16L << 30;
 

@@ -10,8 +10,8 @@ public sealed record WalRecovery
     public required HardState HardState { get; init; }
 
     /// <summary>
-    /// The first of <see cref="Entries"/> follows it directly. It is the last snapshot mark, unless the log has more
-    /// than <see cref="WalOptions.LoadedBytesMax"/>.
+    /// The position just before the first of <see cref="Entries"/>. It is the last snapshot mark, unless the log has
+    /// more than <see cref="WalOptions.LoadedBytesMax"/>.
     /// </summary>
     public required WalSnapshot Start { get; init; }
 
@@ -48,7 +48,7 @@ public sealed record WalIdentity(ClusterId Cluster, MemberId Member)
 }
 
 /// <summary>
-/// The entry after which a start reads the log. A zero index means that it reads from the first entry.
+/// The entry after which a starting member reads the log. With index zero, it reads from the first entry.
 /// </summary>
 public sealed record WalSnapshot(LogIndex Index, Term Term)
 {

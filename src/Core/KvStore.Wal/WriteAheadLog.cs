@@ -46,7 +46,7 @@ public sealed class WriteAheadLog : IDisposable
     private long _zeroedEnd;
 
     // True from the start of a disk operation until it succeeds. After a failure no further call is allowed, because a
-    // second attempt could succeed although the bytes are not on disk.
+    // retry could succeed although the bytes are not on disk.
     private bool _failed;
 
     private bool _closed;
@@ -81,7 +81,10 @@ public sealed class WriteAheadLog : IDisposable
     /// </summary>
     public LogIndex FirstIndex => _terms.Start.Next;
 
-    /// <summary>The store has the entries up to this one on disk. They are only kept for other members.</summary>
+    /// <summary>
+    /// The snapshot mark: the store has flushed all entries up to this index, and the log keeps them only for lagging
+    /// members.
+    /// </summary>
     public LogIndex Mark => _mark.Index;
 
     public LogIndex LastIndex { get; private set; }
@@ -262,9 +265,9 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Moves the mark to the last entry that the store has on disk, and the start of the log to
-    /// <paramref name="start"/>, but not beyond the mark (N-1). Neither moves back. Durable after the next
-    /// <see cref="Sync"/>.
+    /// Moves the snapshot mark to the last entry that the store has flushed, and the start of the log to
+    /// <paramref name="start"/>, but not beyond the mark, so that no unflushed entry is lost (N-1). Neither moves back.
+    /// Durable after the next <see cref="Sync"/>.
     /// </summary>
     public void MarkFlushed(LogIndex flushed, LogIndex start)
     {
@@ -285,7 +288,6 @@ public sealed class WriteAheadLog : IDisposable
         _mark = mark;
     }
 
-    /// <summary>The term of an entry of the log.</summary>
     public Term TermAt(LogIndex index) => _terms.At(index);
 
     /// <summary>
@@ -301,7 +303,8 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// What the removal of each segment but the last would do, the oldest first. Preallocated space does not count.
+    /// For each segment but the last, oldest first: the log's start and size if it were removed. Preallocated space
+    /// does not count.
     /// </summary>
     public IEnumerable<WalCut> Cuts()
     {
@@ -358,8 +361,8 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Closes the files. Data that was not synced may be lost. After clean work, one more record is written and synced.
-    /// It proves that everything before it was synced, so damage to the last batch is not mistaken for a torn write.
+    /// Closes the files. Data that was not synced may be lost. If all was synced, one more record is written and synced
+    /// as proof of that, so damage to the last batch is not mistaken for a torn write.
     /// </summary>
     public void Dispose()
     {
@@ -376,7 +379,7 @@ public sealed class WriteAheadLog : IDisposable
         }
         catch (StorageException)
         {
-            // No acknowledged data depends on this record.
+            // Ignore the failure: no acknowledged data depends on the closing record.
         }
 
         _closed = true;

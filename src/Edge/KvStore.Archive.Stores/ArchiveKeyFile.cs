@@ -3,14 +3,18 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Reads the text of a key file, as any editor has saved it.</summary>
+/// <summary>Reads the text of a key file, in whichever encoding an editor has saved it.</summary>
 public static class ArchiveKeyFile
 {
-    /// <summary>Room for a thousand keys. The path may name a device that never ends.</summary>
+    /// <summary>Room for a thousand keys. A limit is needed because the path may name an endless device.</summary>
     private const int BytesMax = 64 << 10;
 
     private const int RawKeyBytes = 32;
 
+    /// <summary>
+    /// <exception cref="FormatException">The file cannot be read, is too large, or is compressed or
+    /// encrypted.</exception>
+    /// </summary>
     /// <exception cref="FormatException">The file cannot be read, is too large, or is packed.</exception>
     public static string Read(string path)
     {
@@ -35,8 +39,8 @@ public static class ArchiveKeyFile
             throw new FormatException($"it {packing}");
         if (bytes.Length == RawKeyBytes && !Utf8.IsValid(bytes))
             throw new FormatException("it has a key's 32 bytes, but not as text; convert it with `base64`");
-        // A new key is put before the old file with `cat`. That file's byte-order mark, and the zeros of its UTF-16,
-        // are then in the middle.
+        // Drop byte-order marks and the zeros of UTF-16 everywhere: after a new key is prepended with `cat`, they are
+        // in the middle of the file.
         return string.Concat(
                 SavedFiles.Decode(bytes).Where(static letter => letter is not ('\0' or '\uFEFF' or '\uFFFD'))
             )

@@ -12,7 +12,6 @@ public abstract record ArchiveUrl(string Text)
     private const string FileScheme = "file://";
     private const string S3Scheme = "s3://";
 
-    /// <exception cref="FormatException">The URL is invalid.</exception>
     public static ArchiveUrl Parse(string text)
     {
         if (text.StartsWith(FileScheme + "/", StringComparison.OrdinalIgnoreCase))
@@ -22,13 +21,15 @@ public abstract record ArchiveUrl(string Text)
             : throw new FormatException("expected file:///PATH, with three slashes, or s3://BUCKET/PREFIX");
     }
 
-    /// <summary>Asks nobody yet, and creates nothing. Dispose the result if it is disposable.</summary>
+    /// <summary>
+    /// Opens the store without any request, and creates nothing. Dispose the result if it is disposable.
+    /// </summary>
     public abstract IArchiveStore Open();
 
     /// <summary>The directory of a file URL. Null for S3.</summary>
     public string? LocalPath => (this as OfDirectory)?.Root;
 
-    /// <summary>True for files in this directory or below it.</summary>
+    /// <summary>True if this is a file URL that points to <paramref name="directory"/> or below it.</summary>
     public bool IsInside(string directory) =>
         this is OfDirectory files
         && (files.Root + "/").StartsWith(
@@ -86,7 +87,9 @@ public abstract record ArchiveUrl(string Text)
         return url;
     }
 
-    /// <summary>Amazon reserves these endings of names.</summary>
+    /// <summary>
+    /// Why a bucket cannot hold an archive, judged by the name suffixes that Amazon reserves; null if it can.
+    /// </summary>
     private static string? UnusableKindOf(string bucket)
     {
         bool Ends(string suffix) => bucket.EndsWith(suffix, StringComparison.Ordinal);
@@ -123,7 +126,8 @@ public abstract record ArchiveUrl(string Text)
         public string? Region { get; init; }
 
         /// <summary>
-        /// Whether the bucket's name is in a request's path, not in its host. Null: only with an endpoint.
+        /// Whether the bucket's name is in a request's path, not in its host. If null, it is in the path only with a
+        /// custom endpoint.
         /// </summary>
         public bool? HasPathStyle { get; init; }
 

@@ -9,7 +9,9 @@ namespace KvStore.Archive.Stores;
 /// </summary>
 internal sealed class AssumedRole : RefreshingAWSCredentials
 {
-    /// <summary>Less than a request to the store may take, so that the error names the role.</summary>
+    /// <summary>
+    /// The timeout for STS. Shorter than that of a request to the store, so that the error names the role.
+    /// </summary>
     private static readonly TimeSpan _answerTimeMax = TimeSpan.FromSeconds(10);
 
     private readonly string _role;
@@ -31,7 +33,7 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
         _tokens = tokens;
         _secrets = secrets;
         _assume = assume;
-        // A third of the shortest session that STS gives.
+        // Renew this long before expiry: a third of the shortest session that STS gives.
         PreemptExpiryTime = TimeSpan.FromMinutes(5);
     }
 

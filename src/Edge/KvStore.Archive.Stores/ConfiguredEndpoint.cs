@@ -11,12 +11,12 @@ internal static class ConfiguredEndpoint
     private static readonly string[] _variables = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"];
 
     /// <summary>
-    /// Null if there is none. The SDK searches only once for each config, and forgets the result when it gets or seeks
-    /// a region.
+    /// The configured endpoint, or null. The SDK searches only once per config, and forgets the result when a region is
+    /// set or looked up.
     /// </summary>
     public static string? Of(ClientConfig config)
     {
-        // The SDK ends its search at a variable that is set but empty, and would then go to Amazon.
+        // Unset empty variables: the SDK ends its search at one, and would then send requests to Amazon.
         foreach (
             var variable in _variables.Where(static variable => Environment.GetEnvironmentVariable(variable) is "")
         )

@@ -7,10 +7,10 @@ namespace KvStore.Archive.Stores;
 /// </summary>
 internal static class ConfiguredRegion
 {
-    /// <summary>For signatures at stores that have no regions.</summary>
+    /// <summary>The region for signing requests to stores that have no regions.</summary>
     public const string Default = "us-east-1";
 
-    /// <summary>Null if there is none. It does not ask the machine's metadata.</summary>
+    /// <summary>The configured region, or null. Does not query the instance metadata service.</summary>
     public static string? Find() =>
         Variable("AWS_REGION")
         ?? Variable("AWS_DEFAULT_REGION")

@@ -5,8 +5,8 @@ using Amazon.Runtime.Credentials;
 namespace KvStore.Archive.Stores;
 
 /// <summary>
-/// The SDK's search for credentials. That passes over a source which it cannot use, and would end at the machine's
-/// role.
+/// Runs the SDK's search for credentials, but first checks the configured source. The SDK would silently skip an
+/// unusable source, and fall back to the machine's role.
 /// </summary>
 internal static class CredentialSearch
 {

@@ -11,11 +11,12 @@ namespace KvStore.Archive.Stores;
 internal static partial class FailureText
 {
     /// <summary>
-    /// Amazon's refusals name a user, an action, an object and a policy. A proxy may send a whole page.
+    /// The longest error text. Amazon's refusals name a user, an action, an object and a policy, and fit; a proxy may
+    /// send a whole page.
     /// </summary>
     private const int LettersMax = 700;
 
-    /// <summary>How the SDK's own text begins, for an answer in which it has found no message.</summary>
+    /// <summary>The start of the SDK's fallback text for a response without a message.</summary>
     private const string NoMessage = "Error making request with Error Code";
 
     public static string Of(Exception failed, Secrets secrets)
@@ -38,7 +39,7 @@ internal static partial class FailureText
         return $"status {(int)answer.StatusCode}, {answer.ErrorCode ?? answer.StatusCode.ToString()}{hint}: {explanation}";
     }
 
-    /// <summary>Why TLS has failed is only in an inner exception.</summary>
+    /// <summary>Joins the messages of all inner exceptions, because only those say why TLS has failed.</summary>
     private static string OfCauses(Exception failed)
     {
         var text = failed.Message.Replace(", see inner exception.", "", StringComparison.Ordinal);

@@ -8,20 +8,24 @@ namespace KvStore.Archive.Stores;
 /// </summary>
 internal sealed class FileArchiveStore(string root) : IArchiveStore
 {
-    /// <summary>Beside the first folder of an object's name. A crash leaves one or two files there.</summary>
+    /// <summary>
+    /// The folder for files that are still being written, inside each top-level folder. A crash leaves one or two files
+    /// there.
+    /// </summary>
     private const string UnfinishedFolder = "unfinished";
 
-    /// <summary>No other member still writes a file that is so old.</summary>
+    /// <summary>An unfinished file of this age is deleted, because no member can still be writing it.</summary>
     private static readonly TimeSpan _abandonedAge = TimeSpan.FromHours(1);
 
     private readonly OsFileSystem _files = new();
     private volatile bool _hasCleaned;
 
-    /// <summary>The folder at the top that was last written to.</summary>
+    /// <summary>The top-level folder that was last written to.</summary>
     private volatile string? _top;
 
     /// <summary>
-    /// A folder at the top that has gone, as by an unmount, is made again only for an object directly in it.
+    /// If the top-level folder has vanished, as by an unmount, only an object directly in it recreates it; deeper
+    /// objects fail.
     /// </summary>
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {
@@ -51,7 +55,7 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
             foreach (var path in Entries(PathOf(folder), Directory.GetFiles).Order(StringComparer.Ordinal))
             {
                 var name = $"{folder}/{Path.GetFileName(path)}";
-                // It may have been deleted since the directory was read.
+                // The file may have been deleted since the directory was read.
                 if (string.CompareOrdinal(name, after) > 0 && new FileInfo(path) is { Exists: true } file)
                     found.Add(new ListedObject(name, file.Length));
             }
@@ -81,8 +85,8 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
                 }
 
                 var isNew = FileNames.TryLink(unfinished, path);
-                // Also if the name is taken: its creator may have failed before this step, and the caller goes on from
-                // it.
+                // Sync even if the name was taken: its creator may have failed before its own sync, and the caller
+                // builds on that object.
                 FileNames.Sync(path);
                 return isNew;
             }

@@ -7,12 +7,12 @@ namespace KvStore.Archive.Stores;
 /// thread.
 /// </summary>
 /// <remarks>
-/// The SDK's own roles load their STS client by reflection, which a native program cannot do. A client from its
-/// registry of runtime dependencies is no substitute: it is not told the credentials that must sign the request.
+/// The SDK's own roles load their STS client by reflection, which a native program cannot do. A client from the SDK's
+/// registry of runtime dependencies is no substitute: it does not get the credentials that must sign the request.
 /// </remarks>
 /// <param name="search">Returns the same object until the environment or a profile changes.</param>
 /// <param name="tokens">Where roles are assumed.</param>
-/// <param name="secrets">Learns of all credentials before they are used.</param>
+/// <param name="secrets">Gets all credentials before their use, to redact them.</param>
 internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenService tokens, Secrets secrets)
     : AWSCredentials
 {

@@ -3,8 +3,8 @@ using KvStore.Platform;
 namespace KvStore.Archive.Stores;
 
 /// <summary>
-/// Makes the calls of a group at once. One after another, a member's upkeep would fall behind for good with a store
-/// that is far away.
+/// Runs the calls of <see cref="ReadAll"/> and <see cref="DeleteAll"/> in parallel. With sequential calls to a distant
+/// store, the upkeep would never catch up.
 /// </summary>
 public sealed class ParallelStore(IArchiveStore store) : IArchiveStore, IDisposable
 {
@@ -28,7 +28,7 @@ public sealed class ParallelStore(IArchiveStore store) : IArchiveStore, IDisposa
 
     public void Dispose() => (store as IDisposable)?.Dispose();
 
-    // Not on the pool: the store waits, and needs the pool for its connections.
+    // Use dedicated threads: the store's calls block, and its connections need the thread pool.
     private static T[] AtOnce<T>(List<string> names, Func<string, T> call)
     {
         if (names is [var only])

@@ -12,27 +12,26 @@ using KvStore.Platform;
 namespace KvStore.Archive.Stores;
 
 /// <summary>
-/// An archive in a bucket of S3, or of a store with its interface. Objects are small, so there are no multipart
-/// uploads.
+/// An archive in a bucket of S3 or a compatible store. Objects are small, so there are no multipart uploads.
 /// </summary>
 internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 {
-    /// <summary>A transfer that is slower than this counts as one that hangs.</summary>
+    /// <summary>A transfer that is slower than this times out.</summary>
     private const int BytesPerSecondMin = 128 << 10;
 
-    /// <summary>For an answer, with the SDK's own repetitions. The time for a body is added.</summary>
+    /// <summary>The timeout for a response, including the SDK's own retries. The time for a body is added.</summary>
     private static readonly TimeSpan _answerTimeMax = TimeSpan.FromSeconds(15);
 
     private readonly ArchiveUrl.OfBucket _url;
     private readonly Secrets _secrets = new();
     private readonly Lazy<AmazonS3Client> _client;
 
-    /// <param name="url">The bucket.</param>
-    /// <param name="credentials">Null: from where the SDK looks for them.</param>
+    /// <summary>With null <paramref name="credentials"/>, the SDK searches for them.</summary>
     public S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? credentials)
     {
         _url = url;
-        // The search for a region or credentials may take long, or fail now and succeed later.
+        // Connect lazily, and cache no failure: the search for a region or credentials may take long, or fail now and
+        // succeed later.
         _client = new(() => Connect(credentials), LazyThreadSafetyMode.PublicationOnly);
     }
 
@@ -43,7 +42,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 
     public bool TryCreate(string name, ReadOnlyMemory<byte> content) => Call("write", name, async limit =>
         {
-            // Two members can both pass this check. The operator has accepted that.
+            // Without conditional writes, two members can both pass this check. The operator has accepted that.
             if (!_url.WritesConditionally && await ExistsAsync(name, limit.Token).ConfigureAwait(false))
                 return false;
             var bytes = MemoryMarshal.TryGetArray(content, out var array)
@@ -57,7 +56,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
                 InputStream = stream,
                 IfNoneMatch = _url.WritesConditionally ? "*" : null,
                 MD5Digest = ChecksumOf(content.Span),
-                // Several stores with S3's interface do not know signed chunks.
+                // Several S3-compatible stores do not support signed chunks.
                 UseChunkEncoding = false,
             };
             request.Headers.ContentType = "application/octet-stream";
@@ -71,7 +70,8 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             }
             catch (AmazonS3Exception taken) when (taken.StatusCode == HttpStatusCode.PreconditionFailed)
             {
-                // 409, for a race, is a failure like any other: the caller repeats the upload.
+                // 412 means that the name is taken. 409, for a race, is an ordinary failure: the caller retries the
+                // upload.
                 return false;
             }
             catch (AmazonS3Exception unknown)
@@ -137,7 +137,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             }
             catch (AmazonS3Exception missing) when (missing.ErrorCode == "NoSuchKey")
             {
-                // Amazon reports success, but not all other stores do.
+                // Deleting a missing object is a success. Amazon reports it so, but some other stores do not.
                 return null;
             }
         });
@@ -185,7 +185,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
     }
 
     /// <summary>
-    /// With Object Lock, S3 takes no upload without a checksum. This is the one that all stores know.
+    /// The Content-MD5 of an upload. With Object Lock, S3 requires a checksum, and all stores support MD5.
     /// </summary>
     [SuppressMessage(
         "Security",
@@ -228,7 +228,9 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         } while (request.ContinuationToken is not null);
     }
 
-    /// <summary>Amazon's buckets are never full. The codes are those of MinIO and Ceph.</summary>
+    /// <summary>
+    /// Classifies a failure. The codes for a full store are those of MinIO and Ceph; Amazon's buckets are never full.
+    /// </summary>
     private static StorageFailure KindOf(Exception failed, string act) =>
         failed switch
         {
@@ -240,7 +242,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             _ => StorageFailure.Io,
         };
 
-    /// <summary>The caller has a thread of its own for this wait.</summary>
+    /// <summary>Runs a request with a timeout, and blocks until it ends. The caller has a dedicated thread.</summary>
     private T Call<T>(string act, string name, Func<CancellationTokenSource, Task<T>> call)
     {
         using var limit = new CancellationTokenSource(_answerTimeMax);
@@ -250,7 +252,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         }
         catch (Exception failed) when (failed is not OutOfMemoryException)
         {
-            // The SDK passes on the exceptions of sockets, TLS, XML and its sources of credentials as they are.
+            // Catch every type: the SDK does not wrap the exceptions of sockets, TLS, XML and credential sources.
             var reason = limit.IsCancellationRequested ? "no answer in time" : FailureText.Of(failed, _secrets);
             throw new StorageException(
                 KindOf(failed, act),

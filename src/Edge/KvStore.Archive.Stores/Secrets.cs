@@ -5,12 +5,13 @@ using Amazon.Runtime;
 namespace KvStore.Archive.Stores;
 
 /// <summary>
-/// Keeps credentials out of errors. A server may quote the request, and .NET quotes an invalid header. Any thread.
+/// Redacts credentials in error messages. A server may quote the request, and .NET quotes an invalid header. Any
+/// thread.
 /// </summary>
 internal sealed partial class Secrets
 {
     /// <summary>
-    /// A renewal brings four. Those of a request that is still under way must not have been forgotten.
+    /// Each refresh of credentials adds four secrets. Keep enough to redact those of requests in flight.
     /// </summary>
     private const int KnownMax = 32;
 
@@ -39,7 +40,7 @@ internal sealed partial class Secrets
             .Concat(_variables.Select(static name => Environment.GetEnvironmentVariable(name) ?? ""))
             .Select(static secret => secret.Trim())
             .Where(static secret => secret.Length > 0);
-        // The longest first, because one may be a part of another.
+        // Redact the longest secret first, because one secret may contain another.
         foreach (var secret in secrets.OrderByDescending(static secret => secret.Length))
             text = text.Replace(secret, "***", StringComparison.Ordinal)
                 .Replace(Uri.EscapeDataString(secret), "***", StringComparison.Ordinal);

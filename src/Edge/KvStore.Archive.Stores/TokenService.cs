@@ -6,9 +6,9 @@ using Amazon.SecurityToken.Model;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Says where STS, the service that hands out the credentials of roles, is asked.</summary>
-/// <param name="Region">That of the archive's URL, if it has one.</param>
-/// <param name="StoreEndpoint">That of the archive's bucket, if one is set.</param>
+/// <summary>Chooses the endpoint of STS, the service that hands out the credentials of roles.</summary>
+/// <param name="Region">The region in the archive's URL, if any.</param>
+/// <param name="StoreEndpoint">The endpoint of the archive's bucket, if one is set.</param>
 /// <param name="Http">Null: the SDK's own connections.</param>
 internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpClientFactory? Http)
 {
@@ -26,8 +26,8 @@ internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpC
     {
         var config = new AmazonSecurityTokenServiceConfig { MaxErrorRetry = 2, HttpClientFactory = Http };
         var region = Region ?? ConfiguredRegion.Find() ?? ConfiguredRegion.Default;
-        // Only the setter turns off the SDK's search for a region, which would erase the endpoint; the request would
-        // then go to Amazon.
+        // Assign the endpoint explicitly: only the setter turns off the SDK's search for a region, which would erase
+        // the endpoint and send the request to Amazon.
         if (ConfiguredEndpoint.Of(config) is { } endpoint)
         {
             config.ServiceURL = endpoint;

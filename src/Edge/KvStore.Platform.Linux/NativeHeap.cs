@@ -15,7 +15,10 @@ public static class NativeHeap
 
     private const int ArenasMax = -8;
 
-    /// <summary>RocksDB takes its memory tables in blocks of at least this size.</summary>
+    /// <summary>
+    /// Blocks from this size on are mapped separately. RocksDB allocates its memory tables in blocks of at least this
+    /// size.
+    /// </summary>
     private const int MappedBytesMin = 256 << 10;
 
     /// <summary>
@@ -28,8 +31,8 @@ public static class NativeHeap
     private static readonly bool _isGlibc = OperatingSystem.IsLinux() && NativeLibrary.TryLoad("libc.so.6", out _);
 
     /// <summary>
-    /// Large blocks go back to the system as soon as they are freed. By default, glibc keeps them in the arena of the
-    /// thread that took them, and has eight arenas for each core.
+    /// Limits glibc's arenas, and makes it return large blocks to the system as soon as they are freed. By default, it
+    /// keeps them in the allocating thread's arena, and has eight arenas per core.
     /// </summary>
     public static void KeepSmall(int arenas)
     {

@@ -1,6 +1,5 @@
 namespace KvStore.Platform.Linux;
 
-/// <summary>The limit of open files and connections of the process.</summary>
 public static class OpenFiles
 {
     /// <summary>RLIMIT_NOFILE on Linux.</summary>

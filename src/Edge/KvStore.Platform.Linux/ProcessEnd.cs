@@ -10,9 +10,10 @@ namespace KvStore.Platform.Linux;
 /// </summary>
 public static class ProcessEnd
 {
-    /// <param name="code">The exit code.</param>
-    /// <param name="last">Work to finish first, such as writing the log.</param>
-    /// <param name="limit">Maximum time for that work, which may need the disk that hangs.</param>
+    /// <summary>
+    /// Runs <paramref name="last"/>, such as writing the log, and exits. Waits at most <paramref name="limit"/>,
+    /// because that work may need the disk that hangs.
+    /// </summary>
     [DoesNotReturn]
     public static void Now(int code, Action last, TimeSpan limit)
     {
@@ -22,7 +23,6 @@ public static class ProcessEnd
         Exit(code);
     }
 
-    /// <param name="code">The exit code.</param>
     [DoesNotReturn]
     public static void Now(int code) => Exit(code);
 

@@ -23,8 +23,6 @@ public static class ProcessVariables
             );
     }
 
-    /// <summary>
-    /// If .NET knows the type of the terminal, it writes an escape sequence for the keypad before the first line.
-    /// </summary>
+    /// <summary>Unsets TERM. Otherwise .NET writes an escape sequence for the keypad before the first line.</summary>
     public static void ForgetTerminal() => Environment.SetEnvironmentVariable("TERM", null);
 }

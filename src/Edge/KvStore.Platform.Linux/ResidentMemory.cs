@@ -10,7 +10,10 @@ public static class ResidentMemory
     private const int Future = 2;
     private const int OnFault = 4;
 
-    /// <summary>Null if it worked, else the system's error. Usually the limit of locked memory is too low.</summary>
+    /// <summary>
+    /// Locks the process's memory. Returns null on success, or the system's error: usually the limit of locked memory
+    /// is too low.
+    /// </summary>
     public static string? TryLock()
     {
         if (!OperatingSystem.IsLinux())

@@ -24,7 +24,8 @@ public sealed class ThreadPoolGuard : IDisposable
     private const int IdleChecks = 100;
 
     /// <summary>
-    /// The same number after a tick that found waiting work, which usually was about to start anyway.
+    /// If a tick woke the guard, it pauses again after only this many idle checks: the waiting work was usually about
+    /// to start anyway.
     /// </summary>
     private const int IdleChecksAfterTick = 3;
 
@@ -48,7 +49,8 @@ public sealed class ThreadPoolGuard : IDisposable
     private const int LongChecks = 10;
 
     /// <summary>
-    /// After this many such checks, a process that has used less than a tenth of a processor meanwhile only waits.
+    /// After this many checks without completed work, a process that has used less than a tenth of a processor counts
+    /// as blocked, not computing.
     /// </summary>
     private const int QuietChecks = 4;
 
@@ -59,9 +61,8 @@ public sealed class ThreadPoolGuard : IDisposable
     private const int CalmChecks = 100;
 
     /// <summary>
-    /// The state of each thread is in a file. On a busy machine, where work is slow for lack of processors, reading
-    /// these files at each check would cost as much as the member's own work. So reading may take at most one part in
-    /// this many of the time.
+    /// Reading thread states from /proc may take at most one part in this many of the time. On a busy machine, where
+    /// work is slow for lack of processors, reading them at each check would cost as much as the member's own work.
     /// </summary>
     private const int ReadingShare = 50;
 
@@ -140,7 +141,8 @@ public sealed class ThreadPoolGuard : IDisposable
             var now = (Completed: ThreadPool.CompletedWorkItemCount, Paused: GC.GetTotalPauseDuration());
             if (now.Completed != before.Completed || ThreadPool.PendingWorkItemCount == 0)
                 stuck = 0;
-            // nothing completes either while the garbage collector stops all threads
+            // Count the check only if no garbage collection has paused the threads: nothing completes during such a
+            // pause.
             else if (now.Paused == before.Paused)
                 stuck++;
             before = now;
@@ -186,8 +188,8 @@ public sealed class ThreadPoolGuard : IDisposable
         };
 
     /// <summary>
-    /// On a busy machine, the states of the threads are read rarely, and one that waits for a processor looks as if it
-    /// computed.
+    /// True if the process has used under a tenth of a processor since work got stuck. Thread states do not suffice on
+    /// a busy machine: they are read rarely, and a thread that waits for a processor looks as if it computed.
     /// </summary>
     private bool UsesNoProcessor() =>
         Environment.CpuUsage.TotalTime - _stuckSince.Used < Stopwatch.GetElapsedTime(_stuckSince.Timestamp) / 10;
@@ -204,8 +206,8 @@ public sealed class ThreadPoolGuard : IDisposable
     }
 
     /// <summary>
-    /// True if threads hang in their work, for example on a dead disk. Without the added ones, the pool would stand
-    /// still again.
+    /// True if threads hang in their work, for example on a dead disk. Without the added threads, the pool would then
+    /// stall again.
     /// </summary>
     private bool AreThreadsBlocked()
     {

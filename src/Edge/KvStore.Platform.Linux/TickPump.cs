@@ -19,9 +19,7 @@ public sealed class TickPump : IDisposable
     private readonly WakeSignal _stopped = new();
     private readonly Thread _thread;
 
-    /// <param name="clock">The clock for the ticks.</param>
-    /// <param name="interval">Time between ticks.</param>
-    /// <param name="tick">Posts the tick to the lanes. Called by one thread; must not block.</param>
+    /// <summary>Calls <paramref name="tick"/> on one thread at each interval. It must not block.</summary>
     public TickPump(MonotonicClock clock, TimeSpan interval, Action<Instant> tick)
     {
         _clock = clock;

@@ -6,7 +6,7 @@ namespace KvStore.Platform.Linux;
 public sealed record UserAccount(string Name, FileOwner Ids, string Home)
 {
     /// <summary>
-    /// Null if there is no such user. One thread at a time, because the C library keeps the answer in one place.
+    /// Null if there is no such user. Not thread-safe, because the C library returns a static buffer.
     /// </summary>
     public static UserAccount? Find(string name)
     {
@@ -23,7 +23,9 @@ public sealed record UserAccount(string Name, FileOwner Ids, string Home)
         );
     }
 
-    /// <summary>Gives the whole process this user's rights and groups, for good. False if it may not do that.</summary>
+    /// <summary>
+    /// Switches the whole process to this user and its groups, permanently. False if that is not permitted.
+    /// </summary>
     public bool TryBecome() =>
         OwnUser() == Ids.User
         || (SetGroups(Name, Ids.Group) == 0 && SetGroup(Ids.Group) == 0 && SetUser(Ids.User) == 0);

@@ -17,7 +17,9 @@ internal sealed class WakeSignal
     private const int Clear = 0;
     private const int IsSet = 1;
 
-    /// <summary>Places the word alone in the 128 bytes that processors load together.</summary>
+    /// <summary>
+    /// The index of the futex word, which puts it alone in the 128 bytes that processors load together.
+    /// </summary>
     private const int WordAt = 32;
 
     // Pinned, because the kernel uses the addresses of the word and of the time limit.

@@ -58,7 +58,7 @@ internal sealed class AheadScan : IStoreScan
 
     public void Dispose()
     {
-        // The thread ends when it has used the free chunks.
+        // The read-ahead thread ends once it has filled the remaining free chunks.
         _free.CompleteAdding();
         _thread.Join();
         _scan.Dispose();

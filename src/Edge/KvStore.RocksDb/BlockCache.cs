@@ -1,14 +1,17 @@
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// One cache of blocks for all stores of a process, so that a snapshot's store costs no second one. It grows with the
-/// largest of them. Any thread. The finalizer of its handle frees it.
+/// One block cache for all stores of a process, so that a snapshot's store needs no second cache. It grows with the
+/// largest store. Any thread. The finalizer of its handle frees it.
 /// </summary>
 public sealed class BlockCache(long bytesMax)
 {
     private const long BytesMin = 8L << 20;
 
-    /// <summary>The cache holds blocks uncompressed. Few stores are compressed to less than a quarter.</summary>
+    /// <summary>
+    /// Cache bytes per byte of the store's files. The cache holds blocks uncompressed, and few stores compress to less
+    /// than a quarter.
+    /// </summary>
     private const int BytesPerFileByte = 4;
 
     private readonly Lock _lock = new();

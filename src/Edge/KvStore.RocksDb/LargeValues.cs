@@ -4,12 +4,15 @@ using KvStore.Platform;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// Which of the last 64 memory tables had a large value. Fewer than that can wait for their merge. For the writing
-/// thread.
+/// Tracks which of the last 64 memory tables had a large value. Fewer tables than that can wait for a merge. The
+/// writing thread only.
 /// </summary>
 internal struct LargeValues
 {
-    /// <summary>Forty tables with smaller values cost a scan no more than six with etcd's largest.</summary>
+    /// <summary>
+    /// Values from this size on count as large. Forty tables with smaller values cost a scan no more memory than six
+    /// with etcd's largest values.
+    /// </summary>
     private const int BytesMin = 256 << 10;
 
     private ulong _tables;

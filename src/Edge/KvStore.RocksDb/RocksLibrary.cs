@@ -10,7 +10,9 @@ namespace KvStore.RocksDb;
 /// </summary>
 public static class RocksLibrary
 {
-    /// <summary>The name in the declarations of the binding. No file with this name is opened.</summary>
+    /// <summary>
+    /// The library name in the P/Invoke declarations. It is resolved here; no file with this name is opened.
+    /// </summary>
     internal const string Name = "rocksdb";
 
     private static readonly Lazy<Loaded> _library = new(Load, LazyThreadSafetyMode.ExecutionAndPublication);
@@ -24,11 +26,13 @@ public static class RocksLibrary
     internal static string Bundled =>
         Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsMacOS() ? "librocksdb.dylib" : "librocksdb.so");
 
-    /// <summary>The .NET tools have one library for each kind of processor.</summary>
+    /// <summary>
+    /// The library's path in a .NET tool package, which has one library for each processor architecture.
+    /// </summary>
     private static string BundledWithTool =>
         Path.Combine(AppContext.BaseDirectory, $"librocksdb-{RuntimeInformation.ProcessArchitecture}.so");
 
-    /// <summary>The file names in distributions.</summary>
+    /// <summary>The library's file names in operating system packages.</summary>
     internal static IEnumerable<string> Candidates(bool macOs)
     {
         yield return macOs ? "librocksdb.dylib" : "librocksdb.so";

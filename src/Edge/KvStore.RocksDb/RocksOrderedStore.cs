@@ -19,15 +19,15 @@ namespace KvStore.RocksDb;
 public sealed class RocksOrderedStore : IOrderedStore
 {
     /// <summary>
-    /// A scan reads eight blocks with one system call. Reading each block alone would take a sixth of a stream's
+    /// A scan reads eight blocks with one system call. Reading each block alone would take a sixth of a range stream's
     /// processor time. With 128 or 256 KiB, a stream gets 5 % faster, but a page of 500 small keys reads data that it
     /// does not need.
     /// </summary>
     private const int ScanReadBytes = 64 << 10;
 
     /// <summary>
-    /// Lets RocksDB choose, which reads more at once the longer a scan lasts. A whole table on disk is then read up to
-    /// a sixth faster than in steps of <see cref="ScanReadBytes"/>. From the system's cache, both are equally fast.
+    /// Zero lets RocksDB grow its read-ahead as a scan goes on. A whole table on disk is then read up to a sixth faster
+    /// than in steps of <see cref="ScanReadBytes"/>. From the page cache, both are equally fast.
     /// </summary>
     private const int GrowingReadBytes = 0;
 
@@ -199,7 +199,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         _database.Merge(_mergeOptions);
     }
 
-    /// <summary>Looks at the size of the files once for each memory table that is written.</summary>
+    /// <summary>Adapts the table sizes to the size of the store, once for each memory table that is written.</summary>
     private void Resize(int writtenBytes)
     {
         _bytesSinceResize += writtenBytes;
@@ -252,7 +252,8 @@ public sealed class RocksOrderedStore : IOrderedStore
         };
     }
 
-    // RocksDB checks this before it changes any file (db/column_family.cc, CheckCompressionSupported).
+    // True if the library lacks the requested compression. RocksDB checks that before it changes any file
+    // (db/column_family.cc, CheckCompressionSupported).
     private static bool IsMissingCompression(StorageException refused, RocksStoreOptions options) =>
         options.Compression != RocksCompression.None
         && refused.Message.Contains("is not linked with the binary", StringComparison.Ordinal);
@@ -273,7 +274,8 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
 
     public void Destroy(string directory)
     {
-        // RocksDB comes first, because it takes the lock. So a store that is still open is refused and stays intact.
+        // Let RocksDB destroy the store first: it takes the store's lock, so a store that is still open is refused and
+        // stays intact.
         using (var options = OpenOptions.Create(_options, RocksCompression.None))
             DatabaseHandle.Destroy(options, directory);
         StoreDirectory.Delete(directory);

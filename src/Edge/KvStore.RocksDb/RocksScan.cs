@@ -3,7 +3,6 @@ using KvStore.Platform;
 
 namespace KvStore.RocksDb;
 
-/// <summary>Implements Platform's scan with a RocksDB iterator.</summary>
 internal sealed class RocksScan : IStoreScan
 {
     private readonly IteratorHandle _iterator;

@@ -2,7 +2,7 @@ using KvStore.Platform;
 
 namespace KvStore.RocksDb;
 
-/// <summary>Settings of the store that a deployment may change. Other settings are fixed in this project.</summary>
+/// <summary>Settings of the store that a deployment may change.</summary>
 public sealed record RocksStoreOptions
 {
     /// <summary>
@@ -25,8 +25,8 @@ public sealed record RocksStoreOptions
     public int WriteBuffersMax { get; init; } = 3;
 
     /// <summary>
-    /// With so many written tables that are not yet merged, writes wait while large values are common. A merge and each
-    /// scan hold one block of each table, and a block is at least as large as its value.
+    /// While large values are common, writes stall at this many unmerged tables (level 0). That bounds memory: a merge
+    /// and each scan hold one block of each table, and a block is at least as large as its value.
     /// </summary>
     public int WaitingTablesMax { get; init; } = int.MaxValue;
 

@@ -1,11 +1,9 @@
 namespace KvStore.RocksDb;
 
-/// <summary>The result of merging a store's files.</summary>
-/// <param name="Directory">The directory of the store.</param>
-/// <param name="BytesBefore">Total size of its files before the merge.</param>
-/// <param name="BytesAfter">Total size of its files after the merge.</param>
-/// <param name="Took">Duration of the whole call.</param>
-/// <param name="Problem">Why the merge failed; null if it succeeded.</param>
+/// <summary>
+/// The result of merging a store's files: their total size before and after, and the duration of the whole call.
+/// <paramref name="Problem"/> is null if the merge succeeded.
+/// </summary>
 public readonly record struct StoreMerge(
     string Directory,
     long BytesBefore,

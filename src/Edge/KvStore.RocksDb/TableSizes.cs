@@ -16,7 +16,8 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
     private const int StoreShare = 8;
 
     /// <summary>
-    /// The first sorted level holds at least so many of the smallest tables, or each of them would start a merge.
+    /// The first sorted level holds at least this many of the smallest tables. Otherwise each table would start a
+    /// merge.
     /// </summary>
     private const int LevelTablesMin = 8;
 
@@ -25,20 +26,22 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
         if (options.FirstTableBytes is not { } first)
             return new TableSizes(options.WriteBufferBytes, options.TableFileBytes, options.LevelBaseBytes);
         var step = Math.Max(first, 1L << BitOperations.Log2((ulong)(fileBytes / StoreShare)));
-        // Deletions wait in the first level until it is full, and what they delete stays below it. So that level must
-        // be a small part of the store.
+        // Keep the first level a small part of the store: tombstones wait there until it is full, and the data that
+        // they delete stays on disk meanwhile.
         var level = Math.Min(Math.Max(step, LevelTablesMin * first), options.LevelBaseBytes);
         return new TableSizes(Math.Min(step, options.WriteBufferBytes), Math.Min(step, options.TableFileBytes), level);
     }
 
     /// <summary>
-    /// A change delays a write by some syncs. So a store that is compacted regularly must not change with each
-    /// compaction.
+    /// True if the wanted sizes are larger, or much smaller. Resizing delays a write by some syncs, so it must not
+    /// follow each of the store's regular compactions.
     /// </summary>
     public bool ShouldBecome(TableSizes wanted) =>
         IsFar(TableFileBytes, wanted.TableFileBytes) || IsFar(LevelBaseBytes, wanted.LevelBaseBytes);
 
-    /// <summary>In one call, because RocksDB writes and syncs its file of options for each.</summary>
+    /// <summary>
+    /// Sets all options in one call, because RocksDB writes and syncs its options file for each call.
+    /// </summary>
     public void ApplyTo(DatabaseHandle database, WaitingTables waiting)
     {
         database.SetOptions(

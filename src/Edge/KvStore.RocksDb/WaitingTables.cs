@@ -1,26 +1,28 @@
 namespace KvStore.RocksDb;
 
-/// <summary>How many written memory tables wait for their merge, in RocksDB's level 0 (ADR 0044).</summary>
-/// <param name="Merged">With so many, a merge begins.</param>
-/// <param name="Slowing">With so many, writes slow down.</param>
-/// <param name="Stopping">With so many, writes wait for the merge.</param>
+/// <summary>Thresholds for the number of unmerged tables in RocksDB's level 0 (ADR 0044).</summary>
+/// <param name="Merged">At this many, a merge begins.</param>
+/// <param name="Slowing">At this many, writes slow down.</param>
+/// <param name="Stopping">At this many, writes wait for the merge.</param>
 internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopping)
 {
     /// <summary>
-    /// Four tables of the full size. Each merge rewrites the rows of all keys, and a small store as a whole. With four
-    /// tables of 4 MiB, that took a tenth of the processor time at full load.
+    /// A merge waits for this many bytes: four full-size tables. Each merge rewrites the rows of all keys, and all of a
+    /// small store. Merging every four tables of 4 MiB took a tenth of the processor time at full load.
     /// </summary>
     private const long MergedBytes = 256L << 20;
 
     /// <summary>RocksDB's default.</summary>
     private const int MergedMin = 4;
 
-    /// <summary>A read asks the filter of each waiting table.</summary>
+    /// <summary>
+    /// No more tables wait than this, because each read checks the Bloom filter of every waiting table.
+    /// </summary>
     private const int MergedMax = 12;
 
     /// <summary>
-    /// As by default, 16 and 32 further tables may wait, which lets writes go on during a long merge. Large values
-    /// forbid that.
+    /// As by RocksDB's default, writes slow down 16 tables and stop 32 tables after the merge threshold, so that they
+    /// go on during a long merge. With many large values, they stop earlier.
     /// </summary>
     /// <param name="tableBytes">The size of a memory table.</param>
     /// <param name="tablesMax">See <see cref="RocksStoreOptions.WaitingTablesMax"/>.</param>

@@ -5,12 +5,11 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A header, a body and the hash of both. Every object is one frame, except a merged one, which is several in a row.
+/// A header, a body and the hash of both. Every object of the archive is one frame, except a merged object, which is
+/// several in a row.
 /// </summary>
-/// <param name="Source">The name of the object that it was read from.</param>
-/// <param name="Header">
-/// Checked against the hash. Only opening the body proves that the owner of a key wrote it.
-/// </param>
+/// <param name="Source">The name of the frame's object.</param>
+/// <param name="Header">Checked against the hash. Only decrypting the body proves that a key's owner wrote it.</param>
 /// <param name="Bytes">The whole frame.</param>
 internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyMemory<byte> Bytes)
 {
@@ -32,7 +31,7 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
 
     private static ReadOnlySpan<byte> Magic => "KVAR"u8;
 
-    /// <summary>Fills all of the header but its salt.</summary>
+    /// <summary>Writes all fields of the header except the salt.</summary>
     public static void WriteHeader(Span<byte> bytes, FrameHeader header, int plainBytes, int bodyBytes)
     {
         bytes[..HeaderBytes].Clear();
@@ -58,9 +57,9 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
         BinaryPrimitives.WriteInt32BigEndian(bytes[BodyLengthAt..], bodyBytes);
     }
 
-    /// <summary>The frames of an object, which must have these numbers in this order.</summary>
+    /// <summary>Splits an object into its frames, which must be numbered from first to last.</summary>
     /// <exception cref="ArchiveException">
-    /// The object is cut, changed, newer than this release, or not the one that its name says.
+    /// The object is truncated, altered, newer than this release, or misnamed.
     /// </exception>
     public static List<ArchiveFrame> Split(
         string name,
@@ -86,7 +85,7 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
         return content.IsEmpty ? frames : throw ArchiveException.Damaged(name, "it has bytes after its end");
     }
 
-    /// <summary>True if this segment is the one that was written after the other.</summary>
+    /// <summary>True if this segment directly follows <paramref name="before"/> in the hash chain.</summary>
     public bool Follows(ArchiveFrame before)
     {
         if (Header.Number != before.Header.Number + 1)
@@ -112,8 +111,8 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
         SHA256.HashData(bytes[..^FrameHash.Bytes], hash);
         if (!hash.SequenceEqual(bytes[^FrameHash.Bytes..]))
             throw ArchiveException.Damaged(name, "its SHA-256 hash does not match");
-        // After the hash, so that damage is not taken for a newer format. Every version keeps the length and the hash
-        // in their places.
+        // Check the version after the hash, so that damage is not mistaken for a newer format. All versions keep the
+        // length and the hash at the same offsets.
         if (BinaryPrimitives.ReadUInt16BigEndian(bytes[4..]) is not Version and var version)
             throw new ArchiveException(
                 $"{name} has format version {version}, and this release reads version {Version}; use a newer release"

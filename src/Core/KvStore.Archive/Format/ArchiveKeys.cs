@@ -5,7 +5,8 @@ using System.Security.Cryptography;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The keys of a key file. The first encrypts new objects, and all decrypt. Immutable. No message contains a key.
+/// The encryption keys of a key file. The first encrypts new objects, and all decrypt. Immutable. No error message
+/// contains a key.
 /// </summary>
 public sealed class ArchiveKeys
 {
@@ -58,9 +59,7 @@ public sealed class ArchiveKeys
 
     public bool Has(ulong id) => _keys.Exists(known => known.Id == id);
 
-    /// <exception cref="ArchiveException">
-    /// No key has this ID. The name is that of the object which needs it.
-    /// </exception>
+    /// <summary>Returns the key with this ID, or throws an error that names the object which needs it.</summary>
     internal byte[] Find(string name, ulong id) =>
         _keys.Find(known => known.Id == id).Key
         ?? throw new ArchiveException(

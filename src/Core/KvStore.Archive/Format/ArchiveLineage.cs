@@ -5,14 +5,12 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Where a history comes from. A member keeps it in its store, so that it reaches the archive even if the archive is
-/// down at first.
+/// Where a history (one cluster's folder of the archive) comes from. A member keeps this in its own store, so that it
+/// reaches the archive even if the archive is down at first.
 /// </summary>
 /// <param name="History">Zero in a restored store, until the new cluster has chosen its ID.</param>
-/// <param name="Parent">
-/// The archived history that was restored, or forced into a new cluster. Zero if there is none.
-/// </param>
-/// <param name="Branch">The last revision that both have.</param>
+/// <param name="Parent">The history that was restored, or forced into a new cluster. Zero if there is none.</param>
+/// <param name="Branch">The last revision that the history shares with its parent.</param>
 public sealed record ArchiveLineage(ulong History, ulong Parent, Revision Branch)
 {
     private const int ParentField = 1;
@@ -50,7 +48,8 @@ public sealed record ArchiveLineage(ulong History, ulong Parent, Revision Branch
     }
 
     /// <summary>
-    /// The lineage of a store that was opened with this one at a revision, and now belongs to a history.
+    /// The lineage of a store that now belongs to <paramref name="history"/>. If it belonged to another history, that
+    /// one becomes the parent, up to the revision <paramref name="opened"/>.
     /// </summary>
     internal ArchiveLineage ContinuedAs(ulong history, Revision opened) =>
         History == history || History == 0

@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The names of objects. Numbers have a fixed width, so that a listing is in their order. A name counts only if it is
-/// exactly what would be written for its numbers, so other files in the same place are never read or deleted.
+/// Builds and parses the names of the archive's objects. Numbers have a fixed width, so that listings are in numeric
+/// order. Parsing accepts only the exact form, so unrelated files are never read or deleted.
 /// </summary>
 public static class ArchiveNames
 {
@@ -18,10 +18,9 @@ public static class ArchiveNames
 
     private const string TimeFormat = "yyyyMMdd'T'HHmmss.ffffff'Z'";
 
-    /// <summary>The folder of a history, which is also its ID as people see it.</summary>
+    /// <summary>The folder name of a history, which is also the ID that users see.</summary>
     public static string Folder(ulong history) => $"{history:x16}";
 
-    /// <summary>The histories that have a folder in the store.</summary>
     public static List<ulong> Histories(IArchiveStore store)
     {
         var histories = new List<ulong>();
@@ -51,7 +50,8 @@ public static class ArchiveNames
         $"{Folder(history, Parts)}/{baseId:x16}-{number:d8}";
 
     /// <summary>
-    /// The empty object that says that a merged object, or an upload up to a part, is being deleted (AR-8).
+    /// The name of an empty marker, which announces that a merged object, or a base's upload up to this part, is being
+    /// deleted (AR-8).
     /// </summary>
     internal static string OfWithdrawal(ulong history, string name) => Moved(history, Withdrawn, name);
 
@@ -112,13 +112,16 @@ public static class ArchiveNames
 }
 
 /// <summary>
-/// A segment, or a merged object with the segments from <paramref name="First"/> to <paramref name="Last"/>. Only that
-/// has a time.
+/// A listed object with the segments from <paramref name="First"/> to <paramref name="Last"/>: a single segment or a
+/// merged object. Only a merged object has an end time.
 /// </summary>
 internal sealed record ListedChanges(string Name, long Bytes, long First, long Last, DateTime? End)
 {
     public bool IsMerged => End is not null;
 }
 
-/// <summary>A complete base. A restore goes on with the segment <paramref name="Resume"/>.</summary>
+/// <summary>
+/// A complete base (a full copy of the store). A restore loads it, and then replays the segments from number
+/// <paramref name="Resume"/> on.
+/// </summary>
 internal sealed record ListedBase(string Name, long Resume, long Span, ArchivePosition At, ulong Id);

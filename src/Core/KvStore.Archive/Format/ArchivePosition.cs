@@ -4,7 +4,7 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A state of a history. The index orders states, and names one exactly. Times and revisions never fall, but may
+/// Identifies an archived state. The log index orders states and is unique. Times and revisions never decrease, but may
 /// repeat.
 /// </summary>
 public readonly record struct ArchivePosition(LogIndex Index, Revision Revision, DateTime Time)
@@ -12,12 +12,12 @@ public readonly record struct ArchivePosition(LogIndex Index, Revision Revision,
     public override string ToString() => $"{ArchiveTimes.Text(Time)} (revision {Revision}, index {Index})";
 }
 
-/// <summary>An archive counts microseconds since 1970, in UTC.</summary>
+/// <summary>Converts the archive's timestamps, which are microseconds since 1970, in UTC.</summary>
 public static class ArchiveTimes
 {
     /// <summary>
-    /// An archive that ends further in the future has met a wrong clock. Times never fall, so later changes get that
-    /// time, too.
+    /// If the archive's last change is further in the future than this, a member's clock was wrong. Timestamps never
+    /// decrease, so later changes get the wrong time, too.
     /// </summary>
     public static readonly TimeSpan ClockErrorMax = TimeSpan.FromMinutes(1);
 
@@ -33,7 +33,7 @@ public static class ArchiveTimes
     internal static DateTime FromMicros(long micros) =>
         DateTime.UnixEpoch.AddTicks(Math.Clamp(micros, 0, _microsMax) * TimeSpan.TicksPerMicrosecond);
 
-    /// <summary>The later of the two, as it would be read from an archive.</summary>
+    /// <summary>The later of two times, truncated to the archive's microseconds.</summary>
     internal static DateTime Later(DateTime first, DateTime second) =>
         FromMicros(ToMicros(first > second ? first : second));
 }

@@ -7,12 +7,12 @@ using KvStore.StateMachine;
 namespace KvStore.Archive;
 
 /// <summary>
-/// What one entry of the log has changed. It is made from the rows that the entry wrote, never from its request, so it
-/// has no token and needs no decision to be restored. Its bytes are valid until the reader goes on to the next object.
+/// What one log entry has changed. It is made from the rows that the entry wrote, never from its request, so it has no
+/// auth token, and a restore need not execute it. Its bytes are valid until the reader moves to the next object.
 /// </summary>
 public sealed class ArchivedChange
 {
-    /// <summary>In the body of a segment.</summary>
+    /// <summary>The protobuf field of a segment's body that holds a change.</summary>
     private const int ChangeField = 1;
 
     private const int IndexField = 1;
@@ -31,12 +31,14 @@ public sealed class ArchivedChange
     public ArchivePosition At { get; private set; }
 
     /// <summary>
-    /// True if only the end of its time is known: it may have happened at any moment since the change before it.
+    /// True if the timestamp is only an upper bound: the change may have happened at any time since the previous
+    /// change.
     /// </summary>
     public bool IsDatedLate { get; private set; }
 
     /// <summary>
-    /// Empty without authentication, and for what the cluster did by itself, such as the end of a lease.
+    /// The user who made the change. Empty without authentication, and for the cluster's own changes, such as a lease's
+    /// expiry.
     /// </summary>
     public string User { get; private set; } = "";
 
@@ -48,8 +50,8 @@ public sealed class ArchivedChange
     public Revision Compacted { get; private set; }
 
     /// <summary>
-    /// Appends the fields for an entry's rows, and nothing if it changed nothing. False if it has stopped because they
-    /// exceed the limit.
+    /// Encodes the rows that an entry wrote; writes nothing if it changed nothing. Returns false if it stopped early
+    /// because the results exceed <paramref name="bytesMax"/>.
     /// </summary>
     internal static bool WriteResults(ByteWriter results, ref StoreBatch.Reader rows, int bytesMax)
     {
@@ -75,7 +77,7 @@ public sealed class ArchivedChange
         return true;
     }
 
-    /// <summary>Appends the name in an encoded <see cref="Caller"/> to the results.</summary>
+    /// <summary>Appends the user name from an encoded <see cref="Caller"/> to the results.</summary>
     internal static void WriteUser(ByteWriter results, ReadOnlySpan<byte> caller)
     {
         while (!caller.IsEmpty && Wire.TryReadField(ref caller, out var field, out _, out _, out var name))
@@ -85,11 +87,13 @@ public sealed class ArchivedChange
         }
     }
 
-    /// <summary>Begins a change in the body of a segment. Returns the place for its results.</summary>
+    /// <summary>
+    /// Begins a change in the body of a segment. Returns the space that the caller fills with the change's results.
+    /// </summary>
     internal static Span<byte> Begin(ByteWriter body, ArchivePosition at, bool isDatedLate, int resultBytes)
     {
         ReadOnlySpan<ulong> numbers = [at.Index.Value, (ulong)ArchiveTimes.ToMicros(at.Time), (ulong)at.Revision.Value];
-        // The tag of a field from 16 on has two bytes.
+        // The "dated late" field takes three bytes, because tags from field 16 on have two.
         var length = resultBytes + (isDatedLate ? 3 : 0);
         foreach (var number in numbers)
             length += 1 + Wire.VarintSize(number);

@@ -17,7 +17,7 @@ public readonly record struct ArchivedRecord(
     private const int DeletedField = 4;
 
     /// <summary>
-    /// The start of the table's keys in a member's store. Only this ties the format to the store's layout.
+    /// The key prefix of the table in a member's store. Nothing else ties the archive's format to the store's layout.
     /// </summary>
     internal static ReadOnlySpan<byte> PrefixOf(RecordTable table) =>
         table switch
@@ -31,7 +31,8 @@ public readonly record struct ArchivedRecord(
         };
 
     /// <summary>
-    /// Null for the rows that are not archived as records: keys, members, alarms and the store's own notes.
+    /// The table of a row. Null for rows that are not archived as records: keys, members, alarms and the store's
+    /// metadata.
     /// </summary>
     internal static RecordTable? TableOf(ReadOnlySpan<byte> storeKey)
     {
@@ -44,7 +45,6 @@ public readonly record struct ArchivedRecord(
         return null;
     }
 
-    /// <summary>Appends a row of the store as a field of a body.</summary>
     internal static void Write(
         ByteWriter body,
         int field,
@@ -63,7 +63,7 @@ public readonly record struct ArchivedRecord(
         body.WriteBoolField(DeletedField, isDeleted);
     }
 
-    /// <summary>The size of a field of bytes whose number is below 16.</summary>
+    /// <summary>The encoded size of a protobuf bytes field whose number is below 16.</summary>
     internal static int FieldBytes(ReadOnlySpan<byte> bytes) => 1 + Wire.VarintSize((ulong)bytes.Length) + bytes.Length;
 
     internal static ArchivedRecord Read(BodyReader fields)
@@ -101,7 +101,7 @@ public readonly record struct ArchivedRecord(
         };
 }
 
-/// <summary>The numbers are part of the format.</summary>
+/// <summary>The kinds of archived records. The numbers are stored in the archive.</summary>
 public enum RecordTable
 {
     None = 0,
@@ -111,6 +111,6 @@ public enum RecordTable
     Auth = 4,
     Limit = 5,
 
-    /// <summary>A lease that keys from etcd name, but that did not exist there.</summary>
+    /// <summary>A lease that keys imported from etcd refer to, but that did not exist in etcd.</summary>
     MissingLease = 6,
 }

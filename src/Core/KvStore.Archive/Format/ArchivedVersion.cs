@@ -5,8 +5,7 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A put or a deletion of a key. The pair is an <c>mvccpb.KeyValue</c> as it is stored; that of a deletion has only the
-/// key.
+/// A put or a deletion of a key. The pair is the stored <c>mvccpb.KeyValue</c>; for a deletion it has only the key.
 /// </summary>
 public readonly record struct ArchivedVersion(ItemRevision Revision, ReadOnlyMemory<byte> Pair)
 {
@@ -28,7 +27,7 @@ public readonly record struct ArchivedVersion(ItemRevision Revision, ReadOnlyMem
     /// <summary>A copy of the pair, which outlives the object that it was read from.</summary>
     public KeyValue ToKeyValue() => KeyValue.Parser.ParseFrom(Pair.Span);
 
-    /// <summary>Appends a version as a field of a part.</summary>
+    /// <summary>Appends a key's version to the body of a base's part.</summary>
     internal static void Write(ByteWriter body, int field, ItemRevision revision, ReadOnlySpan<byte> pair)
     {
         var numbers =

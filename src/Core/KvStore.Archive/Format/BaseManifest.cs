@@ -3,13 +3,15 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>The body of a base. It is written after its parts, so a base that has one is complete.</summary>
+/// <summary>
+/// Lists the parts of a base (a full copy of the store). It is uploaded last, so a base with a manifest is complete.
+/// </summary>
 /// <param name="Parts">The hash of each part, in order.</param>
 /// <param name="Compacted">The revision of the last compaction.</param>
 /// <param name="Swept">The last compaction whose old versions are not in the parts any more.</param>
 internal sealed record BaseManifest(List<FrameHash> Parts, Revision Compacted, Revision Swept)
 {
-    /// <summary>The fields in the body of a part.</summary>
+    /// <summary>The protobuf fields in the body of a <see cref="BasePart"/>.</summary>
     public const int VersionField = 1;
     public const int RecordField = 2;
 

@@ -2,12 +2,15 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>The body of a part: versions of keys in the order of their revisions, and then records.</summary>
+/// <summary>
+/// One piece of a base: versions of keys in the order of their revisions, and then leases, users and other records.
+/// </summary>
 internal sealed record BasePart(List<ArchivedVersion> Versions, List<ArchivedRecord> Records)
 {
-    /// <param name="fields">The body.</param>
-    /// <param name="last">The last version of the parts before.</param>
-    /// <param name="current">The revision of the base.</param>
+    /// <summary>
+    /// Decodes a part. Its versions must come after <paramref name="last"/>, and not after the base's revision
+    /// <paramref name="current"/>.
+    /// </summary>
     public static BasePart Read(BodyReader fields, ref ItemRevision last, Revision current)
     {
         var part = new BasePart([], []);

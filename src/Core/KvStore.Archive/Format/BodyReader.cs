@@ -5,7 +5,10 @@ namespace KvStore.Archive;
 /// <summary>Reads the fields of a protobuf message in a frame's body. Errors name the object.</summary>
 internal struct BodyReader(string source, ReadOnlyMemory<byte> message)
 {
-    /// <summary>A later release may add fields from this number on, if a restore is right without them.</summary>
+    /// <summary>
+    /// Readers skip unknown fields from this number on, so a later release may use them for data that a restore does
+    /// not need.
+    /// </summary>
     private const int FirstNoteField = 16;
 
     private ReadOnlyMemory<byte> _rest = message;
@@ -20,7 +23,7 @@ internal struct BodyReader(string source, ReadOnlyMemory<byte> message)
 
     public bool MoveNext() => MoveNext(lastKnown: FirstNoteField - 1);
 
-    /// <summary>Skips the fields after <paramref name="lastKnown"/>.</summary>
+    /// <summary>Moves to the next field, skipping those numbered above <paramref name="lastKnown"/>.</summary>
     public bool MoveNext(int lastKnown)
     {
         while (!_rest.IsEmpty)

@@ -10,17 +10,16 @@ namespace KvStore.Archive;
 /// Compresses and encrypts the bodies of frames, and the reverse. A result is valid until the next call. One thread.
 /// </summary>
 /// <remarks>
-/// Each frame has a key of its own, derived from a random salt. So the nonce can be constant, however many frames a key
-/// seals.
+/// Each frame has its own key, derived with a random salt, so a constant nonce is safe for any number of frames.
 /// </remarks>
 internal sealed class FrameCodec(int keptBytesMax) : IDisposable
 {
-    /// <summary>The fastest of the usual levels: the leader compresses while it serves.</summary>
+    /// <summary>The fastest of the usual zstd levels, because the leader compresses while it serves clients.</summary>
     private const int CompressionLevel = 1;
 
     /// <summary>
-    /// A frame only claims its length. If that is larger than any usual object, the body is first measured without
-    /// keeping it.
+    /// A header may lie about the body's length. Above this size, which usual objects do not reach, the length is
+    /// verified before memory is allocated.
     /// </summary>
     private const int TrustedBytesMax = 16 << 20;
 
@@ -33,11 +32,10 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
 
     private static ReadOnlySpan<byte> Nonce => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
-    /// <param name="name">The name that the object will have.</param>
-    /// <param name="header">Without the ID of the key.</param>
-    /// <param name="plain">The body.</param>
-    /// <param name="keys">The first one encrypts, if there is one.</param>
-    /// <param name="random">Numbers that nobody can predict, for the salt.</param>
+    /// <summary>
+    /// Builds the frame of the object <paramref name="name"/>. The first key, if any, encrypts it and sets the header's
+    /// key ID. <paramref name="random"/> makes the salt, and must be unpredictable.
+    /// </summary>
     public ArchiveFrame Seal(
         string name,
         FrameHeader header,
@@ -73,7 +71,8 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
     /// <exception cref="ArchiveException">The key is missing, or the body is not what the header says.</exception>
     public ReadOnlyMemory<byte> Open(ArchiveFrame frame, ArchiveKeys keys)
     {
-        // Otherwise anybody who can write to the store could add changes to an encrypted archive.
+        // Refuse unencrypted frames if there are keys. Otherwise anybody with write access could add changes to an
+        // encrypted archive.
         if (frame.Header.KeyId == 0 && !keys.IsEmpty)
             throw new ArchiveException(
                 $"{frame.Source} is not encrypted; for moments before the archive got a key, leave out the key file"
@@ -102,7 +101,7 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
         }
     }
 
-    /// <summary>Gives back the memory of an unusually large result.</summary>
+    /// <summary>Frees the result buffer if it is unusually large.</summary>
     public void ForgetResult() => _result.Clear(keptBytesMax);
 
     public void Dispose()

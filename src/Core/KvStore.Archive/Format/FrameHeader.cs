@@ -3,27 +3,29 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>What a frame says about itself, in clear text. docs/internals/ARCHIVE-FORMAT.md has the layout.</summary>
+/// <summary>The unencrypted header of a frame. docs/internals/ARCHIVE-FORMAT.md has the layout.</summary>
 internal sealed record FrameHeader
 {
     public required FrameKind Kind { get; init; }
 
     public required ulong History { get; init; }
 
-    /// <summary>Of a segment or a part. For a base: the first segment that a restore reads after it.</summary>
+    /// <summary>
+    /// The sequence number of a segment or a part. For a base: the first segment that a restore replays after it.
+    /// </summary>
     public long Number { get; init; }
 
-    /// <summary>The number of the first segment after the last gap.</summary>
+    /// <summary>Identifies the span (a run of segments without a gap) by the number of its first segment.</summary>
     public long Span { get; init; }
 
-    /// <summary>A segment has every change after this entry, up to <see cref="End"/>.</summary>
+    /// <summary>The segment holds every change after this log index, up to <see cref="End"/>.</summary>
     public LogIndex After { get; init; }
 
     public ChangePoint End { get; init; }
 
     public DateTime Time { get; init; } = DateTime.UnixEpoch;
 
-    /// <summary>The hash of the segment before <see cref="Number"/>. Zero if that could not be read.</summary>
+    /// <summary>The hash of the previous segment. Zero if the writer could not read that segment.</summary>
     public FrameHash Previous { get; init; }
 
     /// <summary>Zero if the frame is not encrypted.</summary>
@@ -42,15 +44,15 @@ internal enum FrameKind : byte
     Base = 4,
 }
 
-/// <summary>The last entry that changed something, and the revision after it.</summary>
-/// <param name="Index">Its place in the log.</param>
+/// <summary>Identifies a log entry that changed something.</summary>
+/// <param name="Index">The entry's log index.</param>
 /// <param name="Fingerprint">
-/// Tells it from an entry at the same place in a copy of the cluster. Zero: not known, and the entry may be any.
+/// Tells the entry from one with the same index in a clone of the cluster. Zero: unknown, which matches any entry.
 /// </param>
-/// <param name="Revision">The revision after it.</param>
+/// <param name="Revision">The revision after the entry.</param>
 internal readonly record struct ChangePoint(LogIndex Index, ulong Fingerprint, Revision Revision)
 {
-    /// <summary>The half of the mark that is made from this entry.</summary>
+    /// <summary>The half of the fingerprint that is computed from this entry.</summary>
     public uint EntryFingerprint => (uint)Fingerprint;
 
     /// <summary>

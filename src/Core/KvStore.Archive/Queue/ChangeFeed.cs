@@ -9,16 +9,14 @@ namespace KvStore.Archive;
 
 /// <summary>
 /// Turns applied entries into changes, and queues them for the <see cref="ArchiveWriter"/>. Every member does this, so
-/// that any can take over. It is the only part of the archive that runs on the Apply lane.
+/// that any can take over the writing. No other job of the archive runs on the Apply lane. It never waits for the
+/// archive store, but writes the queue's files itself if the ring is full or a change is too large for it.
 /// </summary>
 /// <remarks>
-/// Many entries change nothing, so a member cannot tell from its applied index whether the archive lacks something.
-/// Each batch therefore stores the last change: <c>marchived</c> → applied index, index and mark of that change. After
-/// a run without an archive the applied index differs, and the record does not count.
+/// Many entries change nothing, so the applied index does not show whether the archive lacks something. Each batch
+/// therefore stores the last change: <c>marchived</c> → applied index, index and fingerprint of that change. After a
+/// run without an archive the applied index differs, and the record is ignored.
 /// </remarks>
-/// <param name="options">The size of the queue.</param>
-/// <param name="directory">The place of its files.</param>
-/// <param name="wallClock">The date and time in UTC. Any thread.</param>
 public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock)
     : IChangeObserver
 {
@@ -38,7 +36,9 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     private volatile bool _hasQueueThread;
     private volatile QueueNeeds _needs = new() { StoreFileBytes = static () => 0 };
 
-    /// <summary>The ID of the cluster's history. Nothing is archived while it is zero. Any thread.</summary>
+    /// <summary>
+    /// The ID that the cluster has chosen for its history. Nothing is archived while it is zero. Any thread.
+    /// </summary>
     public ulong ClusterHistory
     {
         get => Histories.ClusterHistory;
@@ -46,11 +46,12 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     }
 
     /// <summary>
-    /// The ID that the cluster archives under: that of its history, unless it has left that one to a copy. Any thread.
+    /// The ID of the archive folder in use: <see cref="ClusterHistory"/>, or a new ID after a clone of the cluster has
+    /// written into that folder. Any thread.
     /// </summary>
     public ulong History => Histories.Current;
 
-    /// <summary>Asks for a step of the queue before its time. It must not block.</summary>
+    /// <summary>Wakes the queue's thread before its next poll. Must not block.</summary>
     public Action WakeQueue { get; set; } = static () => { };
 
     public long NowMicros => ArchiveTimes.ToMicros(wallClock());
@@ -127,7 +128,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         _head = new FeedHead(_last, applied, _terms);
     }
 
-    /// <summary>The queue's thread only.</summary>
+    /// <summary>Moves queued changes from memory to disk. The queue's thread only.</summary>
     internal void StepQueue(QueueNeeds needs)
     {
         _hasQueueThread = true;
@@ -172,8 +173,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
 
     private void Enqueue(in QueuedChange change, bool isWhole, StoreBatch.Reader laterRows)
     {
-        // A start, or a member that catches up, applies faster than any client writes. A write to a file is then better
-        // than a gap.
+        // The ring fills when a member starts or catches up, because it then applies faster than any client writes.
+        // Writing the files on the Apply lane is better than a gap in the archive.
         if (!Queue.Ring.HasRoomFor(change.Bytes) && Queue.RoomBytes >= change.Bytes)
             StepQueueHere();
         if (isWhole)
@@ -183,7 +184,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
             && LargeChange.TryWrite(directory, change, _results, laterRows, Queue.RoomBytes) is { } large
         )
             Queue.Ring.TryAdd(large with { Flags = ChangeTraits.HasOwnFile }, []);
-        // During an outage, a kill must not find a change in the flushed store that is not in the files.
+        // Drain a filling ring early. During an outage, drain it at once: a kill loses changes that the member's store
+        // has flushed and the queue's files lack.
         if (_needs.IsBehind || Queue.Ring.UsedBytes > options.RingBytes / 8)
             WakeQueue();
     }
@@ -191,7 +193,10 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     private void StepQueueHere() => Queue.Step(_head, _needs with { Syncs = false });
 }
 
-/// <summary>The feed after a batch: its last change, its last entry, and its earlier terms.</summary>
+/// <summary>
+/// The feed's position after a batch: the last change, the last applied entry, and the last change of each earlier
+/// term.
+/// </summary>
 internal sealed record FeedHead(ChangePoint Last, LogIndex Applied, TermEnds Terms)
 {
     public static readonly FeedHead None = new(default, LogIndex.Zero, new TermEnds(default, []));

@@ -5,22 +5,24 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Keeps a member's changes on its disk until the archive has them (ADR 0070). A thread of its own moves them from the
-/// ring to files, so neither the Apply lane nor the writer waits for the other, or for the disk.
+/// Keeps a member's changes on its disk until the archive has them (ADR 0070). Its own thread moves them from the ring
+/// in memory to files, so the Apply lane and the writer never wait for each other. The Apply lane waits for these files
+/// only if the ring is full, or for a <see cref="LargeChange"/>.
 /// </summary>
 /// <remarks>
-/// After a crash, the member applies the entries after its store's last flush again. So the files must have the earlier
-/// changes. They get each within a step, and are synced only while changes wait for more than a moment: otherwise they
-/// are removed before the system writes them.
+/// After a crash, the member applies only the entries after its store's last flush again, so the files must have the
+/// earlier changes. Each step writes all new changes. Files are synced only while the archive lags; otherwise they are
+/// removed before the system writes them out.
 /// </remarks>
 internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock)
     : IDisposable
 {
-    /// <summary>How often the free space is asked for, as <see cref="DiskSpace.SpareBytes"/> demands.</summary>
+    /// <summary>How often the free disk space is measured, as <see cref="DiskSpace.SpareBytes"/> requires.</summary>
     private static readonly TimeSpan _measureInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// What a loss of power may take while the archive is behind. The log's syncs share the disk, so these are few.
+    /// The time between syncs while the archive lags; a power loss may lose that much. Not shorter, because the log's
+    /// syncs share the disk.
     /// </summary>
     private static readonly TimeSpan _syncInterval = TimeSpan.FromMilliseconds(250);
 
@@ -38,17 +40,16 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
 
     public QueueDirectory Directory => directory;
 
-    /// <summary>Any thread.</summary>
+    /// <summary>The queue after its last step. Any thread.</summary>
     public QueueView View => _view;
 
-    /// <summary>The bytes that may still come before changes are lost. Any thread.</summary>
+    /// <summary>How many more bytes the files can take before changes are lost. Any thread.</summary>
     public long RoomBytes => Volatile.Read(ref _room);
 
-    /// <summary>Moves the ring's changes to the files. Does nothing while another thread does that.</summary>
-    /// <param name="head">
-    /// The feed's, read before this call. The first one must be that of the store at the start.
-    /// </param>
-    /// <param name="needs">What the writer knows.</param>
+    /// <summary>
+    /// Moves the ring's changes to the files. Does nothing while another thread does that. Read <paramref name="head"/>
+    /// from the feed before the call; the first call must pass the head of the store as it was opened.
+    /// </summary>
     public void Step(FeedHead head, QueueNeeds needs)
     {
         if (Interlocked.Exchange(ref _isStepping, true))
@@ -74,7 +75,8 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
             Volatile.Write(ref _isStepping, false);
         }
 
-        // A sync may take longer than the ring lasts. The Apply lane then makes the next steps.
+        // Sync outside the step: the ring may fill during a slow sync, and the Apply lane must then be able to drain
+        // it.
         if (unsynced is not null)
             TrySync(unsynced);
     }
@@ -91,29 +93,31 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
         }
         catch (StorageException)
         {
-            // Only a loss of power can make this matter, and the checksums then show what is missing.
+            // A failed sync matters only after a power loss, and the checksums then show what is missing.
         }
     }
 
-    /// <summary>Returns the files that are due for a sync, if any are.</summary>
+    /// <summary>Does one step. Returns the files that are due for a sync, if any.</summary>
     private List<QueueFile>? Work(FeedHead head, QueueNeeds needs, DateTime now)
     {
-        // Somebody may have deleted it, to make room.
+        // Recreate the directory after a failure: an operator may have deleted it to make room.
         if (_view.Problem is not null)
             directory.Files.CreateDirectory(directory.Path);
         if (!_isLoaded)
         {
-            // If that failed at the start, the member has applied more since.
+            // If loading failed at the start, the member has applied more entries since, so load only what precedes the
+            // ring.
             _files.Load(Ring.UsedBytes > 0 ? Ring.HeadAt(Ring.Start).Point.Index.Previous : head.Applied);
             _isLoaded = true;
         }
 
         if (IsDue(_measured.At, _measureInterval, now))
             Measure(needs.StoreFileBytes(), now);
-        // The newest archived changes stay a little longer: the archive may turn out to be a bare mount point.
+        // Remove archived files, but keep the newest: they may have been archived into a directory that is not mounted
+        // yet.
         while (_files.Bytes > Math.Min(options.RingBytes, _limit / 2) && _files.All[0].Last <= needs.Archived)
             _files.RemoveAt(0);
-        // Others need the space.
+        // Shrink to the limit, even if changes are lost: others need the disk space.
         while (_files.Bytes > _limit && _files.All.Count > 1)
             _files.RemoveAt(needs.KeepsOldest ? _files.All.Count - 1 : 0);
         var isFull = !Drain(needs);
@@ -127,7 +131,7 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     private void Measure(long storeFileBytes, DateTime now)
     {
         var disk = directory.Files.SpaceOf(directory.Path);
-        // A disk without spare space must still pass changes on to an archive that works.
+        // Allow a minimum even without spare disk space, so that changes still reach a working archive.
         var least = Math.Min(options.RingBytes, (disk.FreeBytes / 8) + (_files.Bytes / 8));
         _limit = Math.Min(
             options.QueueDiskBytesMax,
@@ -135,7 +139,7 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
         );
         var seconds = (now - _measured.At).TotalSeconds;
         var offered = Ring.End;
-        // The mean of about ten seconds.
+        // A moving average over about ten seconds.
         if (seconds > 0)
             _bytesPerSecond +=
                 (((offered - _measured.Offered) / seconds) - _bytesPerSecond) * Math.Min(seconds / 10, 1);
@@ -143,7 +147,7 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     }
 
     /// <summary>
-    /// False if the files have no room for the rest. When the ring is full, too, the newest changes are lost.
+    /// Empties the ring into the files. False if they are full; once the ring is full too, the newest changes are lost.
     /// </summary>
     private bool Drain(QueueNeeds needs)
     {
@@ -175,7 +179,10 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
         return true;
     }
 
-    /// <summary>Writes the first change of the ring, and those after it that end up to an offset.</summary>
+    /// <summary>
+    /// Writes the ring's first change to a file, and all later ones that end at or before the offset
+    /// <paramref name="upTo"/>.
+    /// </summary>
     private void Append(QueuedChange first, long upTo)
     {
         var end = Ring.Start;
@@ -198,7 +205,7 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
 
     private void Publish(FeedHead head, LogIndex archived, bool isFull, DateTime now)
     {
-        // The writer would take a change for lost that is up to the head, and still in the ring.
+        // Publish a head before the first change in the ring. Otherwise the writer would report that change as a gap.
         if (isFull && Ring.HeadAt(Ring.Start) is var next && next.Point.Index <= head.Last.Index)
         {
             head = head with { Last = next.Previous, Applied = next.Previous.Index };
@@ -226,33 +233,40 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     }
 }
 
-/// <summary>What the queue must know of the writer and the member.</summary>
+/// <summary>What the queue needs to know about the archive's writer and the member.</summary>
 internal sealed record QueueNeeds
 {
-    /// <summary>The archive has gone past this entry.</summary>
+    /// <summary>Changes up to this log index are archived, so the queue may drop them.</summary>
     public LogIndex Archived { get; init; }
 
     /// <summary>
-    /// The oldest changes extend the archive, so a full queue loses the newest. Otherwise the oldest make room.
+    /// True if a full queue drops its newest changes, because the oldest continue the archive. Otherwise it drops the
+    /// oldest.
     /// </summary>
     public bool KeepsOldest { get; init; }
 
-    /// <summary>The changes may wait for long, so they must survive a loss of power.</summary>
+    /// <summary>
+    /// True if the files must be synced, because changes may wait long and must survive a power loss.
+    /// </summary>
     public bool Syncs { get; init; }
 
-    /// <summary>The store may be away. Each change then goes to the files at once.</summary>
+    /// <summary>True if the archive store may be down. Each change then goes to the files at once.</summary>
     public bool IsBehind { get; init; }
 
     public bool IsLastStep { get; init; }
 
-    /// <summary>Asking takes a lock that the store's writes need.</summary>
+    /// <summary>
+    /// Returns the size of the member's store. Call it rarely: it takes a lock that the store's writes need.
+    /// </summary>
     public required Func<long> StoreFileBytes { get; init; }
 }
 
 /// <summary>The queue after a step. Immutable.</summary>
 /// <param name="Files">Oldest first.</param>
-/// <param name="Head">A change up to its last one is in the files, or never will be.</param>
-/// <param name="HeadTime">When that was the feed's head.</param>
+/// <param name="Head">
+/// Every change up to <c>Head.Last</c> is either in <paramref name="Files"/> or lost for good.
+/// </param>
+/// <param name="HeadTime">When the feed was at <paramref name="Head"/>.</param>
 internal sealed record QueueView(QueueFile[] Files, FeedHead Head, DateTime HeadTime)
 {
     public static readonly TimeSpan TimeLeftMax = TimeSpan.FromDays(30);

@@ -4,9 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Changes on their way from the Apply lane to the queue's files, in one array that is allocated once. One thread adds
-/// and never waits; another takes. Offsets count all bytes that were ever added. The bytes from <see cref="Start"/> to
-/// <see cref="End"/> belong to the taker.
+/// A ring buffer, allocated once, for changes on their way from the Apply lane to the queue's files. The one producer
+/// never waits. Offsets count all bytes ever added. The bytes from <see cref="Start"/> to <see cref="End"/> belong to
+/// the one consumer.
 /// </summary>
 internal sealed class ChangeRing(int capacity)
 {
@@ -23,7 +23,8 @@ internal sealed class ChangeRing(int capacity)
     public bool HasRoomFor(long bytes) => UsedBytes + bytes <= _bytes.Length;
 
     /// <summary>
-    /// False if there is no room. The reader of the next change notices that by <see cref="QueuedChange.Previous"/>.
+    /// False if the ring is full and the change is dropped. The next change reveals that through
+    /// <see cref="QueuedChange.Previous"/>.
     /// </summary>
     public bool TryAdd(in QueuedChange change, ReadOnlySpan<byte> results)
     {
@@ -45,7 +46,7 @@ internal sealed class ChangeRing(int capacity)
     }
 
     /// <summary>
-    /// Gives the change at this offset its checksums, so that its bytes can go to a file as they are.
+    /// Fills in the checksums of the change at this offset, so that its bytes can go to a file as they are.
     /// </summary>
     public void AddSums(long offset, in QueuedChange change)
     {
@@ -53,7 +54,7 @@ internal sealed class ChangeRing(int capacity)
         PutHead(offset, change.WithSums(Crc32C.Append(Crc32C.Of(first.Span), second.Span)));
     }
 
-    /// <summary>The second part is empty unless the bytes go round the end of the array.</summary>
+    /// <summary>The bytes between two offsets. The second part is empty unless they wrap around.</summary>
     public (Memory<byte> First, Memory<byte> Second) Between(long from, long to)
     {
         var rest = _bytes.AsMemory((int)(from % _bytes.Length));

@@ -11,18 +11,19 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     private readonly QueueReader _reader = new(queue.Directory);
     private QueueView _view = queue.View;
 
-    /// <summary>The place of the first change that is not archived, as of the last <see cref="Compare"/>.</summary>
+    /// <summary>Where the first unarchived change is in the queue, as of the last <see cref="Compare"/>.</summary>
     private QueuePosition _next;
     private LogIndex _passed;
 
-    /// <summary>The last change that this member has but cannot pass on.</summary>
+    /// <summary>The index of the last queued change that was skipped because it is unreadable or too large.</summary>
     private LogIndex _lost;
 
-    /// <summary>The head that the last <see cref="Compare"/> saw.</summary>
+    /// <summary>The feed's position as of the last <see cref="Compare"/>.</summary>
     public FeedHead Head => _view.Head;
 
     /// <summary>
-    /// The time of the first change that is not archived. Set if the last result was <see cref="FeedState.Continues"/>.
+    /// The time of the first unarchived change. Valid if <see cref="Compare"/> last returned
+    /// <see cref="FeedState.Continues"/>.
     /// </summary>
     public DateTime NextTime { get; private set; }
 
@@ -55,7 +56,7 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
         return FeedState.Continues;
     }
 
-    /// <summary>True if at least so many bytes wait.</summary>
+    /// <summary>True if at least this many bytes wait to be archived.</summary>
     public bool HasWaiting(long bytes)
     {
         var files = _view.Files;
@@ -66,8 +67,8 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     }
 
     /// <summary>
-    /// Appends the changes that follow a segment without a gap, and returns the header of their segment. Null if they
-    /// are gone.
+    /// Fills <paramref name="body"/> with the changes that follow the segment <paramref name="before"/> without a gap.
+    /// Returns the new segment's header, or null if those changes are gone.
     /// </summary>
     public FrameHeader? Take(FrameHeader before, ByteWriter body, int bytesMax)
     {
@@ -79,7 +80,7 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
             var length = body.WrittenCount;
             if (change.Previous.Index > end.Index || (length > 0 && length + change.ResultBytes > bytesMax))
                 break;
-            // The clocks of leaders differ, and one may be set back.
+            // Never let the time decrease: the clocks of leaders differ, and a clock may be set back.
             var position = new ArchivePosition(
                 change.Point.Index,
                 change.Point.Revision,
@@ -107,7 +108,10 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
         return before with { Number = before.Number + 1, After = before.End.Index, End = end, Time = time };
     }
 
-    /// <summary>Gives up the first change that is not archived, if it is larger than this. That leaves a gap.</summary>
+    /// <summary>
+    /// Skips the first unarchived change if it is larger than <paramref name="bytes"/>. That leaves a gap in the
+    /// archive.
+    /// </summary>
     public void SkipIfLarger(int bytes)
     {
         if (_reader.HeadAt(_next.File, _next.Offset) is { } change && change.ResultBytes > bytes)
@@ -117,7 +121,8 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     public void Dispose() => _reader.Dispose();
 
     /// <summary>
-    /// Moves on to the first change after an entry. What cannot be read is passed over, and then shows as a gap.
+    /// Moves to the first change after the index <paramref name="after"/>. Unreadable changes are skipped, and later
+    /// show as a gap.
     /// </summary>
     private QueuedChange? Seek(ref QueuePosition at, LogIndex after)
     {
@@ -149,12 +154,12 @@ internal enum FeedState
     /// <summary>This member has not applied the archive's last change yet.</summary>
     Behind,
 
-    /// <summary>The queue has the next change.</summary>
+    /// <summary>The queue has the change that follows the archive's end.</summary>
     Continues,
 
-    /// <summary>The next change is not in the queue.</summary>
+    /// <summary>The queue lacks the change that follows the archive's end.</summary>
     Gap,
 
-    /// <summary>This member has applied another entry in the place of the archive's last change.</summary>
+    /// <summary>This member has applied a different entry at the index of the archive's last change.</summary>
     Differs,
 }

@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A record in the member's store: an ID that holds for one history. A restored or forced cluster so ignores what it
-/// inherits.
+/// An ID in the member's store that is valid for one history only, so that a restored or forced cluster ignores the IDs
+/// that it inherits.
 /// </summary>
 internal sealed record HistoryNote(ulong History, ulong Id)
 {

@@ -4,19 +4,16 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A change that is too large for the ring, such as the deletion of a large prefix. The Apply lane writes it to a file
-/// of its own, in pieces and without a sync. A copy in memory could take the heap that the batch needs.
+/// A change that is too large for the ring, such as the deletion of a large prefix. The Apply lane writes it to its own
+/// file, in pieces and without a sync, because a copy in memory could exhaust the heap that the batch needs.
 /// </summary>
 internal static class LargeChange
 {
     /// <summary>
-    /// Returns the change with its length. Null if it is larger than <paramref name="bytesMax"/>, or if the disk fails.
+    /// Writes the first piece, which is in <paramref name="results"/>, and then the remaining <paramref name="rows"/>
+    /// through the same buffer. Returns the change with its length; null if it exceeds the queue's free space
+    /// <paramref name="bytesMax"/>, or if the disk fails.
     /// </summary>
-    /// <param name="directory">The queue.</param>
-    /// <param name="change">Its head.</param>
-    /// <param name="results">Has the first piece, and takes the others.</param>
-    /// <param name="rows">The rows after the first piece.</param>
-    /// <param name="bytesMax">The free space in the queue.</param>
     public static QueuedChange? TryWrite(
         QueueDirectory directory,
         QueuedChange change,
@@ -35,7 +32,7 @@ internal static class LargeChange
         }
         catch (StorageException)
         {
-            // The archive notices the missing change, and reports a gap.
+            // Drop the change. The archive's writer notices that, and reports a gap.
         }
 
         TryDelete(directory.Files, path);
@@ -82,7 +79,8 @@ internal static class LargeChange
         }
         catch (StorageException)
         {
-            // It has no head, so nobody takes it for a change. It goes with the files around it after the next start.
+            // The leftover file has no header, so it is never read as a change. It is removed with its neighbours after
+            // the next start.
         }
     }
 }

@@ -5,7 +5,7 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The directory of a member's queue. Each file has changes in a row, and is named by the index of its first.
+/// The directory of a member's queue. Each file has consecutive changes, and is named by the log index of the first.
 /// </summary>
 public sealed record QueueDirectory(IFileSystem Files, string Path)
 {
@@ -26,11 +26,11 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
         }
         catch (StorageException)
         {
-            // The archive must go on when this disk fails. The member's store gets the same record.
+            // Ignore the failure: archiving must go on without this disk, and the member's store gets the same note.
         }
     }
 
-    /// <summary>Any thread. A file may have been removed meanwhile.</summary>
+    /// <summary>Syncs those of the files that still exist, and the directory. Any thread.</summary>
     internal void Sync(List<QueueFile> files)
     {
         foreach (var path in files.ConvertAll(file => PathOf(file.First)))
@@ -46,8 +46,9 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
     private string PathOf(HistoryNote note) => $"{Path}/place-{note.History:x16}-{note.Id:x16}";
 }
 
-/// <param name="First">The index of its first change.</param>
-/// <param name="Last">No change in it has a higher index, and no change in a later file such a low one.</param>
+/// <summary>One file of the queue.</summary>
+/// <param name="First">The log index of its first change.</param>
+/// <param name="Last">An upper bound for its indexes, below those of all later files.</param>
 /// <param name="Length">The bytes that are known to be written.</param>
 internal readonly record struct QueueFile(LogIndex First, LogIndex Last, long Length);
 
@@ -58,10 +59,9 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
     private readonly List<QueueFile> _all = [];
     private IFile? _open;
 
-    /// <summary>The files from this one on may have bytes that are not synced.</summary>
+    /// <summary>The first file that may have unsynced bytes; null if all are synced.</summary>
     private LogIndex? _unsyncedFrom;
 
-    /// <summary>Oldest first.</summary>
     public IReadOnlyList<QueueFile> All => _all;
 
     public long Bytes { get; private set; }
@@ -103,12 +103,13 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         Bytes = 0;
         foreach (var file in _all)
             Bytes += file.Length;
-        // The last run may have been killed.
+        // Treat all files as unsynced, because the last run may have been killed.
         _unsyncedFrom = _all.Count > 0 ? _all[0].First : null;
     }
 
     /// <summary>
-    /// The bytes of the changes from <paramref name="first"/> to <paramref name="last"/> come in two parts.
+    /// Appends the changes from <paramref name="first"/> to <paramref name="last"/>. Their bytes come in two spans,
+    /// because the ring wraps around.
     /// </summary>
     public void Append(LogIndex first, LogIndex last, ReadOnlySpan<byte> start, ReadOnlySpan<byte> rest)
     {
@@ -123,8 +124,8 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         }
         catch (StorageException)
         {
-            // What was written of these changes stays behind the known length. They are written again, under a name of
-            // their own.
+            // Readers ignore the partial write, which lies beyond the known length. The changes are written again, to a
+            // new file.
             Close();
             throw;
         }
@@ -134,7 +135,7 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         Add(file with { Last = last, Length = file.Length + start.Length + rest.Length });
     }
 
-    /// <summary>Takes in the file of a <see cref="LargeChange"/>.</summary>
+    /// <summary>Adds the file of a <see cref="LargeChange"/> to the queue.</summary>
     public void Adopt(in QueuedChange change)
     {
         Close();
@@ -156,7 +157,7 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         Forget(slot);
     }
 
-    /// <summary>The files for <see cref="QueueDirectory.Sync"/>.</summary>
+    /// <summary>Returns the files that the caller must pass to <see cref="QueueDirectory.Sync"/>.</summary>
     public List<QueueFile> TakeUnsynced()
     {
         var unsynced = _all.FindAll(file => file.First >= _unsyncedFrom);
@@ -183,7 +184,10 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         _all.RemoveAt(slot);
     }
 
-    /// <summary>The cut must be durable: another entry may get the index of one that it removes.</summary>
+    /// <summary>
+    /// Truncates the last file after the applied index. That must be durable, because a different entry may get the
+    /// index of a removed change.
+    /// </summary>
     private QueueFile CutAfter(QueueFile last, LogIndex applied)
     {
         var length = 0L;

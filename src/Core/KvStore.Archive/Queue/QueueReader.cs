@@ -8,12 +8,12 @@ namespace KvStore.Archive;
 /// </summary>
 internal sealed class QueueReader(QueueDirectory directory) : IDisposable
 {
-    /// <summary>Small changes are read by the hundred.</summary>
+    /// <summary>The size of the read buffer, so that one read fetches hundreds of small changes.</summary>
     private const int WindowBytes = 32 << 10;
 
     /// <summary>
-    /// Some seconds of attempts. A file that cannot be read for so long counts as damaged, or it would stop the archive
-    /// for good.
+    /// After this many failed reads (some seconds), a file counts as damaged. Otherwise it would stop the archive for
+    /// good.
     /// </summary>
     private const int FailuresMax = 100;
 
@@ -23,7 +23,9 @@ internal sealed class QueueReader(QueueDirectory directory) : IDisposable
     private int _windowLength;
     private (LogIndex First, int Count) _failures;
 
-    /// <summary>Null at the end of the file, and if the file has gone or is damaged there.</summary>
+    /// <summary>
+    /// The header of the change at an offset. Null at the end of the file, and if the file is gone or damaged there.
+    /// </summary>
     public QueuedChange? HeadAt(in QueueFile file, long offset)
     {
         Span<byte> head = stackalloc byte[QueuedChange.HeadBytes];
@@ -39,7 +41,10 @@ internal sealed class QueueReader(QueueDirectory directory) : IDisposable
     public bool TryReadResults(in QueueFile file, long offset, in QueuedChange change, Span<byte> results) =>
         TryRead(file, offset + QueuedChange.HeadBytes, results) && Crc32C.Of(results) == change.ResultSum;
 
-    /// <summary>A file that was removed keeps its space while it is open.</summary>
+    /// <summary>
+    /// Closes the open file if it precedes <paramref name="first"/>, because a deleted file keeps its disk space while
+    /// it is open.
+    /// </summary>
     public void CloseBefore(LogIndex first)
     {
         if (_open?.First < first)

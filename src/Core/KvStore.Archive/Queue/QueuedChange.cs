@@ -4,14 +4,14 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// What stands before the results of a change, in the ring and in the queue's files: 72 bytes, in the order of these
-/// fields and of this machine. A later release that changes them must use another directory.
+/// The header before the results of a change, in the ring and in the queue's files: 72 bytes, in the order of these
+/// fields and in this machine's byte order. A release that changes them must use another directory.
 /// </summary>
-/// <param name="Previous">The change before it, whether that is in the queue or not.</param>
+/// <param name="Previous">The previous change, whether it is in the queue or not.</param>
 /// <param name="Point">The change itself.</param>
 /// <param name="Micros">When the leader put it into the log.</param>
 /// <param name="ResultBytes">The length of its results.</param>
-/// <param name="Flags">What is unusual about it.</param>
+/// <param name="Flags">Its special cases.</param>
 /// <param name="ResultSum">The CRC-32C of the results. Only in a file.</param>
 /// <param name="Sum">The CRC-32C of the fields before it. Only in a file.</param>
 [StructLayout(LayoutKind.Sequential)]
@@ -56,12 +56,13 @@ internal enum ChangeTraits
     None = 0,
 
     /// <summary>
-    /// Its leader did not date it. It has the time at which this member applied it, which may be much later.
+    /// The leader gave the change no timestamp. It has the time at which this member applied it, which may be much
+    /// later.
     /// </summary>
     IsDatedLate = 1,
 
     /// <summary>
-    /// Only in the ring: the change is in a <see cref="LargeChange"/>, and nothing follows this head.
+    /// Only in the ring: no results follow this header, because they are in the file of a <see cref="LargeChange"/>.
     /// </summary>
     HasOwnFile = 2,
 }

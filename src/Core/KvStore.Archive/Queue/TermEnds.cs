@@ -5,15 +5,15 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The last change of each earlier term. With them, a member can tell whether the archive ends at one of its own
-/// changes, also long after that has left the queue. A copy of the data directory elects a leader of its own, so the
-/// marks of its later terms differ. Immutable.
+/// The last change of each earlier Raft term. It lets a member tell whether the archive ends with its own change or a
+/// clone's, long after that change has left the queue. A clone elects its own leader, so the fingerprints of its later
+/// terms differ. Immutable.
 /// </summary>
 /// <param name="Current">The term of the newest change.</param>
-/// <param name="Points">Oldest first. The first has no mark, so nothing is known up to it.</param>
+/// <param name="Points">Oldest first. The first has no fingerprint, so nothing is known up to it.</param>
 internal sealed record TermEnds(Term Current, ChangePoint[] Points)
 {
-    /// <summary>4 KiB, which are written once in a term.</summary>
+    /// <summary>This many terms take 4 KiB, which are written once per term.</summary>
     private const int PointsMax = 256;
     private const int PointBytes = 2 * sizeof(ulong);
 
@@ -59,7 +59,10 @@ internal sealed record TermEnds(Term Current, ChangePoint[] Points)
                 : [Points[1] with { Fingerprint = 0 }, .. Points.AsSpan(2), last]
         );
 
-    /// <summary>True if a change that is not after the member's last one is known to be none of the member's.</summary>
+    /// <summary>
+    /// True if <paramref name="change"/> is known not to be this member's. It must not be after the member's
+    /// <paramref name="last"/> change.
+    /// </summary>
     public bool Excludes(ChangePoint change, ChangePoint last)
     {
         var slot = Array.FindIndex(Points, end => end.Index >= change.Index);

@@ -2,43 +2,48 @@ using KvStore.Platform;
 
 namespace KvStore.Archive;
 
-/// <summary>The objects of one history, as their names describe them.</summary>
+/// <summary>A listing of one history's objects, parsed from their names.</summary>
 internal sealed class ArchiveCatalog
 {
     private ArchiveCatalog(ulong history) => History = history;
 
     public ulong History { get; }
 
-    /// <summary>Oldest first.</summary>
+    /// <summary>The complete bases, oldest first.</summary>
     public List<ListedBase> Bases { get; } = [];
 
-    /// <summary>By the ID of their base.</summary>
+    /// <summary>The parts of bases, by the ID of their base.</summary>
     public SortedDictionary<ulong, List<ListedObject>> Parts { get; } = [];
 
-    /// <summary>The objects that a reader takes segments from. Both their first and their last numbers rise.</summary>
+    /// <summary>
+    /// The objects that a reader takes segments from, sorted by both their first and their last segment number.
+    /// </summary>
     public List<ListedChanges> Changes { get; } = [];
 
-    /// <summary>The objects whose segments are all in another one.</summary>
+    /// <summary>Redundant objects, each with the object that has all its segments.</summary>
     public List<(ListedChanges Covered, ListedChanges By)> Covered { get; } = [];
 
     /// <summary>
-    /// Bases that arrived after their parts were deleted as unfinished. No writer has reported them as written.
+    /// Bases whose manifest arrived after their parts were deleted as unfinished. No writer has reported them as
+    /// written.
     /// </summary>
     public List<ListedBase> Abandoned { get; } = [];
 
-    /// <summary>The uploads that were withdrawn (AR-8), by their IDs, with the number of their last part.</summary>
+    /// <summary>
+    /// Uploads of bases that are withdrawn (marked for deletion, AR-8): the number of the last part, by the base's ID.
+    /// </summary>
     public Dictionary<ulong, long> WithdrawnUploads { get; } = [];
 
     /// <summary>
-    /// The merged objects that were withdrawn (AR-8), by their names, with the number of their last segment. Most are
-    /// gone.
+    /// Merged objects that are withdrawn (marked for deletion, AR-8): the number of the last segment, by name. Most are
+    /// already gone.
     /// </summary>
     public SortedDictionary<string, long> WithdrawnMerges { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>The highest number of a segment in those.</summary>
+    /// <summary>The highest segment number in <see cref="WithdrawnMerges"/>.</summary>
     public long LastWithdrawn { get; private set; }
 
-    /// <summary>Objects in the history's folders whose names mean nothing.</summary>
+    /// <summary>Objects in the history's folders whose names are not the archive's.</summary>
     public List<string> Strangers { get; } = [];
 
     /// <summary>The highest number of a segment that is known to have existed.</summary>
@@ -48,8 +53,8 @@ internal sealed class ArchiveCatalog
     public long Bytes { get; private set; }
 
     /// <summary>
-    /// Each folder is listed before the ones that its objects depend on or move to, so a writer cannot make anything
-    /// look missing.
+    /// Lists a history. Each folder is listed before the folders that its objects depend on or move to, so a concurrent
+    /// writer cannot make an object look missing.
     /// </summary>
     public static ArchiveCatalog Read(IArchiveStore store, ulong history, long mergedUpTo = 0)
     {
@@ -85,8 +90,8 @@ internal sealed class ArchiveCatalog
                 (left.First, -left.Last, !left.IsMerged).CompareTo((right.First, -right.Last, !right.IsMerged))
         );
         var others = changes.FindAll(listed => !catalog.WithdrawnMerges.ContainsKey(listed.Name));
-        // A withdrawn object counts only if an earlier release, or a member that saw the withdrawal too late, has
-        // deleted segments of it.
+        // Ignore a merged object that is marked for deletion, unless some of its segments exist nowhere else. An
+        // earlier release, or a member that saw the marker too late, may have deleted them.
         var usable = changes.FindAll(listed =>
             !catalog.WithdrawnMerges.ContainsKey(listed.Name) || !HasAll(others, listed)
         );
@@ -126,7 +131,9 @@ internal sealed class ArchiveCatalog
         return bytes;
     }
 
-    /// <summary>The first object that a restore from this base to the end needs, and that is not listed.</summary>
+    /// <summary>
+    /// The name of the first missing object that a restore from this base to the end needs; null if none is missing.
+    /// </summary>
     public string? FindMissing(ListedBase listed, BaseManifest manifest)
     {
         var parts = Parts.GetValueOrDefault(listed.Id, []);
@@ -148,7 +155,7 @@ internal sealed class ArchiveCatalog
     }
 
     /// <summary>
-    /// True if merging has passed over a segment from this number on. It does that only at damage (AR-5).
+    /// True if merging has skipped a segment from this number on, which it does only at damage (AR-5).
     /// </summary>
     public bool HasUnmergedFrom(long number) =>
         Changes.FindIndex(listed => !listed.IsMerged && listed.First >= number) is >= 0 and var slot
@@ -163,8 +170,8 @@ internal sealed class ArchiveCatalog
     }
 
     /// <summary>
-    /// Earlier releases withdraw nothing, and a full store may refuse it. A base before this one in its span has all
-    /// its moments.
+    /// True if the base's parts were deleted as unfinished. The withdrawal marker may be missing (an earlier release,
+    /// or a full store). Then a base without parts counts if an earlier base of its span can restore the same states.
     /// </summary>
     private bool IsAbandoned(int slot)
     {

@@ -2,9 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>
-/// A moment that somebody asks for. It means the last state whose time, revision or index is not above the given one.
-/// </summary>
+/// <summary>The target of a restore: the last state whose time, revision or index is not above the given one.</summary>
 public abstract record ArchiveMoment
 {
     /// <summary>The last archived state.</summary>

@@ -10,9 +10,7 @@ namespace KvStore.Archive;
 /// </summary>
 public sealed class ArchiveReader : IDisposable
 {
-    /// <summary>
-    /// How far ahead objects are announced to the store. Enough to hide the round trips to a store in another region.
-    /// </summary>
+    /// <summary>How many objects are prefetched. Enough to hide the round trips to a store in another region.</summary>
     private const int ExpectedObjects = 8;
 
     private const int KeptBytesMax = 16 << 20;
@@ -23,11 +21,13 @@ public sealed class ArchiveReader : IDisposable
     private readonly long _mergedUpTo;
     private long _bytesRead;
 
-    /// <summary>Lists the history's objects.</summary>
     public ArchiveReader(IArchiveStore store, ulong history, ArchiveKeys keys)
         : this(store, history, keys, mergedUpTo: 0) { }
 
-    /// <summary>Does not list the single segments up to a number, which are known to be in merged objects.</summary>
+    /// <summary>
+    /// Leaves the single segments up to <paramref name="mergedUpTo"/> out of the listing, because they are known to be
+    /// merged.
+    /// </summary>
     internal ArchiveReader(IArchiveStore store, ulong history, ArchiveKeys keys, long mergedUpTo)
     {
         _store = store;
@@ -38,7 +38,7 @@ public sealed class ArchiveReader : IDisposable
 
     public ulong History => Catalog.History;
 
-    /// <summary>Any thread.</summary>
+    /// <summary>The bytes fetched so far. Any thread.</summary>
     public long BytesRead => Volatile.Read(ref _bytesRead);
 
     /// <summary>The size of all objects of the history.</summary>
@@ -47,8 +47,8 @@ public sealed class ArchiveReader : IDisposable
     internal ArchiveCatalog Catalog { get; private set; }
 
     /// <summary>
-    /// While true, frames in clear are opened in spite of the keys. Nothing proves who wrote them, so no restore sets
-    /// it.
+    /// While true, unencrypted frames are accepted although there are keys. Nothing proves who wrote such frames, so a
+    /// restore never sets this.
     /// </summary>
     internal bool TakesClearFrames { get; set; }
 
@@ -61,7 +61,7 @@ public sealed class ArchiveReader : IDisposable
     }
 
     /// <summary>
-    /// The changes with a time in [from, to], also those that no base comes before. Each gap between them is reported.
+    /// The changes with a time in [from, to], even those older than every base. Each gap between them is reported.
     /// </summary>
     public IEnumerable<ArchivedChange> ReadChanges(
         DateTime from,
@@ -70,7 +70,7 @@ public sealed class ArchiveReader : IDisposable
     )
     {
         var first = Catalog.Changes is [var oldest, ..] ? oldest.First : long.MaxValue;
-        // Objects before the oldest base may be what an interrupted deletion has left.
+        // Start after the last hole before the oldest base: objects there may be leftovers of an interrupted deletion.
         var firstNeeded = Catalog.Bases is [var oldestBase, ..] ? Catalog.SlotOf(oldestBase.Resume) : 0;
         for (var at = firstNeeded; at > 0 && at < Catalog.Changes.Count; at--)
         {
@@ -109,7 +109,7 @@ public sealed class ArchiveReader : IDisposable
         return (frame.Header, BaseManifest.Read(new BodyReader(listed.Name, Open(frame)), listed.At.Revision));
     }
 
-    /// <summary>Each part is valid until the next.</summary>
+    /// <summary>Reads the parts of a base. Each is valid until the next is read.</summary>
     internal IEnumerable<BasePart> ReadBase(ListedBase listed)
     {
         var hashes = ReadManifest(listed).Manifest.Parts;
@@ -125,7 +125,7 @@ public sealed class ArchiveReader : IDisposable
         }
     }
 
-    /// <summary>The segments with these numbers, each of which follows the one before it.</summary>
+    /// <summary>Reads the segments with these numbers, and checks that each follows its predecessor.</summary>
     internal IEnumerable<ArchiveFrame> ReadChain(long first, long last)
     {
         ArchiveFrame? before = null;
@@ -150,8 +150,8 @@ public sealed class ArchiveReader : IDisposable
         ArchivedChange.ReadAll(segment, Open(segment));
 
     /// <summary>
-    /// True if no base needs the segment, and its key is not given. It stays as long as others in its merged object are
-    /// needed.
+    /// True if no base needs the segment and its encryption key is not given. Such a segment stays while others in its
+    /// merged object are needed.
     /// </summary>
     internal bool IsRetired(ArchiveFrame segment) =>
         Catalog.Bases is [var oldest, ..]
@@ -181,7 +181,10 @@ public sealed class ArchiveReader : IDisposable
             : throw ArchiveException.Foreign(listed.Name, "it was written under another name");
     }
 
-    /// <summary>A segment may have been merged and deleted since the listing.</summary>
+    /// <summary>
+    /// Reads the object that has a segment. Lists again if it is missing, because it may have been merged and deleted
+    /// since the listing.
+    /// </summary>
     private List<ArchiveFrame> ReadObjectWith(long number, long lastWanted)
     {
         for (var isFresh = false; ; isFresh = true)
@@ -205,7 +208,10 @@ public sealed class ArchiveReader : IDisposable
         }
     }
 
-    /// <summary>The name of a merged object has a time, which only that object knew.</summary>
+    /// <summary>
+    /// The error for missing segments. It cannot name a missing merged object, whose name has a time that is now
+    /// unknown.
+    /// </summary>
     private ArchiveException Missing(long first, long last) =>
         ArchiveException.Missing(
             last <= first

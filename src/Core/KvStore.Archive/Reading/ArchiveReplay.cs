@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The way to one moment: the newest base that is not after it, and the changes from there. One thread.
+/// Replays the archive up to a restore target: the newest base that is not after it, and then the later changes. One
+/// thread.
 /// </summary>
 public sealed class ArchiveReplay
 {
@@ -34,16 +35,16 @@ public sealed class ArchiveReplay
         }
     }
 
-    /// <summary>True if a time was asked for that is after the last archived change.</summary>
+    /// <summary>True if the target is a time after the last archived change.</summary>
     public bool IsAfterEnd => _moment is ArchiveMoment.AtTime && _moment.CompareTo(_span.End) > 0;
 
-    /// <summary>The last moment before the next gap, or of the archive.</summary>
+    /// <summary>The last state before the next gap, or at the archive's end.</summary>
     public ArchivePosition SpanEnd => _span.End;
 
-    /// <summary>About what <see cref="ArchiveReader.BytesRead"/> will be at the end, or more.</summary>
+    /// <summary>A rough upper estimate of <see cref="ArchiveReader.BytesRead"/> at the end of the replay.</summary>
     public long ExpectedBytes { get; }
 
-    /// <summary>The state after all that was replayed.</summary>
+    /// <summary>The position that the replay has reached.</summary>
     public ArchivePosition Reached { get; private set; }
 
     internal Revision Compacted { get; private set; }
@@ -52,8 +53,12 @@ public sealed class ArchiveReplay
 
     internal ulong History => _reader.History;
 
+    /// <summary>
+    /// <exception cref="ArchiveException">The target cannot be restored. The message lists the ranges that
+    /// can.</exception>
+    /// </summary>
     /// <exception cref="ArchiveException">
-    /// The archive does not have the moment. The message says which ones it has.
+    ///  The archive does not have the moment. The message says which ones it has.
     /// </exception>
     public static ArchiveReplay To(ArchiveReader reader, ArchiveMoment moment)
     {
@@ -67,7 +72,7 @@ public sealed class ArchiveReplay
             ?? throw new ArchiveException($"{moment} is before the archive begins; {ranges}") { IsTooEarly = true };
         if (moment.CompareTo(span.End) > 0 && !span.IsLast)
         {
-            // If the span ends at a damaged object, this names it.
+            // Read the next segment: if the span ends because of a damaged object, the error then names that object.
             foreach (var next in reader.ReadChain(span.LastNumber + 1, span.LastNumber + 1))
             {
                 if (!next.Header.BeginsSpan)
@@ -95,7 +100,8 @@ public sealed class ArchiveReplay
     }
 
     /// <summary>
-    /// Passes on every version and record up to the moment, oldest first. Their bytes are valid only during the call.
+    /// Passes every version and record up to the target to the callbacks, oldest first. Their bytes are valid only
+    /// during the callback.
     /// </summary>
     public void Run(Action<ArchivedVersion> onVersion, Action<ArchivedRecord> onRecord)
     {
@@ -121,11 +127,11 @@ public sealed class ArchiveReplay
         }
     }
 
-    /// <summary>The changes after the base, up to the moment.</summary>
+    /// <summary>The changes after the base, up to the target.</summary>
     internal IEnumerable<ArchivedChange> Changes()
     {
         using var segments = _reader.ReadChain(_base.Resume, _span.LastNumber).GetEnumerator();
-        // An exact position needs no later object, which may be damaged.
+        // Stop as soon as a target index is reached, so that a damaged later object does not fail the restore.
         while (!(_moment is ArchiveMoment.AtIndex && _moment.CompareTo(Reached) == 0) && segments.MoveNext())
         {
             var segment = segments.Current;

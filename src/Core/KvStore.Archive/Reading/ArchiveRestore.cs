@@ -5,13 +5,12 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Fills an empty store with the state of a moment. Members and alarms are not archived: the store is for a new
-/// cluster.
+/// Fills an empty store with an archived state. Members and alarms are not archived: the store is for a new cluster.
 /// </summary>
 public static class ArchiveRestore
 {
     /// <summary>
-    /// For the revisions that clients saw, but the archive did not: a week at 1,650 a second. etcd's manual uses the
+    /// A margin for revisions that clients saw but the archive lacks: a week at 1,650 a second. etcd's manual uses the
     /// same.
     /// </summary>
     private const long UnarchivedRevisions = 1_000_000_000;
@@ -24,20 +23,20 @@ public static class ArchiveRestore
     private const int SweepVersions = 4096;
 
     /// <summary>
-    /// The bump that takes a restored revision above all that clients can have seen: to the time in microseconds,
-    /// because an earlier restore may have left no trace in this archive. So members that are not given the same bump
-    /// refuse each other (ADR 0039).
+    /// What to add to a restored revision so that it exceeds all that clients can have seen. The sum is at least the
+    /// time in microseconds, because an earlier restore may have left no trace in this archive. Members that got
+    /// different bumps refuse each other (ADR 0039).
     /// </summary>
     public static long BumpAbove(Revision highest, Revision restored, DateTime now) =>
         Math.Max(Math.Max(highest.Value, restored.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now))
         - restored.Value;
 
-    /// <param name="replay">The moment.</param>
+    /// <param name="replay">The state to restore.</param>
     /// <param name="store">An empty store. The caller must flush it.</param>
     /// <param name="bumpOf">
-    /// What to add to the revision of the restored position. Unless it is zero, all lower revisions are compacted.
+    /// What to add to the restored revision. Unless it is zero, all lower revisions are compacted.
     /// </param>
-    /// <param name="onStep">Called often while nothing is read from the archive. It may throw to end the work.</param>
+    /// <param name="onStep">Called often while nothing is read from the archive. It may throw to cancel.</param>
     /// <returns>The revision of the store.</returns>
     public static Revision Run(
         ArchiveReplay replay,
@@ -95,8 +94,8 @@ public static class ArchiveRestore
     }
 
     /// <summary>
-    /// Notes in a store that was filled from a member's own that it continues that member's history after
-    /// <paramref name="branch"/>.
+    /// Records in <paramref name="store"/>, which was filled from a member's <paramref name="former"/> store, that it
+    /// continues that member's history after <paramref name="branch"/>.
     /// </summary>
     public static void MarkAsContinued(IOrderedStore store, IOrderedStore former, Revision branch)
     {
@@ -105,7 +104,9 @@ public static class ArchiveRestore
         store.Write(batch);
     }
 
-    /// <summary>Adds what etcd's file must have, for a store that becomes a snapshot instead of a member.</summary>
+    /// <summary>
+    /// Adds the consistent index that an etcd snapshot file needs, for a store that is exported instead of served.
+    /// </summary>
     public static void MarkAsSnapshot(IOrderedStore store, ArchivePosition restored)
     {
         var batch = new StoreBatch();
@@ -114,8 +115,8 @@ public static class ArchiveRestore
     }
 
     /// <summary>
-    /// The store has every version since the base. A member would count the compacted ones against its quota until it
-    /// has swept them.
+    /// Removes compacted versions. The replay has written every version since the base, and a member would count them
+    /// against its quota until it has removed them.
     /// </summary>
     private static void Sweep(IOrderedStore store, Action onStep)
     {

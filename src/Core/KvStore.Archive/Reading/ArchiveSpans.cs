@@ -3,12 +3,12 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Finds out which moments a history has. It needs no key, and a damaged object hides only the moments that depend on
-/// it.
+/// Finds the ranges of a history that can be restored. It needs no key, and a damaged object hides only the states that
+/// depend on it.
 /// </summary>
 public static class ArchiveSpans
 {
-    /// <summary>The spans that have a base, oldest first.</summary>
+    /// <summary>The spans (ranges without a gap) that have a base, oldest first.</summary>
     public static List<ArchiveSpan> Of(ArchiveReader reader)
     {
         var spans = new List<ArchiveSpan>();
@@ -23,7 +23,7 @@ public static class ArchiveSpans
     }
 
     /// <summary>
-    /// The first segment of each hole in the numbers. The moments from there to the next base cannot be restored.
+    /// The name of the first missing segment of each hole. The states from there to the next base cannot be restored.
     /// </summary>
     public static List<string> Holes(ArchiveReader reader)
     {
@@ -55,7 +55,7 @@ public static class ArchiveSpans
         var newest = bases[^1];
         var end = newest.At;
         var lastNumber = newest.Resume - 1;
-        // A search by halves, which begins with the last object because most histories have no gap.
+        // Find the span's end by binary search. Probe the last object first, because most histories have no gap.
         var low = catalog.SlotOf(newest.Resume);
         var high = catalog.Changes.Count - 1;
         for (var probe = high; low <= high; probe = (low + high + 1) / 2)
@@ -106,7 +106,7 @@ public static class ArchiveSpans
             }
             catch (ArchiveException)
             {
-                // It is reported when a moment needs it.
+                // Skip the unreadable object. It is reported when a restore needs it.
             }
         }
 
@@ -114,7 +114,7 @@ public static class ArchiveSpans
     }
 }
 
-/// <summary>Moments without a gap between them.</summary>
+/// <summary>A range of archived states without a gap, each of which can be restored.</summary>
 public sealed class ArchiveSpan
 {
     internal ArchiveSpan(
@@ -131,7 +131,7 @@ public sealed class ArchiveSpan
 
     public int BaseCount => Bases.Count;
 
-    /// <summary>False if the history has objects after it: after a gap, or damaged ones.</summary>
+    /// <summary>False if the history has objects after this span: beyond a gap, or damaged ones.</summary>
     public bool IsLast { get; }
 
     internal List<ListedBase> Bases { get; }

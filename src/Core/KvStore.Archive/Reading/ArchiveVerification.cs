@@ -1,7 +1,7 @@
 namespace KvStore.Archive;
 
 /// <summary>
-/// Reads all of a history back: every hash, every link between segments, and the way from each base to the next.
+/// Verifies a whole history: every hash, every link between segments, and the replay from each base to the next.
 /// </summary>
 public sealed class ArchiveVerification
 {
@@ -11,13 +11,15 @@ public sealed class ArchiveVerification
 
     private ArchiveVerification(ArchiveReader reader) => _reader = reader;
 
-    /// <summary>Each names an object. Empty if every moment of the history can be restored.</summary>
+    /// <summary>
+    /// Error messages, each of which names an object. Empty if every state of the history can be restored.
+    /// </summary>
     public IReadOnlyList<string> Faults => _faults;
 
     /// <summary>Objects that are not part of the archive, and do no harm.</summary>
     public IReadOnlyList<string> Strangers => _reader.Catalog.Strangers;
 
-    /// <summary>True if there are keys, and objects from before the archive got one.</summary>
+    /// <summary>True if keys were given, but some objects date from before encryption was turned on.</summary>
     public bool IsPartlyInClear => _reader.HasTakenClearFrames;
 
     public int Bases { get; private set; }
@@ -37,7 +39,8 @@ public sealed class ArchiveVerification
                 verification.Verify(span, span.Bases[i], i + 1 < span.Bases.Count ? span.Bases[i + 1] : null);
         }
 
-        // What no replay has read: changes without a base, merged segments, and all that follows a fault.
+        // Now check what no replay has read: changes without a base, single segments that are also merged, and all that
+        // follows a fault.
         reader.TakesClearFrames = true;
         var hasFaults = verification._faults.Count > 0;
         foreach (var listed in catalog.Changes.FindAll(listed => hasFaults || !verification.WasReplayed(listed)))

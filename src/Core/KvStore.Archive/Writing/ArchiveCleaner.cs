@@ -4,22 +4,26 @@ namespace KvStore.Archive;
 
 /// <summary>Deletes the objects that no restore within the retention needs. The upkeep's thread only.</summary>
 /// <remarks>
-/// AR-6: an object is deleted only after what replaces it was read back. A segment is replaced by a merged object. Old
-///   bases and changes are replaced by the newest base from before the retention. AR-8: what was withdrawn replaces
-///   nothing, because its deletion may still arrive.
+/// AR-6: an object is deleted only after its replacement was read back. A merged object replaces segments. The newest
+///   base from before the retention replaces older bases and changes. AR-8: a withdrawn object (one marked for
+///   deletion) replaces nothing, because its deletion may still arrive.
 /// </remarks>
 internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, SegmentMerger merger)
 {
     private readonly ArchiveOptions _options = feed.Options;
     private readonly BaseAges _ages = new(feed.Options);
 
-    /// <summary>The IDs of the bases that could not be read back. They are not read again at each run.</summary>
+    /// <summary>The IDs of the bases that failed verification, so that they are not read again at each run.</summary>
     private readonly HashSet<ulong> _unreadable = [];
 
-    /// <summary>The IDs of expired bases whose parts are still there. Those need no withdrawal.</summary>
+    /// <summary>
+    /// The IDs of expired bases whose parts still exist. These parts can be deleted without a withdrawal marker.
+    /// </summary>
     private readonly HashSet<ulong> _expired = [];
 
-    /// <summary>Since when each object has been seen to be useless. Each run keeps only those that still are.</summary>
+    /// <summary>
+    /// When each object was first found to be deletable. Each run drops the objects that no longer are.
+    /// </summary>
     private Dictionary<string, Instant> _useless = [];
     private Dictionary<string, Instant> _uselessBefore = [];
     private Instant _listed;
@@ -27,20 +31,23 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     private long _dueUpTo;
 
     /// <summary>
-    /// The store keeps the segments up to this number, although they are merged. They are too many to list in each
-    /// round.
+    /// The archive store refuses to delete the merged segments up to this number. Listings skip them, because they are
+    /// too many for each round.
     /// </summary>
     public long KeptUpTo { get; private set; }
 
-    /// <summary>Later segments are still tried. When one of them can be deleted, all are listed again.</summary>
+    /// <summary>
+    /// Call this when the archive store refuses a deletion. Later segments are still tried; once one is deleted, all
+    /// are listed again.
+    /// </summary>
     public void OnRefused() => KeptUpTo = Math.Max(KeptUpTo, _dueUpTo);
 
     public bool IsUnreadable(ListedBase listed) => _unreadable.Contains(listed.Id);
 
-    /// <summary>The jobs of one run. Each may fail without harm to the others.</summary>
+    /// <summary>The deletion jobs of one run. Each may fail without harm to the others.</summary>
     /// <param name="reader">Has the listing.</param>
     /// <param name="listed">
-    /// When that listing began. It says nothing about later times, for which this member may have been frozen.
+    /// When the listing began. Grace periods count only up to then, because this member may have been frozen since.
     /// </param>
     public IEnumerable<TimeSpan>[] Jobs(ArchiveReader reader, Instant listed)
     {
@@ -50,7 +57,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         return [DeleteParts(reader.Catalog), DeleteMerged(reader), DeleteExpired(reader)];
     }
 
-    /// <summary>Deletes objects in groups, and empties the list. Returns with the first failure.</summary>
+    /// <summary>
+    /// Deletes objects in groups, and removes their names from the list. Throws at the first failure.
+    /// </summary>
     public IEnumerable<TimeSpan> Delete(List<string> names)
     {
         while (names.Count > 0)
@@ -104,7 +113,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         }
         catch (ArchiveException unreadable)
         {
-            // Readers prefer the merged object, so it must go if its segments are all there.
+            // Readers prefer a merged object, so delete the damaged one if all its single segments still exist.
             var segments = reader.Catalog.Covered.FindAll(pair => pair.By == merged && !pair.Covered.IsMerged);
             var isReplaceable =
                 unreadable.IsDamage
@@ -141,8 +150,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
 
             if (_verifiedBase != oldest.Name)
                 continue;
-            // The bases go first: one without its changes would promise moments that are gone.
-            // They have a grace, too, for a restore that has just listed them.
+            // Delete bases before changes: a base without its changes would promise states that are gone. Bases get the
+            // grace period, too, for a restore that has just listed them.
             var bases = catalog.Bases[..kept].FindAll(listed => IsDue(listed.Name));
             var needed = catalog.Bases.Find(listed => !bases.Contains(listed))!.Resume;
             Check.That(
@@ -174,7 +183,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         }
     }
 
-    /// <summary>False at the end of the base, or at a fault in it.</summary>
+    /// <summary>Reads the next part of a base. False at the end of the base, or if the part is unreadable.</summary>
     private bool TryReadNext(IEnumerator<BasePart> parts, ListedBase listed)
     {
         try
@@ -193,8 +202,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     }
 
     /// <summary>
-    /// The parts of bases that have expired or were never finished. Another member's upload is safe while it adds
-    /// parts.
+    /// Deletes the parts of bases that have expired or were never finished. Another member's upload is safe while it
+    /// adds parts.
     /// </summary>
     private IEnumerable<TimeSpan> DeleteParts(ArchiveCatalog catalog)
     {
@@ -211,8 +220,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     }
 
     /// <summary>
-    /// False if the upload's base has arrived meanwhile. Whoever sees it later sees the withdrawal, too. Making room
-    /// comes before that.
+    /// Marks an unfinished upload for deletion, so that whoever sees its manifest later sees the marker, too. Goes on
+    /// if the marker cannot be written, because making room matters more. False if the manifest has arrived meanwhile.
     /// </summary>
     private bool GiveUp(ArchiveCatalog catalog, ulong upload)
     {

@@ -3,7 +3,7 @@ using KvStore.Platform;
 
 namespace KvStore.Archive;
 
-/// <summary>What a member's archive needs from its environment. All of its threads use it.</summary>
+/// <summary>What a member's archive needs from its environment. All of the archive's threads use it.</summary>
 public sealed record ArchivePlatform
 {
     private const int WithdrawalAttempts = 3;
@@ -12,20 +12,18 @@ public sealed record ArchivePlatform
 
     public required IKvNode Node { get; init; }
 
-    /// <summary>The keys as the key file has them now.</summary>
+    /// <summary>Returns the current keys of the key file.</summary>
     public required Func<ArchiveKeys> Keys { get; init; }
 
-    /// <summary>
-    /// In production, from the operating system's random generator: the numbers are used for encryption.
-    /// </summary>
+    /// <summary>Random numbers for encryption. In production they come from the operating system.</summary>
     public required Func<ulong> Random { get; init; }
 
-    /// <summary>Receives what an operator should hear of, with a sentence or the name of an object.</summary>
+    /// <summary>Receives events for the operator, each with a sentence or the name of an object.</summary>
     public required Action<ArchiveEvent, string> OnEvent { get; init; }
 
     /// <summary>
-    /// AR-8: tells all members that an object is about to be deleted. False if the store does not take even an empty
-    ///   object.
+    /// Writes a marker that tells all members that an object is about to be deleted (AR-8). False if the store refuses
+    /// even this empty object.
     /// </summary>
     internal bool TryWithdraw(ulong history, string name)
     {
@@ -38,7 +36,7 @@ public sealed record ArchivePlatform
             }
             catch (StorageException)
             {
-                // Any error may mean that the store is full: not all stores have a known code for that.
+                // Retry on any error, and then assume a full store: not all stores have a known code for that.
             }
         }
 

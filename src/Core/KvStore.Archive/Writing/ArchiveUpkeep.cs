@@ -5,12 +5,13 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The slow work on the member that writes: bases, merging and deleting. It has its own thread, so that no segment
-/// waits for it. Each round begins with a listing and may end at any step, and rounds of two members may overlap.
+/// Runs the archive's slow jobs on the writing member: bases, merging and deleting. It has its own thread, so that no
+/// segment waits for it. Each round begins with a listing and may end at any step, and rounds of two members may
+/// overlap.
 /// </summary>
 /// <remarks>
-/// Changes come first. A base or a merge that finds the store full gives its space back at once, and then pauses. A job
-/// that fails does not keep the later ones from running, because deleting is what makes room.
+/// New changes have priority: a base or a merge that finds the archive store full frees its space at once, and then
+/// backs off. A failed job does not stop the later jobs, because deleting is what makes room.
 /// </remarks>
 internal sealed class ArchiveUpkeep : IDisposable
 {
@@ -49,7 +50,7 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     public BaseJudge Judge { get; }
 
-    /// <summary>Any thread.</summary>
+    /// <summary>The number of failed rounds. Any thread.</summary>
     public long Failures => Volatile.Read(ref _failures);
 
     /// <summary>Why the last round failed. Any thread.</summary>
@@ -130,7 +131,8 @@ internal sealed class ArchiveUpkeep : IDisposable
         _listedAt = _platform.Node.Now;
         using var reader = new ArchiveReader(_platform.Store, _writer.History, _platform.Keys(), _cleaner.KeptUpTo);
         yield return TimeSpan.Zero;
-        // This may be a bare mount point. The writer decides how long to wait for the mount.
+        // An empty archive may be a directory that is not mounted yet. The writer decides how long to wait for the
+        // mount.
         if (reader.Catalog.LastNumber == 0)
         {
             _writer.OnObjectsMissing();
@@ -145,19 +147,23 @@ internal sealed class ArchiveUpkeep : IDisposable
                 yield return steps.Current;
         }
 
-        // If the newest base needs the damaged segment, the next round begins at once.
+        // Merging has found a damaged segment. If the newest base needs it, the next round begins at once, to write a
+        // new base.
         if (_merger.LastDamaged > damaged && reader.Catalog.Bases is [.., var newest])
             Judge.OnDamageAfter(newest, isNeeded: newest.Resume <= _merger.LastDamaged);
     }
 
-    /// <summary>Each job comes with its pause for a full store. One without a pause deletes.</summary>
+    /// <summary>
+    /// The jobs of one round, each with its backoff for a full archive store. Jobs that delete have no backoff.
+    /// </summary>
     private IEnumerable<(IEnumerable<TimeSpan> Steps, FullStoreBackoff? Backoff)> Jobs(
         ArchiveReader reader,
         SegmentEnd end
     )
     {
         var writesBase = Judge.IsBaseDue(reader, end.Header) && !IsBackingOff(_baseBackoff);
-        // A base would wait in vain for the changes before it, and keep the deletions waiting.
+        // Skip the base while the writer fails: it would wait in vain for earlier changes to be archived, and delay the
+        // deletions.
         if (writesBase && _writer.State.Problem is { } problem)
             _roundProblem = problem;
         else if (writesBase)
@@ -187,7 +193,7 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     private bool IsBackingOff(FullStoreBackoff job) => job.ProblemAt(_platform.Node.Now) is not null;
 
-    /// <summary>False at the end of a job, and after its failure.</summary>
+    /// <summary>Does one step of a job. False if the job has ended or failed.</summary>
     private bool TryStep(IEnumerator<TimeSpan> steps, FullStoreBackoff? backoff)
     {
         try
@@ -196,7 +202,7 @@ internal sealed class ArchiveUpkeep : IDisposable
         }
         catch (StorageException refused) when (refused.Failure == StorageFailure.PermissionDenied && backoff is null)
         {
-            // A store may keep its objects on purpose.
+            // A refused deletion is no failure: a store may keep its objects on purpose.
             _bases.Unfinished.Clear();
             _cleaner.OnRefused();
             _platform.OnEvent(ArchiveEvent.DeletionRefused, refused.Message);

@@ -5,18 +5,19 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Appends the member's changes to the archive, as numbered segments. One thread, which the store may hold up for any
-/// time. Each step does one thing, chosen by three states: the member's <see cref="Duty"/>, the
+/// Appends the member's changes to the archive, as numbered segments. One thread, which the archive store may block for
+/// any time. Each step does one thing, chosen by three states: the member's <see cref="Duty"/>, the
 /// <see cref="ChainState"/> of the archive, and the <see cref="FeedState"/> between the two.
 /// </summary>
 /// <remarks>
-/// AR-3: within a span, no change is missing. If the next change is not in the queue, a new span begins, which needs a
-///   base of its own.
+/// AR-3: within a span, no change is missing. If the next change is not in the queue, a new span begins, which needs
+///   its own base.
 /// </remarks>
 internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, ulong history) : IDisposable
 {
     /// <summary>
-    /// Each takes seconds. A large change that still does not fit would keep all later ones from the archive.
+    /// After this many out-of-memory failures, which take seconds each, a large change is skipped. Otherwise it would
+    /// block all later changes.
     /// </summary>
     private const int MemoryFailuresMax = 5;
 
@@ -28,14 +29,17 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     private readonly ByteWriter _body = new();
     private volatile bool _hasLostObjects;
 
-    /// <summary>The archive ends with a change of a copy. That is final for this writer.</summary>
+    /// <summary>
+    /// True once the archive was found to end with a change by a clone of this cluster. This writer then never writes
+    /// again.
+    /// </summary>
     private bool _differs;
     private int _memoryFailures;
     private Instant _segmentDue = new(long.MinValue);
     private Instant _retryDue = new(long.MinValue);
     private volatile WriterState _state = new() { BehindSince = feed.WallTime };
 
-    /// <summary>Any thread.</summary>
+    /// <summary>What other threads may read of this writer.</summary>
     public WriterState State => _state;
 
     public ulong History => history;
@@ -51,7 +55,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         }
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {
-            // A store that fails may also have hidden its objects.
+            // Find the archive's end again: a failing store may also have hidden its objects.
             if (failed is StorageException { Failure: StorageFailure.NotFound } || _chain.End is null)
                 _chain.DoubtEnd();
             OnFailure(failed.Message);
@@ -66,7 +70,10 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         _retryDue = Now;
     }
 
-    /// <summary>Objects have gone, so the segments and the history's own object may have, too. Any thread.</summary>
+    /// <summary>
+    /// Makes the writer check the segments and the history's own object again, because other objects have vanished. Any
+    /// thread.
+    /// </summary>
     public void OnObjectsMissing() => _hasLostObjects = true;
 
     public void OnFailure(string problem)
@@ -121,8 +128,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
 
         var end = _chain.End?.Header.End;
         var feedState = _cursor.Compare(end);
-        // After a start without an archive, a member cannot tell where its last change was. With the same revision, no
-        // key can be missing.
+        // After a run without an archive, a member does not know the index of its last change. If its revision equals
+        // the archive's, no key can be missing, so the gap is not certain.
         var isUnsure =
             feedState == FeedState.Gap
             && _cursor.Head.Last is { Fingerprint: 0 } last
@@ -137,7 +144,9 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         return (duty, isUnsure && duty is Duty.Watching or Duty.Barred ? FeedState.Behind : feedState);
     }
 
-    /// <summary>Before a call of the store that may never return.</summary>
+    /// <summary>
+    /// Updates <see cref="State"/>. It runs before any call to the archive store, which may never return.
+    /// </summary>
     private void Publish(Duty duty, bool writes, FeedState feedState)
     {
         var state = _state;
@@ -150,7 +159,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             FeedState.Archived or FeedState.Behind when state.Problem is null && !(writes && mustFindEnd) => null,
             _ => state.BehindSince ?? (DateTime?)feed.WallTime,
         };
-        // What was just another member's work is not this member's lag.
+        // A member that has just taken over the writing counts its lag from now: earlier changes were another member's
+        // work.
         if (writes && mustFindEnd && _chain.HasListed && state.Problem is null && !state.HasDuty)
             behindSince = feed.WallTime;
         var isSameSpan = state.IsWriter && state.End?.Header.Span == end?.Header.Span;
@@ -159,7 +169,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             HasDuty = writes,
             IsWriter = isWriter,
             End = end,
-            // With an outdated end, it would keep archived changes.
+            // Not while the archive's end is unknown: the queue would keep changes that are already archived.
             KeepsOldest = writes && !mustFindEnd && feedState != FeedState.Gap,
             ArchivedUpTo =
                 feedState == FeedState.Archived ? _cursor.Head.Applied : end?.Header.End.Index ?? LogIndex.Zero,
@@ -224,8 +234,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             );
         }
 
-        // A leader that was replaced sees the same as a copy does. But only a copy can still commit an entry in the
-        // place of an archived one.
+        // A leader whose log is shorter than the archive is either deposed or a clone. Propose a branch that counts
+        // only up to the archived index: only a clone can still commit an entry there.
         if (feedState != FeedState.Behind || !status.IsLeader)
             return;
         var archived = _chain.End!.Header.End.Index;
@@ -261,15 +271,16 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         }
     }
 
-    /// <summary>Also fills the body. Null if no segment is due.</summary>
+    /// <summary>Fills the body of the next segment, and returns its header. Null if no segment is due.</summary>
     private FrameHeader? NextHeader(Duty duty, FeedState feedState, bool changesKey)
     {
         var last = _chain.End?.Header;
         var beginsEncryption = changesKey && last!.KeyId == 0;
-        // After a gap, the span begins at the newest change, because its base will not be older.
+        // After a gap, the new span begins at the newest change, because the span's base will not be older.
         if (feedState == FeedState.Gap || beginsEncryption)
             return duty == Duty.Stopping ? null : _chain.FirstOfSpan(beginsEncryption ? last!.End : feed.Head.Last);
-        // The newest segment is never deleted, and writers need its key. So an idle cluster adds an empty one.
+        // After a key rotation, an idle cluster adds an empty segment: the newest segment is never deleted, and writers
+        // need its key.
         if (changesKey && feedState == FeedState.Archived)
             return last! with { Number = last.Number + 1, After = last.End.Index };
         var isDue = duty == Duty.Stopping || Now >= _segmentDue || _cursor.HasWaiting(_options.ObjectBytes);

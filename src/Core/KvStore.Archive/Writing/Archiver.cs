@@ -3,16 +3,19 @@ using System.Threading;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A member's part in its cluster's archive. It has three jobs, which each need a thread of their own because the store
-/// or the disk may hang. The composition root calls each job's step, and waits for the returned time before it calls it
-/// again.
+/// A member's part in its cluster's archive. It has three jobs (queue, writing, upkeep), each on its own thread because
+/// the archive store or the disk may hang. The composition root calls each job's step in a loop, and waits for the
+/// returned time in between.
 /// </summary>
 public sealed class Archiver : IDisposable
 {
-    /// <summary>An upload that takes longer may be the start of an outage.</summary>
+    /// <summary>An upload that takes longer than this may be the start of an outage.</summary>
     private static readonly TimeSpan _usualUploadMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>With the default interval, an archive that works has each change sooner.</summary>
+    /// <summary>
+    /// The queue's files are synced once the archive lags by more than this. With the default interval, a working
+    /// archive lags less.
+    /// </summary>
     private static readonly TimeSpan _unsyncedMax = TimeSpan.FromSeconds(1.5);
 
     private readonly ArchivePlatform _platform;
@@ -21,7 +24,9 @@ public sealed class Archiver : IDisposable
     private string? _queueProblem;
     private long _queueFailures;
 
-    /// <summary>The upkeep's thread only. It may still be that of the history before.</summary>
+    /// <summary>
+    /// The upkeep that its thread is running, which may still be that of the previous history. That thread only.
+    /// </summary>
     private ArchiveUpkeep _upkeep;
 
     public Archiver(ArchivePlatform platform, ChangeFeed feed)
@@ -32,7 +37,7 @@ public sealed class Archiver : IDisposable
         _upkeep = _jobs.Upkeep;
     }
 
-    /// <summary>Any thread, also while a job hangs.</summary>
+    /// <summary>The archive's current status. Any thread, even while a job hangs.</summary>
     public ArchiveHealth Health
     {
         get
@@ -72,7 +77,9 @@ public sealed class Archiver : IDisposable
     /// <summary>True unless the archive is known to have all that this member has applied. Any thread.</summary>
     public bool HasUnarchivedChanges => _feed.Head.Last.Index > _jobs.Writer.State.ArchivedUpTo;
 
-    /// <summary>Also call this as soon as possible after <see cref="ChangeFeed.WakeQueue"/>.</summary>
+    /// <summary>
+    /// Moves queued changes to disk. Also call this as soon as possible after <see cref="ChangeFeed.WakeQueue"/>.
+    /// </summary>
     public TimeSpan StepQueue()
     {
         var before = _feed.Queue.View.Head.Last;
@@ -86,13 +93,13 @@ public sealed class Archiver : IDisposable
             _platform.OnEvent(ArchiveEvent.Failed, problem);
         }
 
-        // The writer's own pause comes on top of this one.
+        // Poll faster while changes arrive, because the writer's poll interval adds to this delay.
         return _feed.Queue.View.Head.Last == before ? _feed.Options.PollInterval : _feed.Options.PollInterval / 2;
     }
 
     /// <summary>
-    /// On the thread of <see cref="StepQueue"/>, when the member applies no more: makes the changes durable that are
-    /// not archived.
+    /// Makes the unarchived changes durable. Call it on the thread of <see cref="StepQueue"/>, after the member has
+    /// stopped applying.
     /// </summary>
     public void FinishQueue() => _feed.StepQueue(QueueNeeds() with { Syncs = HasUnarchivedChanges, IsLastStep = true });
 
@@ -114,8 +121,8 @@ public sealed class Archiver : IDisposable
     }
 
     /// <summary>
-    /// On the thread of <see cref="StepWriting"/>, after <see cref="FinishQueue"/>: writes what is left, until a
-    /// failure.
+    /// Uploads the remaining changes, until the first failure. Call it on the thread of <see cref="StepWriting"/>,
+    /// after <see cref="FinishQueue"/>.
     /// </summary>
     public void FinishWriting()
     {
@@ -125,14 +132,14 @@ public sealed class Archiver : IDisposable
     }
 
     /// <summary>
-    /// On the job's thread, after an exception that its step does not expect. The job goes on after a pause.
+    /// Call this on the job's thread after an unexpected exception from its step. The job goes on after a backoff.
     /// </summary>
     public void OnWritingFailed(string problem) => _jobs.Writer.OnFailure(problem);
 
     /// <inheritdoc cref="OnWritingFailed"/>
     public void OnUpkeepFailed(string problem) => _upkeep.OnFailure(problem);
 
-    /// <summary>Only when all jobs have ended.</summary>
+    /// <summary>Call this only when all jobs have ended.</summary>
     public void Dispose()
     {
         _upkeep.Dispose();
@@ -144,7 +151,7 @@ public sealed class Archiver : IDisposable
     {
         var queue = _feed.Queue.View;
         var since = state.BehindSince ?? (_feed.Head.Last.Index > queue.Head.Last.Index ? queue.HeadTime : now);
-        // A follower has not looked since its last check.
+        // A follower learns of the archive's progress only at its checks, so one check interval does not count as lag.
         return now - since - (state.HasDuty ? TimeSpan.Zero : _feed.Options.CheckInterval);
     }
 
@@ -168,7 +175,8 @@ public sealed class Archiver : IDisposable
         var history = _feed.History;
         if (history == old.History)
             return;
-        // The changes between the copy's first and the new history's base are in neither history.
+        // A branch counts as a gap: the changes between the clone's first change and the new history's base are in
+        // neither history.
         var health = Health;
         var isBranch = old.History != 0 && old.State.Problem is not null;
         _jobs = JobsFor(history, health.Failures - Volatile.Read(ref _queueFailures), health.Gaps + (isBranch ? 1 : 0));
@@ -191,14 +199,14 @@ public sealed class Archiver : IDisposable
             ? $"the archive's last change has the time {ArchiveTimes.Text(end!.Header.Time)}, which is in the future: a member's clock is or was wrong"
             : null;
 
-    /// <summary>The jobs for one history, and what was counted for earlier ones.</summary>
+    /// <summary>The jobs for one history, and the counts of failures and gaps from earlier histories.</summary>
     private sealed record Jobs(ArchiveWriter Writer, ArchiveUpkeep Upkeep, long Failures, long Gaps);
 }
 
 /// <summary>The archive as one member sees it.</summary>
 public sealed record ArchiveHealth
 {
-    /// <summary>Zero until the cluster has chosen it.</summary>
+    /// <summary>The ID of the archive's history; zero until the cluster has chosen it.</summary>
     public required ulong History { get; init; }
 
     public required bool IsWriter { get; init; }
@@ -214,7 +222,10 @@ public sealed record ArchiveHealth
     /// <summary>The disk space of the changes that this member does not know to be archived.</summary>
     public required long WaitingBytes { get; init; }
 
-    /// <summary>How long this member could keep changes from now on, at their present rate. At most a month.</summary>
+    /// <summary>
+    /// How long this member's queue would last in an outage from now on, at the present rate of changes. At most a
+    /// month.
+    /// </summary>
     public required TimeSpan TimeLeft { get; init; }
 
     /// <summary>Failed attempts since the member's start.</summary>

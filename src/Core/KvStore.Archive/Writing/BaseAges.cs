@@ -2,18 +2,20 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Tells how old bases are, even if the date has jumped ahead. The upkeep's thread only.</summary>
+/// <summary>Tells how old bases are, even if the wall clock has jumped ahead. The upkeep's thread only.</summary>
 /// <remarks>
-/// A cluster with changes writes bases at known intervals. A longer time between two bases, or since the newest, is
-/// either a pause in the changes or a wrong clock. Such a time does not count. The time for which this member has seen
-/// a base always counts: it is measured without the date. So a wrong clock costs at most one interval of the retention,
-/// and a pause can only keep a base longer.
+/// A cluster with changes writes bases at known intervals. A longer time between two bases, or since the newest, means
+/// an idle cluster or a wrong clock, and does not count. The time for which this member has seen a base always counts,
+/// because it is measured on the monotonic clock. So a wrong clock costs at most one interval of the retention, and
+/// idleness only keeps a base longer.
 /// </remarks>
 internal sealed class BaseAges(ArchiveOptions options)
 {
     private Dictionary<string, Instant> _firstSeen = [];
 
-    /// <summary>The place of the newest base that is certainly as old as the age, or -1.</summary>
+    /// <summary>
+    /// The position in the list of the newest base that is certainly at least <paramref name="age"/> old, or -1.
+    /// </summary>
     public int LastOlderThan(TimeSpan age, List<ListedBase> bases, DateTime date, Instant now)
     {
         var before = _firstSeen;

@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Encodes a store that no longer changes as the objects of a base. No cursor of the store stays open between two of
-/// them.
+/// Encodes a frozen copy of the member's store as the objects of a base. No cursor of the store stays open between two
+/// objects.
 /// </summary>
 internal sealed class BaseFrames
 {
@@ -14,7 +14,7 @@ internal sealed class BaseFrames
     private readonly ByteWriter _body;
     private readonly int _partBytes;
 
-    /// <summary>The table that is being read: first the versions of keys, then the records.</summary>
+    /// <summary>The table that is being read. None stands for the versions of keys, which come first.</summary>
     private RecordTable _table = RecordTable.None;
     private byte[]? _from;
     private Revision _last = new(1);
@@ -23,7 +23,8 @@ internal sealed class BaseFrames
         (_store, _body, _partBytes) = (store, body, partBytes);
 
     /// <summary>
-    /// The parts, and then the base itself, whose header lacks only the revision. Each frame is valid until the next.
+    /// Yields the parts, and then the manifest, which gets <paramref name="header"/> with the revision filled in. Each
+    /// frame is valid until the next.
     /// </summary>
     public static IEnumerable<ArchiveFrame> Of(
         IOrderedStore store,
@@ -58,7 +59,8 @@ internal sealed class BaseFrames
             yield return part;
         }
 
-        // A store is never below its compacted revision, even if no version of that is left (M8).
+        // A store's revision is never below its compacted revision, even if no key version of that revision is left
+        // (M8).
         header = header with
         {
             End = header.End with { Revision = compacted > frames._last ? compacted : frames._last },
@@ -84,7 +86,7 @@ internal sealed class BaseFrames
         return _body.WrittenCount > 0;
     }
 
-    /// <summary>False if the part became full first.</summary>
+    /// <summary>Copies the rest of the current table into the part. False if the part became full first.</summary>
     private bool CopyTable()
     {
         var prefix = _table == RecordTable.None ? StoredRevisions.Prefix : ArchivedRecord.PrefixOf(_table);

@@ -6,8 +6,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Writes a base: a copy of the member's store, in parts, and then the object that names the parts. The upkeep's thread
-/// only.
+/// Writes a base: a copy of the member's store, in parts, and then the manifest that names the parts. The upkeep's
+/// thread only.
 /// </summary>
 /// <remarks>
 /// AR-4: a base is written only when its span has every change up to it. Its position is read from the copy itself.
@@ -24,12 +24,13 @@ internal sealed class BaseWriter(
     private readonly List<StoreCopy> _unreturned = [];
 
     /// <summary>
-    /// The parts of the last attempt, unless a base may name them. They are for the caller to delete.
+    /// The parts of a failed upload, for the caller to delete. Parts that a manifest may name are left out.
     /// </summary>
     public List<string> Unfinished { get; } = [];
 
     /// <summary>
-    /// Yields the pauses between its steps. Reports the span of the base, unless that span ends first.
+    /// Writes one base, yielding the waits between its steps. Passes the base's span to <paramref name="onWritten"/>,
+    /// or gives up if that span ends first.
     /// </summary>
     public IEnumerable<TimeSpan> Run(SegmentEnd end, Action<long> onWritten)
     {
@@ -80,7 +81,10 @@ internal sealed class BaseWriter(
         }
     }
 
-    /// <summary>Call this at each step: the member's lane may have been full.</summary>
+    /// <summary>
+    /// Hands used copies of the store back to the member. Call this at each step, because the member's lane may have
+    /// been full.
+    /// </summary>
     public void ReturnCopies() =>
         _unreturned.RemoveAll(copy => platform.Node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)));
 
@@ -92,7 +96,8 @@ internal sealed class BaseWriter(
         {
             var began = platform.Node.Now;
             var isLast = frame.Header.Kind == FrameKind.Base;
-            // Another member deletes the parts of an upload that has added none for the whole grace (AR-2).
+            // Give up after half the grace period without a new part: after all of it, another member deletes the
+            // upload's parts (AR-2).
             var deadline = (lastBegan ?? began) + (_options.DeletionGrace / 2);
             if (isLast)
                 Unfinished.RemoveRange(earlier, Unfinished.Count - earlier);

@@ -5,24 +5,29 @@ using KvStore.Protocol.Commands;
 
 namespace KvStore.Archive;
 
-/// <summary>Leaves a history to a copy of the cluster that has written to it. The writer's thread only.</summary>
+/// <summary>
+/// If a clone of this cluster has written into our archive folder, moves this cluster to a new folder (a branch). The
+/// writer's thread only.
+/// </summary>
 /// <remarks>
-/// AR-7: if the archive ends with a change of a copy, nothing more is written to that history. The leader proposes a
-///   new ID, so that all members go on in the same new folder, each with a new writer. A follower that has missed it
+/// AR-7: if the archive ends with a clone's change, nothing more is written to that history. The leader proposes a new
+///   ID, so that all members go on in the same new folder, each with a new writer. A follower that has missed the ID
 ///   asks for it.
 /// </remarks>
 internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong history)
 {
     private ulong _id;
 
-    /// <summary>The end of the log when the leader last changed.</summary>
+    /// <summary>The last log index when the leader last changed.</summary>
     private LogIndex _inherited;
     private Instant _questionDue = new(long.MinValue);
 
     public void OnNewLeader(NodeStatus status) => _inherited = status.LastIndex;
 
-    /// <param name="status">The member's. Only a leader proposes.</param>
-    /// <param name="indexMax">Unless it is zero, the proposal counts only as an entry up to this one.</param>
+    /// <summary>
+    /// Proposes a new branch if this member leads. Unless <paramref name="indexMax"/> is zero, the proposal counts only
+    /// if its log index is at most that.
+    /// </summary>
     public void Propose(NodeStatus status, LogIndex indexMax)
     {
         if (!LeadsThisHistory(status))
@@ -33,7 +38,8 @@ internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong 
     }
 
     /// <summary>
-    /// A follower with an older release has ignored the branch. Repeating the ID changes nothing for the other members.
+    /// A follower asks for the branch's ID, which it missed while it ran an older release, and the leader answers by
+    /// proposing the ID again. That changes nothing for the other members.
     /// </summary>
     public void Share(NodeStatus status, bool differs)
     {
@@ -50,7 +56,9 @@ internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong 
         Propose(id: 0, LogIndex.Zero);
     }
 
-    /// <summary>An entry that is not applied yet may have begun a branch already.</summary>
+    /// <summary>
+    /// True if this member leads, and has applied all entries of earlier leaders without finding a branch in them.
+    /// </summary>
     private bool LeadsThisHistory(NodeStatus status) =>
         status.IsLeader && feed.Head.Applied >= _inherited && feed.History == history;
 

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Keeps one job of the upkeep from a store that had no room for it. The pause doubles, because each attempt fills the
-/// store for a moment.
+/// Delays a job of the upkeep after it found the archive store full. The backoff doubles, because each attempt fills
+/// the store for a moment.
 /// </summary>
 internal sealed class FullStoreBackoff(ArchiveOptions options, string what)
 {
@@ -12,7 +12,7 @@ internal sealed class FullStoreBackoff(ArchiveOptions options, string what)
     private TimeSpan _length;
     private string? _problem;
 
-    /// <summary>Null unless the job pauses.</summary>
+    /// <summary>Why the job is backing off; null if it may run.</summary>
     public string? ProblemAt(Instant now) => now < _until ? _problem : null;
 
     public string Begin(Instant now, string cause)

@@ -4,22 +4,23 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Finds the end of a history's segments, and adds to it. The writer's thread only, which the store may hold up for any
-/// time.
+/// Finds the last segment of a history, and appends new ones. The writer's thread only, which the archive store may
+/// block for any time.
 /// </summary>
 /// <remarks>
 /// <code>
-///            FindEnd            Probe           Seal
+///           FindEnd           Probe           Seal
 ///   Unknown ─────► Unprobed ──────► Ready ◄───────► Unanswered
 ///      ▲                              │     Upload       │
 ///      └──── new leader, objects gone ┴── number lost ───┘
 /// </code>
-/// AR-1: a segment is created only if its number is free, and names the hash of the one before it. So there is one
-///   chain, however many members believe that they write. A member that loses a number goes on from the winner's
-///   segment, because all apply the same results.
-/// AR-2: a number is free again when its segment is deleted, but only after <see cref="ArchiveOptions.DeletionGrace"/>.
-///   So a writer trusts its idea of the end for half of that time, and then lists the segments again, even if its
-///   uploads succeed: the store may have been exchanged, as by a late mount. The newest segment is never deleted.
+/// <para>AR-1: a segment is created only if its number is free, and names the hash of its predecessor. So there is one
+/// chain, however many members believe that they are the writer. A member that loses the race for a number goes on from
+/// the winner's segment, because all apply the same results.</para>
+/// <para>AR-2: a number is free again when its segment is deleted, but only after
+/// <see cref="ArchiveOptions.DeletionGrace"/>. So a writer trusts the known end for half of that time, and then lists
+/// the segments again, even if its uploads succeed: a late mount may have replaced the store. The newest segment is
+/// never deleted.</para>
 /// </remarks>
 internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ulong history) : IDisposable
 {
@@ -30,12 +31,12 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     private Instant? _missingSince;
 
     /// <summary>
-    /// The archive was begun in a directory that a mount may still cover. So each upload first reads the segment that
-    /// it follows.
+    /// True if the archive was begun in an empty directory, which a late mount may still hide. Each upload then first
+    /// checks that the previous segment is still there.
     /// </summary>
     private bool _mayBeCovered;
 
-    /// <summary>The same bytes are sent until there is an answer.</summary>
+    /// <summary>The segment being uploaded. Retries send the same bytes until the store answers.</summary>
     private ArchiveFrame? _unanswered;
 
     public ChainState State =>
@@ -44,9 +45,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         : _unanswered is null ? ChainState.Ready
         : ChainState.Unanswered;
 
-    /// <summary>
-    /// The last segment that is known. Null before the first look, and if there is none that can be read.
-    /// </summary>
+    /// <summary>The last known segment. Null before the first listing, and if none can be read.</summary>
     public SegmentEnd? End { get; private set; }
 
     public long LastNumber { get; private set; }
@@ -59,7 +58,10 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
 
     private Instant Now => platform.Node.Now;
 
-    /// <summary>Another member may have written meanwhile.</summary>
+    /// <summary>
+    /// Drops the pending upload. A new leader must find the end again, because another member may have written
+    /// meanwhile.
+    /// </summary>
     public void OnNewLeader(bool isSelf)
     {
         _unanswered = null;
@@ -68,14 +70,18 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
 
     public void DoubtEnd() => _mustFindEnd = true;
 
-    /// <summary>The history's own object may have gone, too.</summary>
+    /// <summary>
+    /// Forces a new listing and a new probe, because the history's own object may have vanished, too.
+    /// </summary>
     public void OnObjectsGone()
     {
         _mustFindEnd = true;
         IsProbed = false;
     }
 
-    /// <summary>Finds the last segment. False if it is the one that the last look or upload knew.</summary>
+    /// <summary>
+    /// Finds the last segment. False if the archive has not advanced since the last listing or upload.
+    /// </summary>
     public bool FindEnd()
     {
         var started = Now;
@@ -96,7 +102,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
             LastNumber = found.Last;
         }
         AwaitMount();
-        // Another member may have begun the archive between the two listings.
+        // List again if another member has begun the archive between the two listings above.
         _mustFindEnd =
             found is null
             && LastNumber > 0
@@ -107,7 +113,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         return !hadListed || LastNumber != before;
     }
 
-    /// <summary>Creates the history's own object, and makes sure that the store refuses to create it again.</summary>
+    /// <summary>
+    /// Creates the object that describes the history, and checks that the store refuses to overwrite it.
+    /// </summary>
     public void Probe()
     {
         var body = new ByteWriter();
@@ -118,7 +126,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
             History = history,
             Time = feed.WallTime,
         };
-        // It has nothing secret, and must stay readable when its key is long gone.
+        // Not encrypted: the object has nothing secret, and must stay readable after old keys are gone.
         var frame = _codec.Seal(
             ArchiveNames.OfHistory(history),
             header,
@@ -137,7 +145,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         IsProbed = true;
     }
 
-    /// <summary>A span begins with an empty segment.</summary>
+    /// <summary>The header of the empty segment that begins a new span.</summary>
     public FrameHeader FirstOfSpan(ChangePoint last) =>
         new()
         {
@@ -190,7 +198,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
             return UploadResult.Lost;
         }
 
-        // An earlier attempt, or a repetition on the way, may have created it.
+        // If the segment exists with the same bytes, an earlier attempt or a retry on the way has created it.
         var isOurs =
             platform.Store.TryCreate(segment.Source, segment.Bytes)
             || segment.Bytes.Span.SequenceEqual(platform.Store.Read(segment.Source));
@@ -223,7 +231,8 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     public void Dispose() => _codec.Dispose();
 
     /// <summary>
-    /// A full store may refuse before it looks at the name. That must not keep this member from deleting old objects.
+    /// Treats "no space" as "exists" if the archive has segments: a full store may refuse before it checks the name,
+    /// and that must not keep this member from deleting old objects.
     /// </summary>
     private bool TryCreate(ArchiveFrame frame)
     {
@@ -238,7 +247,8 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     }
 
     /// <summary>
-    /// An empty mount point looks like a new archive. Changes written there would be hidden by the mount.
+    /// Throws until the mount timeout if a known archive is empty. A mount point without its mount looks like a new
+    /// archive, and the mount would hide changes written there.
     /// </summary>
     private void AwaitMount()
     {
@@ -293,8 +303,8 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
                 listed.First,
                 listed.Last
             )[0];
-            // A member with a wrong key file would add objects that the operator cannot read, and one without would add
-            // secrets in clear.
+            // Require the last segment's key. With a wrong key file this member would add objects that the operator
+            // cannot read, and with none it would add unencrypted secrets.
             if (segment.Header.KeyId != 0)
                 platform.Keys().Find(listed.Name, segment.Header.KeyId);
             return SegmentEnd.Of(segment);
@@ -309,14 +319,14 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
 
 internal enum ChainState
 {
-    /// <summary>The end must be looked for.</summary>
+    /// <summary>The last segment must be found by a listing.</summary>
     Unknown,
 
-    /// <summary>The end is known, but not whether the store keeps its promises.</summary>
+    /// <summary>The last segment is known, but not yet whether the store refuses to overwrite objects.</summary>
     Unprobed,
     Ready,
 
-    /// <summary>The next segment is sealed, and may have been created.</summary>
+    /// <summary>The next segment is encoded, and its upload may or may not have succeeded.</summary>
     Unanswered,
 }
 
@@ -328,11 +338,13 @@ internal enum UploadResult
     /// <summary>Another member has created a segment with this number.</summary>
     Lost,
 
-    /// <summary>It took so long that the number may have been free because its segment was deleted (AR-2).</summary>
+    /// <summary>
+    /// The upload took so long that its number may have been free only because an older segment was deleted (AR-2).
+    /// </summary>
     Late,
 }
 
-/// <summary>A segment without its body.</summary>
+/// <summary>The name, header and hash of the archive's last segment.</summary>
 internal sealed record SegmentEnd(string Name, FrameHeader Header, FrameHash Hash)
 {
     public static SegmentEnd Of(ArchiveFrame segment) => new(segment.Source, segment.Header, segment.Hash);

@@ -3,12 +3,12 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Joins segments into merged objects, byte for byte. So their times and hashes stay, and no key is needed. The
+/// Concatenates segments into merged objects, byte for byte, so their times and hashes stay, and no key is needed. The
 /// upkeep's thread only.
 /// </summary>
 /// <remarks>
-/// AR-5: a segment is merged only if the next one follows it. A writer that was held up may have created a deleted
-///   number again (AR-2), and such a segment has no successor.
+/// AR-5: a segment is merged only if the next one follows it. A delayed writer may have created a deleted number again
+///   (AR-2), and such a segment has no successor.
 /// </remarks>
 internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions options, ByteWriter joined)
 {
@@ -24,7 +24,7 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     {
         joined.Clear(2 * options.ObjectBytes);
         _created.Clear();
-        // In a store that is nearly full, the segments of the last portion must go first.
+        // While the store is nearly full, merge no more until the segments of the last run are deleted.
         if (
             _objectsMax != int.MaxValue
             && catalog.Covered.Exists(pair => !catalog.WithdrawnMerges.ContainsKey(pair.By.Name))
@@ -60,14 +60,14 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     }
 
     /// <summary>
-    /// The last run has filled the store. Deletes what it has merged, unless another member may already count on it
-    /// (AR-8). Later runs take half as much, until they have merged all.
+    /// Call this when the last run has filled the store. Deletes the objects that it merged, unless another member may
+    /// already rely on them (AR-8). Later runs merge half as many, until all is merged.
     /// </summary>
     public void GiveBack(ulong history)
     {
         _objectsMax = Math.Max(_created.Count / 2, 1);
-        // The newest first: segments before a merged object are taken for merged.
-        // Only once: an earlier release counts the grace of a segment from the first object in which it saw it.
+        // Delete the newest first, because segments before a merged object count as merged. Delete only a first
+        // attempt: an earlier release counts a segment's grace period from the first merged object that had it.
         while (
             _created is [.., (var name, var created, IsFirstAttempt: true)]
             && IsYoung(created)
@@ -97,7 +97,7 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
             }
 
             var names = segments.GetRange(first, count).ConvertAll(static listed => listed.Name);
-            // They were just listed, so another member has merged and deleted one that is missing.
+            // If a segment that was just listed is missing, another member has merged and deleted it.
             foreach (var content in platform.Store.ReadAll(names))
             {
                 var listed = segments[first++];
@@ -132,8 +132,8 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     }
 
     /// <summary>
-    /// A withdrawn name is not used again. The object then takes one more segment, or its segments wait for the next
-    /// run.
+    /// Uploads the joined segments. A name that is marked for deletion is never reused: the object then takes one more
+    /// segment, or its segments wait for the next run.
     /// </summary>
     private void Flush(ArchiveCatalog catalog, bool canGrow)
     {
@@ -143,7 +143,7 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
         var isWithdrawn = catalog.WithdrawnMerges.ContainsKey(name);
         if (isWithdrawn && canGrow)
             return;
-        // If it exists, another member has joined the same segments. It is read back before they are deleted.
+        // If the object exists, another member has merged the same segments. It is read back before they are deleted.
         var started = platform.Node.Now;
         if (!isWithdrawn && platform.Store.TryCreate(name, joined.WrittenMemory))
         {

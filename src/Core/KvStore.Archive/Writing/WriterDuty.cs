@@ -37,12 +37,13 @@ internal sealed class WriterDuty(ArchiveOptions options)
         return true;
     }
 
-    /// <param name="status">The member's.</param>
-    /// <param name="isBarred">Its data must not be passed on.</param>
-    /// <param name="lacksChanges">It knows the archive's end, and does not have the change after it.</param>
+    /// <summary>The member's current duty.</summary>
+    /// <param name="status">The member's status.</param>
+    /// <param name="isBarred">The member's data must not be archived.</param>
+    /// <param name="lacksChanges">The member knows the archive's end, but lacks the next change.</param>
     public Duty Of(NodeStatus status, bool isBarred, bool lacksChanges)
     {
-        // It has stood in with the changes that it had.
+        // A stand-in writer has uploaded all that it had, so it goes back to watching.
         if (_standsIn && lacksChanges && !_mayLeaveGap)
         {
             _standsIn = false;
@@ -60,7 +61,9 @@ internal sealed class WriterDuty(ArchiveOptions options)
 
     public void BeginStop() => _isStopping = true;
 
-    /// <summary>A member that has nothing to add need not look.</summary>
+    /// <summary>
+    /// True if a watching member should check the archive's progress now. One without unarchived changes need not.
+    /// </summary>
     public bool IsCheckDue(FeedState feed, bool hasListed, Instant now)
     {
         if (feed is FeedState.Archived or FeedState.Behind)
@@ -73,13 +76,11 @@ internal sealed class WriterDuty(ArchiveOptions options)
         return now >= _checkDue;
     }
 
-    /// <param name="findEnd">
-    /// Returns false if the archive has not advanced since the last look. A failure proves nothing of the other
-    /// members.
-    /// </param>
-    /// <param name="feed">What this member could add.</param>
-    /// <param name="leads">It is the leader.</param>
-    /// <param name="now">The time.</param>
+    /// <summary>
+    /// Checks the archive's progress, and decides whether this member stands in as the writer.
+    /// <paramref name="findEnd"/> returns false if the archive has not advanced. If it throws, counting starts over,
+    /// because that proves nothing about the other members.
+    /// </summary>
     public void Check(Func<bool> findEnd, FeedState feed, bool leads, Instant now)
     {
         var checks = _checksWithoutProgress;
@@ -91,7 +92,7 @@ internal sealed class WriterDuty(ArchiveOptions options)
         _mayLeaveGap = feed != FeedState.Continues;
     }
 
-    /// <summary>After an upload whose place in the chain is not certain.</summary>
+    /// <summary>Call this after an upload that another member won, or that was too slow to be trusted.</summary>
     public void OnDoubtfulUpload(bool isOurs)
     {
         _standsIn &= isOurs;
@@ -99,24 +100,28 @@ internal sealed class WriterDuty(ArchiveOptions options)
         _checkDue = null;
     }
 
-    /// <summary>Before the next gap, this member must wait for the others again.</summary>
+    /// <summary>
+    /// Call this after leaving a gap. Before the next gap, this member must wait for the other members again.
+    /// </summary>
     public void OnGap() => _mayLeaveGap = false;
 }
 
 internal enum Duty
 {
-    /// <summary>Looks now and then whether its changes have arrived.</summary>
+    /// <summary>The member only checks now and then that its changes are being archived.</summary>
     Watching,
 
     /// <summary>
-    /// Was removed, is suspected of corruption, or has other changes than the archive. It only watches.
+    /// The member must not write: it was removed, is suspected of corruption, or its changes differ from the archive's.
     /// </summary>
     Barred,
     Leading,
 
-    /// <summary>Writes, because the leader does not.</summary>
+    /// <summary>A follower that writes because the leader does not.</summary>
     StandingIn,
 
-    /// <summary>Writes what it has at once, even as a follower, but begins no span.</summary>
+    /// <summary>
+    /// The member is shutting down. It uploads what it has at once, even as a follower, but begins no new span.
+    /// </summary>
     Stopping,
 }

@@ -2,11 +2,12 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>What other threads may know of the writer. Immutable.</summary>
+/// <summary>The state of the archive's writer, as other threads see it. Immutable.</summary>
 internal sealed record WriterState
 {
     /// <summary>
-    /// True if this member should write. With <see cref="IsWriter"/>, it has also reached the archive.
+    /// True if this member should write the archive. <see cref="IsWriter"/> is true once it has also reached the
+    /// archive store.
     /// </summary>
     public bool HasDuty { get; init; }
 
@@ -17,13 +18,13 @@ internal sealed record WriterState
     /// <inheritdoc cref="QueueNeeds.KeepsOldest"/>
     public bool KeepsOldest { get; init; }
 
-    /// <summary>The span of <see cref="End"/> has every change up to this entry.</summary>
+    /// <summary>The archive's current span has every change up to this log index.</summary>
     public LogIndex ArchivedUpTo { get; init; }
 
     /// <summary>The time of the oldest change that is not known to be archived.</summary>
     public DateTime? BehindSince { get; init; }
 
-    /// <summary>Since when this member has been waiting for the span to have a base, if it has none.</summary>
+    /// <summary>When this member began to wait for the current span's first base, if the span has none.</summary>
     public DateTime SpanSince { get; init; }
 
     public string? Problem { get; init; }

@@ -13,8 +13,9 @@ internal static class FlippedBit
     private const uint Polynomial = 0x82F63B78;
 
     /// <summary>
-    /// A torn record has a random checksum, which matches one of its bits by chance: at this size once in 32,000 times.
-    /// The member would then refuse a sound log. So in larger records only the length and the checksum are searched.
+    /// The largest record in which every bit is tried. A torn record looks like a flipped bit by chance, at this size
+    /// once in 32,000 times, and the member would then refuse a healthy log. In larger records only the length and the
+    /// checksum are searched.
     /// </summary>
     private const int SearchedBytesMax = 16 << 10;
 
@@ -32,7 +33,8 @@ internal static class FlippedBit
         var room = Math.Min(reader.FileLength - start - RecordFrame.HeaderBytes, RecordFrame.PayloadBytesMax);
         if (room < 0)
             return null;
-        // The unused space of a segment is large, and reading it for each possible length would delay the start.
+        // Try no length far beyond the written bytes: reading a segment's unused space for each length would delay the
+        // start.
         room = Math.Min(room, lastWritten - start + SearchedBytesMax);
         var frame = RecordFrame.Read(reader.Bytes(start, RecordFrame.HeaderBytes));
         // A header that was never written needs no search.
@@ -56,8 +58,9 @@ internal static class FlippedBit
     }
 
     /// <summary>
-    /// A CRC is linear, so the difference that a flipped bit makes depends only on its distance from the end. For the
-    /// last bit it is the polynomial, and each bit before that takes one more step of the division.
+    /// Finds the byte whose flipped bit causes this difference in the checksum. A CRC is linear, so the difference
+    /// depends only on the bit's distance from the end: for the last bit it is the polynomial, and each earlier bit
+    /// takes one more step of the division.
     /// </summary>
     private static long? Search(uint difference, long from, long to)
     {

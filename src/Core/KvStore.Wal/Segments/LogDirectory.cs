@@ -88,7 +88,9 @@ internal sealed class LogDirectory
 
     public void Remove(SegmentName name) => _fileSystem.Delete(PathOf(name));
 
-    /// <summary>Makes the names durable: a segment found at the start may have been renamed without a sync.</summary>
+    /// <summary>
+    /// Syncs the directory, because a segment found at the start may have been renamed without a sync.
+    /// </summary>
     public void Sync() => _fileSystem.SyncDirectory(_path);
 }
 

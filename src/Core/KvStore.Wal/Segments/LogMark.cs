@@ -22,7 +22,6 @@ internal sealed record LogMark(LogIndex Index, Term Term, IReadOnlyList<(LogInde
 
     public int PayloadBytes => PrefixBytes + (Kept.Count * RunBytes);
 
-    /// <summary>Null unless the payload is a valid mark.</summary>
     public static LogMark? Read(ReadOnlySpan<byte> payload)
     {
         if (
@@ -45,7 +44,7 @@ internal sealed record LogMark(LogIndex Index, Term Term, IReadOnlyList<(LogInde
             : new LogMark(index, term, kept);
     }
 
-    /// <summary>Writes all but the type and the flag.</summary>
+    /// <summary>Writes the payload, except for the record type and the "empties the log" flag.</summary>
     public void Write(Span<byte> payload)
     {
         WritePair(payload[2..], (Index, Term));

@@ -15,8 +15,8 @@ internal sealed class RecordBuffer
     public const byte FormatVersion = 1;
 
     /// <summary>
-    /// Twice the amount that a log buffers before it writes (WalOptions.BufferBytesMax). Only a single large entry
-    /// needs a larger buffer.
+    /// The largest buffer that is kept for reuse: twice WalOptions.BufferBytesMax. Only a single large entry needs
+    /// more.
     /// </summary>
     private const int KeptBytesMax = 8 << 20;
 

@@ -28,7 +28,6 @@ internal sealed class SegmentReader
     /// </summary>
     public long NextOffset { get; set; }
 
-    /// <summary>The offset of the current record.</summary>
     public long CurrentOffset => _current;
 
     /// <summary>Everything before this offset was already synced when the current record was written.</summary>

@@ -95,7 +95,8 @@ internal readonly struct SegmentTail
     }
 
     /// <summary>
-    /// False if a torn write explains the byte as well: it is among the zeros at the end, or in a sector of zeros.
+    /// True if the byte at this offset was certainly written. False if a torn write could explain it: it is among the
+    /// zeros at the end, or in a sector of zeros.
     /// </summary>
     private static bool WasWritten(SegmentReader reader, long offset, long lastWritten)
     {

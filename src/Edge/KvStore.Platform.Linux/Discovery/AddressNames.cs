@@ -11,7 +11,7 @@ public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = Addres
 {
     private const string HostsFile = "/etc/hosts";
 
-    /// <summary>Uses the current name servers of this machine.</summary>
+    /// <summary>Finds the names of an address with this machine's current name servers.</summary>
     public static Task<IReadOnlyList<string>> FindHereAsync(IPAddress address, CancellationToken stop) =>
         new AddressNames(DnsServiceLookup.OfThisMachine()).FindAsync(address, stop);
 

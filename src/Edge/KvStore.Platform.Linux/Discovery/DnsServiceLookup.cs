@@ -104,7 +104,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
         CancellationToken cancellationToken
     )
     {
-        // Must be hard to guess, because anyone who knows it can send a false answer.
+        // The query ID must be hard to guess, because anyone who knows it can forge an answer.
         var id = (ushort)RandomNumberGenerator.GetInt32(ushort.MaxValue + 1);
         var question = DnsMessage.Ask(id, name);
         using var socket = new Socket(server.AddressFamily, SocketType.Dgram, ProtocolType.Udp);

@@ -2,12 +2,14 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>For files outside of a member's log and store, which are written with .NET's own types.</summary>
+/// <summary>
+/// Links, swaps and syncs the names of files outside a member's log and store, which are written with .NET's own types.
+/// </summary>
 public static class FileNames
 {
     /// <summary>
-    /// Gives a file a second name, unless that exists. File.Move checks first and then renames, which replaces a
-    /// rival's file.
+    /// Creates a hard link; false if the name exists. File.Move would check first and then rename, which can replace
+    /// another writer's file.
     /// </summary>
     /// <exception cref="StorageException">The link failed for another reason.</exception>
     public static bool TryLink(string file, string name)
@@ -18,9 +20,9 @@ public static class FileNames
         return error == Libc.ErrorExists ? false : throw StorageErrors.OfNumber(error, "link", name);
     }
 
-    /// <summary>Gives two files or directories each other's names, in one step, durably.</summary>
+    /// <summary>Swaps the names of two files or directories, atomically and durably.</summary>
     /// <exception cref="StorageException">
-    /// Nothing was changed. NFS and some other file systems cannot do this.
+    ///  Nothing was changed. NFS and some other file systems cannot do this.
     /// </exception>
     public static void Exchange(string one, string other)
     {
@@ -31,7 +33,10 @@ public static class FileNames
         Sync(other);
     }
 
-    /// <summary>Tries <see cref="Exchange"/> in a directory that the caller deletes if this fails.</summary>
+    /// <summary>
+    /// Tests whether the file system supports <see cref="Exchange"/>. If not, the caller must delete the directory,
+    /// which then has leftovers.
+    /// </summary>
     public static bool CanExchangeIn(string directory)
     {
         var one = Directory.CreateDirectory(directory + "/.one");
@@ -51,8 +56,8 @@ public static class FileNames
     }
 
     /// <summary>
-    /// "a link" or "a mount point", whose contents a rename does not move. Null for anything else, and for a missing
-    /// path.
+    /// Why renaming a path would not move its contents: it is "a link" or "a mount point". Null otherwise, and for a
+    /// missing path.
     /// </summary>
     public static string? Obstacle(string path)
     {

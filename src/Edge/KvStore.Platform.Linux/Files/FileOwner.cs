@@ -7,14 +7,14 @@ namespace KvStore.Platform.Linux;
 /// </summary>
 public readonly record struct FileOwner(uint User, uint Group)
 {
-    /// <summary>Follows links.</summary>
+    /// <summary>The owner of a file. Follows symbolic links.</summary>
     /// <exception cref="StorageException">There is no such file.</exception>
     public static FileOwner Of(string path) =>
         Libc.OwnerOf(path) is var (user, group)
             ? new FileOwner(user, group)
             : throw StorageErrors.OfLastCall("stat", path);
 
-    /// <summary>Does not follow a link.</summary>
+    /// <summary>Changes the owner of a path to this one. Does not follow a symbolic link.</summary>
     /// <exception cref="StorageException">This process may not do that.</exception>
     public void Give(string path)
     {
@@ -22,9 +22,9 @@ public readonly record struct FileOwner(uint User, uint Group)
             throw StorageErrors.OfLastCall("chown", path);
     }
 
-    /// <summary>Changes a directory that only root can enter, and all that is in it, durably.</summary>
+    /// <summary>Durably changes the owner of a directory that only root can enter, and of all its contents.</summary>
     /// <remarks>
-    /// The new owner may be able to put a link in its place. So this works through a descriptor, and gives the
+    /// The new owner might replace the directory with a link. So this works through a descriptor, and changes the
     /// directory itself last.
     /// </remarks>
     /// <exception cref="StorageException">
@@ -49,7 +49,7 @@ public readonly record struct FileOwner(uint User, uint Group)
         )
         {
             Give(path);
-            // This syncs the owner of a file, too.
+            // SyncDirectory also works on a file, and makes its new owner durable.
             new OsFileSystem().SyncDirectory(path);
         }
     }

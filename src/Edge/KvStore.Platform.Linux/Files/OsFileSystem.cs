@@ -171,8 +171,8 @@ public sealed class OsFileSystem : IFileSystem
     private static bool IsOpen(string directory) => (File.GetUnixFileMode(directory) & Others) != 0;
 
     /// <summary>
-    /// Only the owner may change a mode. On file systems such as CIFS, the mount decides owners and modes, even of new
-    /// files.
+    /// Changes a mode, and ignores a refusal: only the owner may change one, and on file systems such as CIFS the mount
+    /// decides owners and modes, even of new files.
     /// </summary>
     private static void TrySetMode(Action set)
     {
@@ -183,7 +183,7 @@ public sealed class OsFileSystem : IFileSystem
         catch (Exception refused)
             when (refused is UnauthorizedAccessException or IOException { HResult: Libc.ErrorNotSupported })
         {
-            // PrepareDataDirectory reports a directory that stays open.
+            // Keep the old mode. PrepareDataDirectory reports a directory that other users can still access.
         }
     }
 
@@ -220,7 +220,6 @@ public sealed class OsFileSystem : IFileSystem
     }
 }
 
-/// <summary>Translates errors of the operating system into a StorageException.</summary>
 internal static class StorageErrors
 {
     /// <summary>The error of the last C call.</summary>

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>Knows the forms in which editors, mail and other tools deliver a file.</summary>
+/// <summary>Recognises the encodings and containers in which editors, mail and other tools deliver a file.</summary>
 public static class SavedFiles
 {
     private const int TarMagicAt = 257;
@@ -24,8 +24,8 @@ public static class SavedFiles
     }
 
     /// <summary>
-    /// What a tool has made of the file and how to undo that, to follow the file's name in an error. Null if no such
-    /// tool is known.
+    /// If the file is compressed, encrypted or otherwise wrapped, says so and how to undo it, in words that follow the
+    /// file's name in an error. Otherwise null.
     /// </summary>
     public static string? PackingOf(ReadOnlySpan<byte> head) =>
         head switch

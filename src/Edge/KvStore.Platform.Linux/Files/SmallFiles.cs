@@ -13,9 +13,9 @@ public static class SmallFiles
         throwOnInvalidBytes: true
     );
 
-    /// <summary>A byte order mark stays in the text.</summary>
+    /// <summary>Reads a UTF-8 file. A byte order mark stays in the text.</summary>
     /// <exception cref="IOException">
-    /// The file cannot be read, is too long, or is not text in UTF-8. The message names it.
+    ///  The file cannot be read, is too long, or is not text in UTF-8. The message names it.
     /// </exception>
     public static string ReadText(string path, int bytesMax)
     {
@@ -26,10 +26,11 @@ public static class SmallFiles
     }
 
     /// <summary>
-    /// For a file that people carry around and only our programs read. It may have a byte order mark, and be in UTF-16.
+    /// Reads a file that users copy between machines and that only our programs read. It may have a byte order mark,
+    /// and be in UTF-16.
     /// </summary>
     /// <exception cref="IOException">
-    /// The file cannot be read, is too long, or is not text. The message names it.
+    ///  The file cannot be read, is too long, or is not text. The message names it.
     /// </exception>
     public static string ReadSavedText(string path, int bytesMax)
     {
@@ -57,7 +58,7 @@ public static class SmallFiles
                 FileAccess.Read,
                 FileShare.ReadWrite | FileShare.Delete
             );
-            // Pipes and devices have no length.
+            // Pipes and devices have no length, so their buffer gets the maximum size.
             var bytes = new byte[file.CanSeek && file.Length > 0 ? Math.Min(file.Length, bytesMax) + 1 : bytesMax + 1];
             var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
             return length <= bytesMax
@@ -80,11 +81,10 @@ public static class SmallFiles
         }
     }
 
-    /// <summary>Writes a file that nobody uses yet, and syncs its content. Its name is not durable yet.</summary>
-    /// <param name="path">The file. An old one is deleted first.</param>
-    /// <param name="content">Its bytes.</param>
-    /// <param name="mode">Its mode, whatever the umask is.</param>
-    /// <param name="owner">Null: the user of this process.</param>
+    /// <summary>
+    /// Writes a file that nobody uses yet, deleting an old one first, and syncs its content. Its name is not durable
+    /// yet. The mode ignores the umask; a null owner is this process's user.
+    /// </summary>
     public static void Create(string path, ReadOnlySpan<byte> content, UnixFileMode mode, FileOwner? owner)
     {
         File.Delete(path);

@@ -29,7 +29,7 @@ public sealed class SpaceRelease : IDisposable
 
     /// <summary>
     /// If more removed files than this wait, the pauses get shorter, because loading a store can remove files faster
-    /// than that.
+    /// than their space is freed.
     /// </summary>
     private const int UnhurriedMax = 16;
 

@@ -12,8 +12,8 @@ public static class StandardOutput
     private const int GetDescriptorFlags = 1;
 
     /// <summary>
-    /// False if the process was started without it. The runtime may then use its number, but with the close-on-exec
-    /// flag.
+    /// False if the process was started with its standard output closed. The runtime may then reuse descriptor 1, but
+    /// with the close-on-exec flag.
     /// </summary>
     public static bool IsGiven => Libc.Control(Descriptor, GetDescriptorFlags) == 0;
 

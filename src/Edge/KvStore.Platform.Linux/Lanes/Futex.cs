@@ -21,13 +21,10 @@ internal static class Futex
     public static void WaitWhile(nint address, int value) =>
         Libc.SystemCall(_number, address, PrivateWait, value, 0, 0, 0);
 
-    /// <summary>As <see cref="WaitWhile(nint, int)"/>, with a time limit.</summary>
-    /// <param name="address">The address of the word.</param>
-    /// <param name="value">The expected value of the word.</param>
-    /// <param name="longest">Maximum time to sleep; must be positive.</param>
-    /// <param name="memory">
-    /// Two pinned numbers, which the kernel reads as struct timespec while the thread sleeps.
-    /// </param>
+    /// <summary>
+    /// Like <see cref="WaitWhile(nint, int)"/>, with a positive timeout. <paramref name="memory"/> is two pinned
+    /// numbers, which the kernel reads as struct timespec while the thread sleeps.
+    /// </summary>
     public static void WaitWhile(nint address, int value, TimeSpan longest, nint[] memory)
     {
         memory[0] = (nint)(longest.Ticks / TimeSpan.TicksPerSecond);

@@ -18,7 +18,7 @@ internal sealed class LaneRuns
 
     private readonly Queue<IThreadLane> _taken = new(RunsMax);
 
-    // A taken lane that may wait for a file. It runs after the others, and there is only one, so no taken lane waits
+    // The one lane taken by this thread that may block on a file. It runs last, so that no other taken lane waits
     // behind it.
     private IThreadLane? _takenLast;
     private IThreadLane? _running;
@@ -28,8 +28,8 @@ internal sealed class LaneRuns
     public static LaneRuns OfThisThread => _ofThisThread ??= new LaneRuns();
 
     /// <summary>
-    /// Runs the lane now, or after the lane that this thread is already running. False if the lane's own thread must
-    /// run it: no other thread can run a lane that was taken, so it must not wait behind long work.
+    /// Runs the lane on this thread: now, or after the lane that is already running here. False if the lane's own
+    /// thread must run it, as when it would wait here behind long work while no other thread can run it.
     /// </summary>
     public bool TryAdd(IThreadLane lane, LaneRunPolicy policy, PostingThread poster)
     {
@@ -47,7 +47,10 @@ internal sealed class LaneRuns
         return true;
     }
 
-    /// <summary>Makes this the lane's own thread. Lanes that it takes wait until <see cref="RunTaken"/>.</summary>
+    /// <summary>
+    /// Makes the current thread the own thread of <paramref name="lane"/>. Other lanes that it takes over wait until
+    /// <see cref="RunTaken"/>.
+    /// </summary>
     public void BelongTo(IThreadLane lane)
     {
         _running = lane;
@@ -55,7 +58,7 @@ internal sealed class LaneRuns
     }
 
     /// <summary>
-    /// Runs the taken lanes. As soon as the thread's own lane has a message, wakes the threads of the others instead.
+    /// Runs the lanes that this thread has taken over. Once its own lane has a message, it wakes their threads instead.
     /// </summary>
     public void RunTaken(IThreadLane? own)
     {

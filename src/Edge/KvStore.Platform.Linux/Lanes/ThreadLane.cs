@@ -32,9 +32,9 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     private const int LoneBatchesMin = 16;
 
     /// <summary>
-    /// How many brief batches in a row a sender handles for a lane that any thread may run. With many clients, a
-    /// message often comes during a batch. With <see cref="LongRunsMin"/>, this leaves 2 of 30 wake-ups per 1,000
-    /// ranges (measured).
+    /// For a lane that any thread may run: how many brief batches in a row a sender handles itself. With many clients,
+    /// a message often comes during a batch. With <see cref="LongRunsMin"/>, this cuts the wake-ups per 1,000 ranges
+    /// from 30 to 2 (measured).
     /// </summary>
     private const int BatchesHereMax = 5;
 
@@ -147,7 +147,8 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
         }
 
         Interlocked.Exchange(ref _at.Parking, 1);
-        // As in WaitForMessages. Messages that came meanwhile are left to the lane's own thread.
+        // Check again after parking, so that no message is missed, as in WaitForMessages. New messages are left to the
+        // lane's own thread.
         if ((HasNext || _stopping) && Interlocked.Exchange(ref _at.Parking, 0) != 0)
             Wake();
     }

@@ -9,15 +9,15 @@ namespace KvStore.Platform.Linux;
 public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
 {
     /// <summary>
-    /// Waking a thread costs about 20 µs of processor time in total. To save that, a sender runs a batch itself if it
-    /// takes no more than about twice as long.
+    /// A sender runs a batch itself if that takes at most this long: about twice the 20 µs of processor time that
+    /// waking a thread costs.
     /// </summary>
     private static readonly TimeSpan _defaultBriefRun = TimeSpan.FromMicroseconds(50);
 
     /// <summary>
-    /// The limit for batches that wait for the disk, which leave the processor to others. It allows several syncs of a
-    /// solid-state disk (0.1 to 0.3 ms). It is a fraction of one sync of a spinning disk (10 ms), for which a pool
-    /// thread should not wait.
+    /// A sender runs a batch that waits for the disk itself if that takes at most this long; waiting leaves the
+    /// processor to others. It allows several syncs of a solid-state disk (0.1 to 0.3 ms), but not one of a spinning
+    /// disk (10 ms), for which a pool thread should not wait.
     /// </summary>
     private static readonly TimeSpan _defaultBriefWait = TimeSpan.FromMilliseconds(1);
 

@@ -9,7 +9,8 @@ namespace KvStore.Platform.Linux;
 public static class ByteSizes
 {
     /// <summary>
-    /// For flags that read a plain number by rules of their own. Null for any text that is not a size with a unit.
+    /// Parses a size only if it has a unit, and returns null otherwise. For flags that read a plain number by their own
+    /// rules.
     /// </summary>
     public static long? WithUnit(string text) =>
         text.Length > 0 && char.IsAsciiLetter(text[^1]) && TryParse(text, out var bytes, out _) ? bytes : null;

@@ -10,7 +10,7 @@ namespace KvStore.Platform.Linux;
 /// </summary>
 public sealed class EnvironmentFile
 {
-    /// <summary>Linux gives a program less than this for all its variables.</summary>
+    /// <summary>The largest file that is read. Linux allows a program less than this for all its variables.</summary>
     private const int BytesMax = 4 * 1024 * 1024;
 
     private const string EscapedInQuotes = "\"\\`$";
@@ -28,11 +28,12 @@ public sealed class EnvironmentFile
 
     public string Text { get; }
 
-    /// <summary>What the service gets. Of repeated variables, the last one counts.</summary>
+    /// <summary>The variables that the service gets. If one is repeated, the last value counts.</summary>
     public IReadOnlyDictionary<string, string> Values => _values;
 
     /// <summary>
-    /// Lines that systemd reads otherwise than their author can have meant, each with its number and the correction.
+    /// A message for each line that systemd reads differently than its author intended, with the line number and the
+    /// correction.
     /// </summary>
     public IReadOnlyList<string> Problems => _problems;
 
@@ -44,9 +45,10 @@ public sealed class EnvironmentFile
         && !char.IsAsciiDigit(name[0])
         && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '_');
 
-    /// <summary>The file with another value, in the place of the last old one. All other lines stay.</summary>
-    /// <param name="name">The variable.</param>
-    /// <param name="value">Null removes the variable.</param>
+    /// <summary>
+    /// A copy with the variable set, on the line of its last assignment, or removed if the value is null. All other
+    /// lines stay.
+    /// </summary>
     public EnvironmentFile With(string name, string? value)
     {
         if (_values.GetValueOrDefault(name) == value)
@@ -76,7 +78,9 @@ public sealed class EnvironmentFile
 
     private static bool IsLineEnd(char letter) => letter is '\n' or '\r';
 
-    /// <summary>Returns the end of the line, or of the last line of its value.</summary>
+    /// <summary>
+    /// Parses one line. Returns the position of its end, or of the end of a value that spans several lines.
+    /// </summary>
     private int ReadLine(int start)
     {
         var end = Text.AsSpan(start).IndexOfAny('\n', '\r') is >= 0 and var length ? start + length : Text.Length;
@@ -144,7 +148,7 @@ public sealed class EnvironmentFile
         return value.ToString(0, kept);
     }
 
-    /// <summary>Ends at the closing quotation mark.</summary>
+    /// <summary>Reads a quoted string, and leaves <paramref name="at"/> on the closing quotation mark.</summary>
     private void ReadQuoted(string name, StringBuilder value, ref int at)
     {
         var start = at;
@@ -159,7 +163,7 @@ public sealed class EnvironmentFile
                 value.Append('\\').Append(Text[at]);
         }
 
-        // The mark that seems to close it may be the one that opens the value of a later line.
+        // Detect an unclosed quotation. The apparent closing mark may really open the value of a later line.
         if (at == Text.Length || (Text.AsSpan(start, at - start).Contains('\n') && Text[at - 1] == '='))
             Note(
                 start,

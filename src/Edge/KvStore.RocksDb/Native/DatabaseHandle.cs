@@ -52,9 +52,9 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
     }
 
     /// <summary>
-    /// For options that forbid the disk. Depending on its version and on the missing block, RocksDB reports a read that
-    /// needs the disk as an error or as an empty value (GetContext::MarkKeyMayExist). So only a value with content
-    /// counts.
+    /// Reads with options that forbid disk access. Depending on its version and on the missing block, RocksDB reports a
+    /// read that needs the disk as an error or as an empty value (GetContext::MarkKeyMayExist). So only a non-empty
+    /// value counts as found.
     /// </summary>
     public bool TryGetCached(ReadOptionsHandle options, ReadOnlySpan<byte> key, IBufferWriter<byte> destination)
     {
@@ -79,7 +79,7 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
     /// </summary>
     public void Merge(CompactOptionsHandle options)
     {
-        // The call cannot return an error, but the database counts them.
+        // The compaction call cannot return an error, so compare the database's error count before and after.
         var errors = Property("rocksdb.background-errors\0"u8);
         RocksDbNative.rocksdb_compact_range_opt(this, options, null, 0, null, 0);
         if (Property("rocksdb.background-errors\0"u8) > errors)
@@ -102,7 +102,6 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         ErrorString.ThrowIfSet(error);
     }
 
-    /// <summary>Changes options of the open database.</summary>
     public void SetOptions(params (string Name, string Value)[] options)
     {
         nint error = 0;

@@ -4,8 +4,8 @@ using KvStore.Platform;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// Finds the damage in a manifest with which RocksDB 11 never returns from opening a store (D10). One flipped bit can
-/// give a record the type of a recycled log, and RocksDB then reads that record again and again, before it looks at the
+/// Finds the damage in a manifest that makes RocksDB 11 hang while it opens a store (D10). One flipped bit can give a
+/// record the type of a recycled log, and RocksDB then reads that record again and again, before it looks at the
 /// checksum.
 /// </summary>
 /// <remarks>
@@ -20,7 +20,8 @@ internal static class ManifestCheck
     private const int TypeAt = 6;
 
     /// <summary>
-    /// A manifest has whole records (1) and their first, middle and last parts (2 to 4). Unused space is 0.
+    /// The highest valid record type: 1 is a whole record, 2 to 4 are first, middle and last parts, and 0 is unused
+    /// space.
     /// </summary>
     private const int TypeMax = 4;
 

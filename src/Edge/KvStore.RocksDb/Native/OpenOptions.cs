@@ -5,10 +5,11 @@ namespace KvStore.RocksDb;
 /// <summary>Creates RocksDB's options from ours, with the settings that are fixed in this project.</summary>
 internal static class OpenOptions
 {
-    // every RocksDB since 6.6 can read it; a filter look-up needs one cache line
+    // Every RocksDB since 6.6 can read this format, and a filter look-up needs one cache line.
     private const int TableFormatVersion = 5;
     private const int BinarySearchAndHash = 1; // rocksdb_block_based_table_data_block_index_type_binary_search_and_hash
-    // writes tables to disk gradually, so that an fdatasync of the log does not wait for 64 MiB
+
+    // Write tables to disk gradually, so that an fdatasync of the log does not wait for 64 MiB.
     private const ulong SyncEveryBytes = 1 << 20;
 
     /// <summary>RocksDB's default.</summary>
@@ -22,8 +23,8 @@ internal static class OpenOptions
     private const string InsertHints = "memtable_insert_with_hint_prefix_extractor=rocksdb.FixedPrefix.1";
 
     /// <summary>
-    /// The blocks of a deleted file leave the cache; 10000 means always. By default they stay, and each merge adds the
-    /// indexes of its files.
+    /// Evicts the blocks of a deleted file from the cache; 10000 means always. By default they stay, and each merge
+    /// adds the indexes of its files.
     /// </summary>
     private const string Uncaching = "uncache_aggressiveness=10000";
 
@@ -78,7 +79,8 @@ internal static class OpenOptions
         // Derives the size of each level from the last one. So the files are only about 1.1 times as large as the data.
         RocksDbNative.rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
         RocksDbNative.rocksdb_options_set_max_background_jobs(options, from.BackgroundJobsMax);
-        // Until a table is written; see RocksOrderedStore.
+        // Compactions stay off until the first table is written, so that they do not slow the start; see
+        // RocksOrderedStore.
         RocksDbNative.rocksdb_options_set_disable_auto_compactions(options, 1);
         // Point reads use only revisions that the index contains. So the last level, with nine tenths of the keys,
         // needs no filter.

@@ -27,7 +27,7 @@ internal static class StoreDirectory
                     StorageFailure.Corrupt,
                     $"{current} is missing, but its directory contains tables"
                 );
-            // If CURRENT names no file, RocksDB reports that.
+            // If CURRENT names a missing manifest, leave the error to RocksDB.
             if (
                 File.Exists(current)
                 && Path.Combine(directory, File.ReadAllText(current).TrimEnd()) is var manifest
