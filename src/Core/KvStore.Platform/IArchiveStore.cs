@@ -39,5 +39,5 @@ public interface IArchiveStore
     void DeleteAll(List<string> names) => names.ForEach(Delete);
 }
 
-/// <summary>An object's name, with its folder, and its size.</summary>
+/// <summary>The name includes the folder.</summary>
 public readonly record struct ListedObject(string Name, long Bytes);

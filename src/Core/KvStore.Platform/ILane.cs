@@ -11,23 +11,19 @@ public interface ILane<in TMessage>
     /// </summary>
     /// <remarks>
     /// Never waits for space. It may run the lane's handler on this thread, as <see cref="LaneRunPolicy"/> allows; a
-    /// shared thread never waits for a file here.
+    /// shared thread never waits for a file here. For a whole batch, the first message's <paramref name="poster"/>
+    /// applies.
     /// </remarks>
-    /// <param name="message">The message for the lane's handler.</param>
-    /// <param name="poster">
-    /// What the calling thread serves. If the thread handles a whole batch, the value of the first message applies.
-    /// </param>
     bool TryPost(TMessage message, PostingThread poster = PostingThread.Caller);
 }
 
-/// <summary>Creates lanes: with threads in production, with queues of the simulator in simulation.</summary>
+/// <summary>Creates lanes: threads in production, the simulator's queues in simulation.</summary>
 public interface ILaneFactory
 {
-    /// <param name="name">Name of the thread and of the lane in traces.</param>
-    /// <param name="capacity">The maximum number of waiting messages; further ones are refused.</param>
-    /// <param name="batchMax">The maximum number of messages in one call of the handler.</param>
-    /// <param name="handler">The only consumer. Called only after <see cref="Start"/>.</param>
-    /// <param name="policy">Which other threads may run the handler, besides the lane's own.</param>
+    /// <summary>
+    /// Creates a lane, named for its thread and for traces. It refuses messages beyond <paramref name="capacity"/>, and
+    /// passes at most <paramref name="batchMax"/> to each call of its only handler, after <see cref="Start"/>.
+    /// </summary>
     ILane<TMessage> Create<TMessage>(
         string name,
         int capacity,
@@ -36,23 +32,21 @@ public interface ILaneFactory
         LaneRunPolicy policy
     );
 
-    /// <summary>Starts all lanes created so far.</summary>
     void Start();
 
     /// <summary>
-    /// Runs an action after a delay (accurate to a few milliseconds), on a shared thread and never inside this call.
-    /// Does not run it once the lanes have been asked to stop.
+    /// Runs an action after a delay (accurate to a few milliseconds), on a shared thread and never inside this call,
+    /// unless the lanes are stopping.
     /// </summary>
     void After(TimeSpan delay, Action act);
 
     /// <summary>
-    /// Runs work in parallel to its caller, before the lanes start. The returned action waits until the work has ended
-    /// and throws the exception of the work, if any; it can be called several times.
+    /// Runs work in parallel, before the lanes start. The returned action waits for the work and rethrows its
+    /// exception; it may be called repeatedly.
     /// </summary>
     Action Beside(string name, Action work);
 }
 
-/// <summary>The consumer of a lane.</summary>
 public interface ILaneHandler<TMessage>
 {
     /// <summary>

@@ -72,7 +72,6 @@ public interface IOrderedStoreProvider
     /// <summary>Opens the store in a directory, or creates an empty one.</summary>
     IOrderedStore Open(string directory);
 
-    /// <summary>Removes a closed store and its directory.</summary>
     void Destroy(string directory);
 }
 

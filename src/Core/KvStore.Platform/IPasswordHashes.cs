@@ -10,9 +10,7 @@ namespace KvStore.Platform;
 /// </remarks>
 public interface IPasswordHashes
 {
-    /// <summary>Hashes a password with a new random salt.</summary>
-    /// <param name="password">The password.</param>
-    /// <param name="cost">The binary logarithm of the number of rounds, 4 to 31.</param>
+    /// <summary>Hashes a password with a new random salt and 2^<paramref name="cost"/> rounds (4 to 31).</summary>
     string Hash(string password, int cost);
 
     bool Matches(string password, string hash);

@@ -3,8 +3,7 @@ using KvStore.Primitives;
 namespace KvStore.Platform;
 
 /// <summary>
-/// Completes waiting calls; implemented by the table of waiting calls. Any lane may complete a call. Only the first
-/// completion counts, and a reply to a call that has already ended is ignored.
+/// Completes waiting calls, from any lane. Only the first completion counts, and a reply to an ended call is ignored.
 /// </summary>
 public interface IReplies<TReply>
 {

@@ -1,10 +1,9 @@
 namespace KvStore.Platform;
 
 /// <summary>
-/// The maximum size of one request, and the limits that follow from it: a frame between members, an answer, a chunk of
-/// a snapshot. A member accepts every request that another member may have accepted, whatever its own
-/// --max-request-bytes says. The flag can differ between members and between two starts, and the log keeps the requests
-/// accepted earlier.
+/// The maximum size of one request, and the limits derived from it. A member accepts every request that another may
+/// have accepted, whatever its own --max-request-bytes: the flag can differ between members and starts, and the log
+/// keeps earlier requests.
 /// </summary>
 public static class RequestSizes
 {

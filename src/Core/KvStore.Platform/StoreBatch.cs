@@ -80,7 +80,6 @@ public sealed class StoreBatch
         Delete,
     }
 
-    /// <summary>Reads the records in the order they were added.</summary>
     public ref struct Reader
     {
         private ReadOnlySpan<byte> _rest;

@@ -4,8 +4,8 @@ using System.Runtime.CompilerServices;
 namespace KvStore.Primitives;
 
 /// <summary>
-/// Invariants of Core, checked in production too. After a broken one, the state of this process can no longer be
-/// trusted. Only the composition root handles the exception: it stops the process.
+/// Checks Core's invariants, in production too. A broken one makes the process's state untrustworthy, so only the
+/// composition root handles the exception: it stops the process.
 /// </summary>
 public static class Check
 {

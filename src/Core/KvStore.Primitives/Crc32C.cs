@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.Primitives;
 
 /// <summary>
-/// CRC-32C (Castagnoli, RFC 3720 appendix B.4), computed by a processor instruction if there is one. The result of one
-/// call can be the start of the next, so the records of a file can be chained.
+/// CRC-32C (Castagnoli, RFC 3720 appendix B.4), in hardware if available. One call's result can start the next, so that
+/// records can be chained.
 /// </summary>
 public static class Crc32C
 {

@@ -1,11 +1,9 @@
 namespace KvStore.Protocol;
 
 /// <summary>
-/// An error that clients expect, with etcd's status code and text. Clients compare the text, so it must be exact. It is
-/// a value: null means "no error", and no exception crosses projects.
+/// An error with etcd's status code and exact text, which clients compare. It is a value: null means "no error", and no
+/// exception crosses projects.
 /// </summary>
-/// <param name="Code">The status code on the wire.</param>
-/// <param name="Text">The status message, exactly as sent.</param>
 public sealed record EtcdError(GrpcCode Code, string Text)
 {
     /// <summary>

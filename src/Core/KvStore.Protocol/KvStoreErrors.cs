@@ -1,6 +1,5 @@
 namespace KvStore.Protocol;
 
-/// <summary>Errors that etcd does not have.</summary>
 public static class KvStoreErrors
 {
     /// <summary>The prefix of the error in a member's status that says why the member completes no write.</summary>

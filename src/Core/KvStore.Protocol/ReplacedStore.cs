@@ -10,8 +10,10 @@ public static class ReplacedStore
 {
     private const string Heading = "kvstore: the store was restored or emptied: ";
 
-    /// <param name="current">The header of a linearizable read.</param>
-    /// <param name="seen">A higher revision that the store had before.</param>
+    /// <summary>
+    /// <paramref name="current"/> is from a linearizable read; <paramref name="seen"/> is the store's earlier, higher
+    /// revision.
+    /// </summary>
     public static WatchResponse Cancellation(ResponseHeader current, long seen) =>
         new()
         {

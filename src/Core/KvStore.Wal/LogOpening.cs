@@ -4,9 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Reads an existing log, repairs its end and returns the position where writing continues. It changes nothing on disk
-/// until the log is checked, so a refused log can still be examined. Segments before the snapshot mark are kept only
-/// for lagging members, and are not read.
+/// Reads an existing log, repairs its end and finds where writing continues. It changes nothing on disk until the log
+/// is checked, so a refused log can still be examined. Segments before the snapshot mark, kept for lagging members, are
+/// not read.
 /// </summary>
 internal sealed class LogOpening
 {
@@ -29,7 +29,6 @@ internal sealed class LogOpening
 
     public List<SegmentExtent> Segments { get; } = [];
 
-    /// <summary>The last segment; null before it is read.</summary>
     public IFile? LastFile { get; private set; }
 
     /// <summary>True if the last segment is sealed: writing continues in a new one.</summary>
@@ -69,8 +68,8 @@ internal sealed class LogOpening
         return recovery;
     }
 
-    // A crash during the removal of old segments may leave any of them. So the log is the newest run without a gap, and
-    // older files are deleted. Whether the run reaches back to the snapshot mark is checked after reading it.
+    // The log is the newest run of segments without a gap, because a crash during the removal of old segments may leave
+    // any of them. Older files are deleted. That the run reaches the snapshot mark is checked later.
     private List<SegmentName> NewestRun(List<SegmentName> names)
     {
         var start = names.Count - 1;
@@ -156,9 +155,8 @@ internal sealed class LogOpening
         _provenEnd = reader.DurableBefore;
     }
 
-    // Records after the last proven sync may exist only in the page cache, left by a process that was killed or whose
-    // sync failed. They are written again, so that the next sync writes them to the disk (D3). The incomplete rest is
-    // removed and reads as zeros again.
+    // Rewrites the records after the last proven sync, so that the next sync covers them: a kill or a failed sync may
+    // have left them only in the page cache (D3). The torn rest becomes zeros again.
     private void MakeEndDurable(IFile file)
     {
         var window = new FileWindow(file);

@@ -5,13 +5,12 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Rebuilds the log from its records, in the order they were written. Every record that arrives here has a valid
-/// checksum. So a record that contradicts earlier ones means damage or a defect, never a torn write. The log is then
-/// refused with the file and the offset.
+/// Rebuilds the log from its records, in written order. Their checksums are valid, so a contradiction between records
+/// means damage or a defect, never a torn write, and the log is refused with file and offset.
 /// </summary>
 /// <remarks>
-/// It does not keep the entries' data: only the end of the log shows which entries are needed, and the garbage
-/// collector would move the rest several times.
+/// It does not keep the entries' data: only the log's end shows which are needed, and the garbage collector would move
+/// the rest several times.
 /// </remarks>
 internal sealed class Replay(long loadedBytesMax)
 {

@@ -2,7 +2,6 @@ using KvStore.Primitives;
 
 namespace KvStore.Wal;
 
-/// <summary>The contents of a log when it was opened.</summary>
 public sealed record WalRecovery
 {
     public required WalIdentity Identity { get; init; }
@@ -29,7 +28,6 @@ public sealed record WalRecovery
     /// <summary>The entries after <see cref="Start"/>, without a gap.</summary>
     public required IReadOnlyList<LogEntry> Entries { get; init; }
 
-    /// <summary>True if the directory had no log and a new one was created.</summary>
     public required bool WasEmpty { get; init; }
 
     /// <summary>

@@ -21,8 +21,8 @@ namespace KvStore.Wal;
 public sealed class WriteAheadLog : IDisposable
 {
     /// <summary>
-    /// Zeros written after the end of the log. With 256 KiB, one sync in ten reaches new space in a busy log, and one
-    /// in a thousand in a quiet log. Found by measuring sizes between 64 KiB and 4 MiB.
+    /// Zeros written after the log's end. With 256 KiB, one sync in ten reaches new space in a busy log, and one in a
+    /// thousand in a quiet log (measured from 64 KiB to 4 MiB).
     /// </summary>
     private static readonly byte[] _zeros = new byte[256 << 10];
 
@@ -104,17 +104,9 @@ public sealed class WriteAheadLog : IDisposable
         new LogDirectory(fileSystem, directory).Lock();
 
     /// <summary>
-    /// Opens the log of a directory, or creates one if there is none. Repairs a torn end; refuses a damaged log.
+    /// Opens the log of a directory, or creates one. Repairs a torn end; refuses a damaged log. The log takes over
+    /// <paramref name="held"/>, a lock from <see cref="Hold"/>, and releases it if opening fails.
     /// </summary>
-    /// <param name="fileSystem">The disk.</param>
-    /// <param name="directory">The directory of the log.</param>
-    /// <param name="options">The limits, and the member and cluster that the log must belong to.</param>
-    /// <param name="trace">Receives events about repairs and new segments.</param>
-    /// <param name="recovered">The contents of the log.</param>
-    /// <param name="held">
-    /// The lock from <see cref="Hold"/>, if the caller has it. The log owns it from now on, and releases it if opening
-    /// fails.
-    /// </param>
     public static WriteAheadLog Open(
         IFileSystem fileSystem,
         string directory,
@@ -446,9 +438,9 @@ public sealed class WriteAheadLog : IDisposable
         _buffer.Written();
     }
 
-    // The first write into preallocated space changes the file's metadata, so its sync also commits the file system's
-    // journal and waits for the data of other files in it. Writing zeros ahead pays this cost once for many syncs,
-    // which then take a third less time. Unwritten space reads as zeros anyway. A large batch does not need this.
+    // Writes zeros ahead of the log's end, which makes syncs a third faster. The first write into preallocated space
+    // changes metadata, so its sync also commits the file system's journal and waits for other files' data; this pays
+    // that once for many syncs. Unwritten space reads as zeros anyway. Large batches need no help.
     private void ZeroAhead(long batchBytes)
     {
         if (_buffer.EndOffset <= _zeroedEnd || batchBytes > _zeros.Length / 4)

@@ -6,10 +6,10 @@ using Amazon.SecurityToken.Model;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Chooses the endpoint of STS, the service that hands out the credentials of roles.</summary>
-/// <param name="Region">The region in the archive's URL, if any.</param>
-/// <param name="StoreEndpoint">The endpoint of the archive's bucket, if one is set.</param>
-/// <param name="Http">Null: the SDK's own connections.</param>
+/// <summary>
+/// Chooses the endpoint of STS, which hands out the credentials of roles, from the archive's region and endpoint, if
+/// set. With a null <paramref name="Http"/>, the SDK uses its own connections.
+/// </summary>
 internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpClientFactory? Http)
 {
     private static readonly string[] _amazonsDomains = [".amazonaws.com", ".amazonaws.com.cn"];

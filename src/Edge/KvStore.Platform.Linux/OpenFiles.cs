@@ -6,9 +6,8 @@ public static class OpenFiles
     private const int Resource = 7;
 
     /// <summary>
-    /// Raises the soft limit to the hard limit. Go's runtime and .NET do that, too, but native .NET programs do not.
-    /// The soft limit is low only because of programs that use select(2). If the system refuses, or is not Linux, the
-    /// limit does not change.
+    /// Raises the soft limit of open files, which is low only for the sake of select(2), to the hard limit. Go and .NET
+    /// do that, but native .NET programs do not. Does nothing if refused, or outside Linux.
     /// </summary>
     public static void RaiseLimit()
     {

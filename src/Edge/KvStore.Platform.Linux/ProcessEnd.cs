@@ -4,9 +4,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Ends the process at once. A normal exit waits for the threads of native libraries: until RocksDB has merged its
-/// files, or for ever if the disk hangs. Meanwhile clients would time out, and the supervisor could not restart the
-/// process.
+/// Ends the process at once. A normal exit waits for native threads: until RocksDB has merged its files, or for ever if
+/// the disk hangs. Meanwhile clients time out, and the supervisor cannot restart the process.
 /// </summary>
 public static class ProcessEnd
 {

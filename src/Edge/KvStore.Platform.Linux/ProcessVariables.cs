@@ -7,8 +7,8 @@ namespace KvStore.Platform.Linux;
 public static class ProcessVariables
 {
     /// <summary>
-    /// .NET looks for a user's certificates in the home directory, and TLS fails if there is none. A numeric user of a
-    /// container often has neither HOME nor an entry in the password file. The folder is then "/", where only root
+    /// Sets HOME if it is missing, because .NET's TLS fails without a home directory to search for certificates. A
+    /// container's numeric user often has no entry in the password file either, and then gets "/", where only root
     /// could add a certificate.
     /// </summary>
     public static void EnsureHome()

@@ -3,10 +3,9 @@ using System.Diagnostics;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Adds threads to the thread pool while all of its threads are busy for long. A read from disk blocks a thread, and a
-/// range of hundreds of megabytes computes for a second. The pool has one thread per core. So on two cores, two such
-/// calls would delay all other calls, the peers and the ticks, until the runtime adds a thread, which takes half a
-/// second. More threads at all times would cost a busy member a tenth of its range throughput
+/// Adds threads to the thread pool while all are busy for long. The pool has one thread per core. On two cores, two
+/// disk reads or huge ranges (a second each) would delay all other calls, peers and ticks for the half second until the
+/// runtime adds a thread. More threads at all times would cost a busy member a tenth of its range throughput
 /// (docs/internals/PERFORMANCE.md).
 /// </summary>
 public sealed class ThreadPoolGuard : IDisposable
@@ -227,9 +226,8 @@ public sealed class ThreadPoolGuard : IDisposable
     }
 
     /// <summary>
-    /// Counts the pool's threads that are running or ready to run (state R in proc(5)). If there is one, long calls or
-    /// a busy machine are the reason why nothing completes. On systems other than Linux the state is unknown, and all
-    /// are assumed to wait.
+    /// Counts the pool's threads that are running or runnable (state R in proc(5)). If there is one, nothing completes
+    /// because of long calls or a busy machine. Outside Linux, all are assumed to wait.
     /// </summary>
     private static int CountRunning(int enough)
     {

@@ -3,13 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Sends the time to the lanes, once at the start and then at a fixed interval. The first tick comes at once, because a
-/// single member waits for it before it becomes leader. A tick that cannot be posted is dropped. After a pause of the
-/// process there is one late tick, not many: ticks contain the time, so they need not be counted.
+/// Sends the time to the lanes at a fixed interval, and once at the start, because a single member needs a tick to
+/// become leader. A tick that cannot be posted is dropped. A paused process gets one late tick, not many, because ticks
+/// contain the time.
 /// </summary>
 /// <remarks>
-/// Uses its own thread. A runtime timer would wake two threads per tick, one of them in the pool, which otherwise
-/// sleeps on an idle member. On a busy member, heartbeats might have to wait for a pool thread.
+/// Uses its own thread. A runtime timer would wake two threads per tick, one in the otherwise idle pool, and on a busy
+/// member heartbeats might wait for a pool thread.
 /// </remarks>
 public sealed class TickPump : IDisposable
 {

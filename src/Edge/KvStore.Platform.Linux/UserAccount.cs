@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>A user of this machine, such as the one that runs the service.</summary>
 public sealed record UserAccount(string Name, FileOwner Ids, string Home)
 {
     /// <summary>

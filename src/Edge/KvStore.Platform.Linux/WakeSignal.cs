@@ -4,13 +4,12 @@ using System.Runtime.InteropServices;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Lets one thread sleep until another wakes it. It uses one word of memory and the kernel's futex, so sleeping and
-/// waking take one system call each.
+/// Lets one thread sleep until any other wakes it. It uses a futex, so sleeping and waking take one system call each.
 /// </summary>
 /// <remarks>
-/// .NET's monitors, semaphores and events use a condition variable. There the woken thread must wait for a mutex that
-/// the waking thread still holds. So each message made its lane sleep two or three times. One thread waits; any thread
-/// can wake it. Without a futex (macOS), this type uses a monitor, too.
+/// With .NET's monitors, semaphores and events, the woken thread waits for a condition variable's mutex that the waker
+/// still holds, so each message made its lane sleep two or three times. Without a futex (macOS), this type uses a
+/// monitor.
 /// </remarks>
 internal sealed class WakeSignal
 {

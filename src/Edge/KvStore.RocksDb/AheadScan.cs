@@ -5,8 +5,8 @@ using KvStore.Platform;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// A scan that reads on its own thread, some chunks ahead of the reader. So pairs are found and decompressed while the
-/// reader handles earlier ones. An error is thrown when the reader reaches its position, or up to one chunk earlier.
+/// A scan whose own thread finds and decompresses pairs some chunks ahead of the reader. An error is thrown when the
+/// reader reaches its position, or up to one chunk earlier.
 /// </summary>
 internal sealed class AheadScan : IStoreScan
 {

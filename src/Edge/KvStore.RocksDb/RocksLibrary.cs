@@ -4,9 +4,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// Finds the RocksDB library: beside this assembly (ADR 0019), or else the system's. Distributions include the version
-/// in the file name, and only the -dev package has the plain name. So this code tries the versions that have the
-/// required C API (7.8 and later) one after another.
+/// Finds the RocksDB library: beside this assembly (ADR 0019), or else the system's. Only -dev packages have an
+/// unversioned file name, so it tries each version with the required C API (7.8 and later).
 /// </summary>
 public static class RocksLibrary
 {

@@ -72,7 +72,7 @@ public sealed class RocksOrderedStore : IOrderedStore
                 + _database.Property("rocksdb.cur-size-all-mem-tables\0"u8)
         );
 
-    /// <summary>Opens the store in a directory. Creates the directory and its parents if they do not exist.</summary>
+    /// <summary>Opens the store, creating its directory and parents if needed.</summary>
     public static RocksOrderedStore Open(string directory, RocksStoreOptions options)
     {
         options.Validate();
@@ -259,7 +259,6 @@ public sealed class RocksOrderedStore : IOrderedStore
         && refused.Message.Contains("is not linked with the binary", StringComparison.Ordinal);
 }
 
-/// <summary>Opens and removes RocksDB stores with the same options.</summary>
 public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
 {
     private readonly RocksStoreOptions _options;

@@ -6,8 +6,8 @@ namespace KvStore.RocksDb;
 public sealed record RocksStoreOptions
 {
     /// <summary>
-    /// Size of one memory table in bytes. After a crash its content is restored from the log. So this limits how much
-    /// log must be kept and how long the replay at the start takes. Smaller tables mean more files to merge.
+    /// Size of one memory table. After a crash its content is replayed from the log, so this bounds the log that is
+    /// kept and the time to start. Smaller tables mean more files to merge.
     /// </summary>
     public long WriteBufferBytes { get; init; } = 64L << 20;
 
@@ -65,8 +65,8 @@ public sealed record RocksStoreOptions
     public int BackgroundJobsMax { get; init; } = 2;
 
     /// <summary>
-    /// Maximum number of open table files. Each needs a descriptor. 1024 files of 64 MiB are 64 GiB of data; with more
-    /// data, the files that are used least are closed and reopened.
+    /// Maximum number of open table files, each with a descriptor. 1024 files of 64 MiB are 64 GiB; beyond that, the
+    /// least used are closed and reopened.
     /// </summary>
     public int OpenFilesMax { get; init; } = 1024;
 
@@ -96,8 +96,8 @@ public sealed record RocksStoreOptions
     public int InfoLogFilesMax { get; init; } = 4;
 
     /// <summary>
-    /// Called when an open store cannot be read, before the reader gets the exception. A read error would otherwise
-    /// fail only one call, but a process that cannot read its store must stop. Any thread.
+    /// Called on a read error, before the reader gets the exception: a process that cannot read its store must stop,
+    /// not just fail one call. Any thread.
     /// </summary>
     public Action<StorageException>? ReadFailed { get; init; }
 
@@ -111,8 +111,7 @@ public sealed record RocksStoreOptions
     public Action<StoreMerge>? Merged { get; init; }
 
     /// <summary>
-    /// Disk space in bytes that a merge leaves free for the member's log, which grows meanwhile. It is enough for three
-    /// segments: two are filled between two flushes of the store, and one is started.
+    /// Disk space that a merge leaves for the growing log: two segments filled between two flushes, and one started.
     /// <c>KvStoreErrors.NoSpaceForMerge</c> and the manual contain this number.
     /// </summary>
     public long LogReserveBytes { get; init; } = 3 * (64L << 20);

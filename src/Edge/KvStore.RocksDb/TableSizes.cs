@@ -4,9 +4,8 @@ using System.Numerics;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// The sizes of a store's memory tables, of its new files and of its first sorted level. They grow with the store:
-/// large tables pay off only where merging the files is expensive, and a small store should not hold more in memory
-/// than on disk (ADR 0044).
+/// The sizes of a store's memory tables, new files and first sorted level. They grow with the store: large tables pay
+/// off only where merges are expensive, and a small store should not hold more in memory than on disk (ADR 0044).
 /// </summary>
 internal readonly record struct TableSizes(long WriteBufferBytes, long TableFileBytes, long LevelBaseBytes)
 {

@@ -1,9 +1,9 @@
 namespace KvStore.RocksDb;
 
-/// <summary>Thresholds for the number of unmerged tables in RocksDB's level 0 (ADR 0044).</summary>
-/// <param name="Merged">At this many, a merge begins.</param>
-/// <param name="Slowing">At this many, writes slow down.</param>
-/// <param name="Stopping">At this many, writes wait for the merge.</param>
+/// <summary>
+/// The numbers of unmerged tables in RocksDB's level 0 at which a merge begins, writes slow down, and writes stop (ADR
+/// 0044).
+/// </summary>
 internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopping)
 {
     /// <summary>
@@ -21,12 +21,9 @@ internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopp
     private const int MergedMax = 12;
 
     /// <summary>
-    /// As by RocksDB's default, writes slow down 16 tables and stop 32 tables after the merge threshold, so that they
-    /// go on during a long merge. With many large values, they stop earlier.
+    /// As by RocksDB's default, writes slow down 16 tables and stop 32 tables after a merge is due, so they go on
+    /// during a long merge. If many recent tables have large values, they stop at <paramref name="tablesMax"/>.
     /// </summary>
-    /// <param name="tableBytes">The size of a memory table.</param>
-    /// <param name="tablesMax">See <see cref="RocksStoreOptions.WaitingTablesMax"/>.</param>
-    /// <param name="largeTables">How many of the recent tables have large values.</param>
     public static WaitingTables For(long tableBytes, int tablesMax, int largeTables)
     {
         var merged = Math.Min((int)Math.Clamp(MergedBytes / tableBytes, MergedMin, MergedMax), tablesMax / 2);

@@ -5,12 +5,9 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A header, a body and the hash of both. Every object of the archive is one frame, except a merged object, which is
-/// several in a row.
+/// A header, a body and the hash of both, read from the object <paramref name="Source"/>. Each archive object is one
+/// frame; a merged object is several. Only decrypting the body authenticates the header.
 /// </summary>
-/// <param name="Source">The name of the frame's object.</param>
-/// <param name="Header">Checked against the hash. Only decrypting the body proves that a key's owner wrote it.</param>
-/// <param name="Bytes">The whole frame.</param>
 internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyMemory<byte> Bytes)
 {
     public const int HeaderBytes = 144;

@@ -4,11 +4,10 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Lists the parts of a base (a full copy of the store). It is uploaded last, so a base with a manifest is complete.
+/// Lists the hashes of a base's parts, in order. It is uploaded last, so it proves the base complete.
+/// <paramref name="Compacted"/> is the last compaction, and <paramref name="Swept"/> the last whose old versions the
+/// parts lack.
 /// </summary>
-/// <param name="Parts">The hash of each part, in order.</param>
-/// <param name="Compacted">The revision of the last compaction.</param>
-/// <param name="Swept">The last compaction whose old versions are not in the parts any more.</param>
 internal sealed record BaseManifest(List<FrameHash> Parts, Revision Compacted, Revision Swept)
 {
     /// <summary>The protobuf fields in the body of a <see cref="BasePart"/>.</summary>

@@ -44,12 +44,10 @@ internal enum FrameKind : byte
     Base = 4,
 }
 
-/// <summary>Identifies a log entry that changed something.</summary>
-/// <param name="Index">The entry's log index.</param>
-/// <param name="Fingerprint">
-/// Tells the entry from one with the same index in a clone of the cluster. Zero: unknown, which matches any entry.
-/// </param>
-/// <param name="Revision">The revision after the entry.</param>
+/// <summary>
+/// The last log entry that changed something, and the revision after it. The fingerprint tells it from a clone's entry
+/// with the same index; zero is unknown, and matches any.
+/// </summary>
 internal readonly record struct ChangePoint(LogIndex Index, ulong Fingerprint, Revision Revision)
 {
     /// <summary>The half of the fingerprint that is computed from this entry.</summary>
@@ -62,7 +60,6 @@ internal readonly record struct ChangePoint(LogIndex Index, ulong Fingerprint, R
     public uint TermFingerprint => (uint)(Fingerprint >> 32);
 }
 
-/// <summary>A SHA-256 hash.</summary>
 internal readonly record struct FrameHash(UInt128 High, UInt128 Low)
 {
     public const int Bytes = 32;

@@ -8,14 +8,14 @@ using KvStore.StateMachine;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Turns applied entries into changes, and queues them for the <see cref="ArchiveWriter"/>. Every member does this, so
-/// that any can take over the writing. No other job of the archive runs on the Apply lane. It never waits for the
-/// archive store, but writes the queue's files itself if the ring is full or a change is too large for it.
+/// Turns applied entries into changes, and queues them for the <see cref="ArchiveWriter"/>, on every member, so that
+/// any can take over. Only this part of the archive runs on the Apply lane. It never waits for the archive store, but
+/// writes queue files itself if a change does not fit into the ring.
 /// </summary>
 /// <remarks>
 /// Many entries change nothing, so the applied index does not show whether the archive lacks something. Each batch
-/// therefore stores the last change: <c>marchived</c> → applied index, index and fingerprint of that change. After a
-/// run without an archive the applied index differs, and the record is ignored.
+/// therefore stores <c>marchived</c> → applied index, index and fingerprint of the last change. After a run without an
+/// archive the applied index differs, and the record is ignored.
 /// </remarks>
 public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock)
     : IChangeObserver

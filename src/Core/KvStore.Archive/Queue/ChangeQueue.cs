@@ -261,12 +261,10 @@ internal sealed record QueueNeeds
     public required Func<long> StoreFileBytes { get; init; }
 }
 
-/// <summary>The queue after a step. Immutable.</summary>
-/// <param name="Files">Oldest first.</param>
-/// <param name="Head">
-/// Every change up to <c>Head.Last</c> is either in <paramref name="Files"/> or lost for good.
-/// </param>
-/// <param name="HeadTime">When the feed was at <paramref name="Head"/>.</param>
+/// <summary>
+/// The queue after a step. Immutable. Every change up to <c>Head.Last</c> is either in <paramref name="Files"/> (oldest
+/// first) or lost for good. The feed was there at <paramref name="HeadTime"/>.
+/// </summary>
 internal sealed record QueueView(QueueFile[] Files, FeedHead Head, DateTime HeadTime)
 {
     public static readonly TimeSpan TimeLeftMax = TimeSpan.FromDays(30);

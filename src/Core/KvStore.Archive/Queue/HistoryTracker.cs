@@ -8,9 +8,8 @@ using KvStore.StateMachine;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Knows the history (the folder of the archive) that this member writes to, and where that history comes from. It
-/// follows the branches that the leader commits (AR-7), and keeps both facts in the member's store. The Apply lane
-/// only, unless a member says otherwise.
+/// Tracks and stores which history (archive folder) this member writes to, and its origin. It follows the branches that
+/// the leader commits (AR-7). The Apply lane only, except where noted.
 /// </summary>
 internal sealed class HistoryTracker
 {

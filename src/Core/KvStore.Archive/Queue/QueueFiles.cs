@@ -46,10 +46,10 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
     private string PathOf(HistoryNote note) => $"{Path}/place-{note.History:x16}-{note.Id:x16}";
 }
 
-/// <summary>One file of the queue.</summary>
-/// <param name="First">The log index of its first change.</param>
-/// <param name="Last">An upper bound for its indexes, below those of all later files.</param>
-/// <param name="Length">The bytes that are known to be written.</param>
+/// <summary>
+/// A queue file with the changes from log index <paramref name="First"/> up to at most <paramref name="Last"/>. Later
+/// files have higher indexes. <paramref name="Length"/> bytes are known to be written.
+/// </summary>
 internal readonly record struct QueueFile(LogIndex First, LogIndex Last, long Length);
 
 /// <summary>Appends to the files of a queue, and removes them. One thread.</summary>

@@ -4,16 +4,13 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The header before the results of a change, in the ring and in the queue's files: 72 bytes, in the order of these
-/// fields and in this machine's byte order. A release that changes them must use another directory.
+/// The 72-byte header before a change's results, in the ring and in the queue's files, in this machine's layout. A
+/// release that changes it must use another directory.
 /// </summary>
-/// <param name="Previous">The previous change, whether it is in the queue or not.</param>
-/// <param name="Point">The change itself.</param>
-/// <param name="Micros">When the leader put it into the log.</param>
-/// <param name="ResultBytes">The length of its results.</param>
-/// <param name="Flags">Its special cases.</param>
-/// <param name="ResultSum">The CRC-32C of the results. Only in a file.</param>
-/// <param name="Sum">The CRC-32C of the fields before it. Only in a file.</param>
+/// <remarks>
+/// Previous is the preceding change, queued or not. Micros is when the leader logged the change. Only files have the
+/// CRC-32C of the results (ResultSum) and of the header (Sum).
+/// </remarks>
 [StructLayout(LayoutKind.Sequential)]
 internal readonly record struct QueuedChange(
     ChangePoint Previous,

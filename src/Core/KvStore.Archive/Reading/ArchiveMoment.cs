@@ -5,7 +5,6 @@ namespace KvStore.Archive;
 /// <summary>The target of a restore: the last state whose time, revision or index is not above the given one.</summary>
 public abstract record ArchiveMoment
 {
-    /// <summary>The last archived state.</summary>
     public static ArchiveMoment Latest { get; } = new LatestMoment();
 
     /// <summary>Below zero if the moment is before the position, above zero if it is after it.</summary>

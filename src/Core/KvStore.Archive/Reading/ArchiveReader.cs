@@ -41,7 +41,6 @@ public sealed class ArchiveReader : IDisposable
     /// <summary>The bytes fetched so far. Any thread.</summary>
     public long BytesRead => Volatile.Read(ref _bytesRead);
 
-    /// <summary>The size of all objects of the history.</summary>
     public long StoredBytes => Catalog.Bytes;
 
     internal ArchiveCatalog Catalog { get; private set; }

@@ -53,13 +53,7 @@ public sealed class ArchiveReplay
 
     internal ulong History => _reader.History;
 
-    /// <summary>
-    /// <exception cref="ArchiveException">The target cannot be restored. The message lists the ranges that
-    /// can.</exception>
-    /// </summary>
-    /// <exception cref="ArchiveException">
-    ///  The archive does not have the moment. The message says which ones it has.
-    /// </exception>
+    /// <summary>Prepares a replay. If the target cannot be restored, the error lists the ranges that can.</summary>
     public static ArchiveReplay To(ArchiveReader reader, ArchiveMoment moment)
     {
         var spans = ArchiveSpans.Of(reader);

@@ -31,13 +31,11 @@ public static class ArchiveRestore
         Math.Max(Math.Max(highest.Value, restored.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now))
         - restored.Value;
 
-    /// <param name="replay">The state to restore.</param>
-    /// <param name="store">An empty store. The caller must flush it.</param>
-    /// <param name="bumpOf">
-    /// What to add to the restored revision. Unless it is zero, all lower revisions are compacted.
-    /// </param>
-    /// <param name="onStep">Called often while nothing is read from the archive. It may throw to cancel.</param>
-    /// <returns>The revision of the store.</returns>
+    /// <summary>
+    /// Replays into an empty store, which the caller must flush, and returns its revision. <paramref name="bumpOf"/> is
+    /// added to the revision; unless it is zero, all lower revisions are compacted. <paramref name="onStep"/> is called
+    /// often while nothing is read, and may throw to cancel.
+    /// </summary>
     public static Revision Run(
         ArchiveReplay replay,
         IOrderedStore store,

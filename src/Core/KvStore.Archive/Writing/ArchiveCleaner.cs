@@ -44,11 +44,10 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
 
     public bool IsUnreadable(ListedBase listed) => _unreadable.Contains(listed.Id);
 
-    /// <summary>The deletion jobs of one run. Each may fail without harm to the others.</summary>
-    /// <param name="reader">Has the listing.</param>
-    /// <param name="listed">
-    /// When the listing began. Grace periods count only up to then, because this member may have been frozen since.
-    /// </param>
+    /// <summary>
+    /// The deletion jobs of one run, which may fail independently. Grace periods count only up to
+    /// <paramref name="listed"/>, when the listing began, because this member may have been frozen since.
+    /// </summary>
     public IEnumerable<TimeSpan>[] Jobs(ArchiveReader reader, Instant listed)
     {
         _uselessBefore = _useless;

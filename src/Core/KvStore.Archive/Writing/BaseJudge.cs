@@ -4,12 +4,8 @@ namespace KvStore.Archive;
 
 /// <summary>
 /// Decides whether the archive needs a new base (a full copy of the store), and remembers whether the current span has
-/// a usable one. The upkeep's thread only, unless a member says otherwise.
+/// a usable one. The upkeep's thread only, except where noted.
 /// </summary>
-/// <remarks>
-/// A base is due if the span has none, or if its newest base is unusable or has another encryption key. After further
-/// changes, a base is also due if the newest is too old, or if those changes have outgrown it.
-/// </remarks>
 internal sealed class BaseJudge(
     ArchivePlatform platform,
     ChangeFeed feed,

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Encoded records of one segment that are not written yet. Keeps the chain of checksums and the offset of the next
-/// record. The buffer is reused, so encoding allocates nothing once its array is large enough.
+/// A reusable buffer for one segment's encoded, unwritten records. Tracks the chain of checksums and the next offset.
+/// Encoding allocates nothing once the buffer is large enough.
 /// </summary>
 internal sealed class RecordBuffer
 {

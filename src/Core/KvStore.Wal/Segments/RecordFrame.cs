@@ -43,7 +43,7 @@ internal readonly struct RecordFrame
 
     public long DurableBefore => (long)_durable * Alignment;
 
-    /// <summary>The size of the frame in bytes, including padding.</summary>
+    /// <summary>The frame's size, including padding.</summary>
     public static long SizeOf(long payloadLength) => (HeaderBytes + payloadLength + Alignment - 1) & -Alignment;
 
     /// <summary>Reads the fields without checking them.</summary>
@@ -96,7 +96,7 @@ internal readonly struct RecordFrame
     }
 }
 
-/// <summary>The type of a record: the first byte of its payload. The numbers are on disk.</summary>
+/// <summary>The first byte of a record's payload. The numbers are on disk.</summary>
 internal enum RecordType : byte
 {
     /// <summary>The first record of a segment: version, sequence, first index, identity.</summary>

@@ -3,8 +3,8 @@ using KvStore.Platform;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Reads the records of one segment and stops where the chain of valid records ends. <see cref="SegmentTail"/> checks
-/// the bytes after that position. A length is used only after a comparison with the file's size (D8).
+/// Reads one segment's records until the chain of valid records ends; <see cref="SegmentTail"/> checks the rest. Every
+/// length is checked against the file's size before use (D8).
 /// </summary>
 internal sealed class SegmentReader
 {
@@ -33,7 +33,6 @@ internal sealed class SegmentReader
     /// <summary>Everything before this offset was already synced when the current record was written.</summary>
     public long DurableBefore { get; private set; }
 
-    /// <summary>The checksum of the current record.</summary>
     public uint LastChecksum { get; private set; }
 
     /// <summary>
@@ -73,7 +72,7 @@ internal sealed class SegmentReader
     public uint ChecksumAt(long offset, int payloadLength) =>
         RecordFrame.ChecksumOf(_window.At(offset, RecordFrame.HeaderBytes + payloadLength), _sequence, offset);
 
-    /// <summary>Bytes of the file. Valid until the next call of this reader.</summary>
+    /// <summary>Valid until the next call of this reader.</summary>
     public ReadOnlySpan<byte> Bytes(long offset, int count) => _window.At(offset, count);
 
     private bool TryReadAt(long offset, out RecordFrame frame)

@@ -37,7 +37,6 @@ internal readonly struct SegmentTail
     /// <summary>The reason why the tail is damaged, or null if it is clean or torn.</summary>
     public string? Damage { get; }
 
-    /// <summary>Checks the bytes after the last record of a reader that has reached its end.</summary>
     public static SegmentTail Inspect(SegmentReader reader)
     {
         var end = reader.NextOffset;

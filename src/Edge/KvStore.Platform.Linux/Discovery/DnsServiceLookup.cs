@@ -6,11 +6,9 @@ using System.Security.Cryptography;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Looks up services and all names of an address, which .NET does not support. It asks the name servers of resolv.conf
-/// one after another, over UDP, and over TCP if the answer is too long.
+/// Looks up services and all names of an address, which .NET does not support. It asks the name servers in order, over
+/// UDP, and over TCP if the answer is too long. <paramref name="search"/> completes partial names.
 /// </summary>
-/// <param name="servers">The name servers, in the order in which they are asked.</param>
-/// <param name="search">The domains that are added to incomplete names; null for none.</param>
 public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchList? search = null)
 {
     private const string ResolverFile = "/etc/resolv.conf";
@@ -23,7 +21,6 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
     private const int Rounds = 2;
 
-    /// <summary>Uses this machine's name servers and search list.</summary>
     public static DnsServiceLookup OfThisMachine() =>
         Of(File.Exists(ResolverFile) ? File.ReadAllLines(ResolverFile) : [], Dns.GetHostName(), NameServerPort);
 
@@ -145,7 +142,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
 }
 
 /// <summary>
-/// An answer of DNS for a service (RFC 2782): its host and port. The priority and weight are not needed for members of
-/// a cluster. For the name of an address, the port is 0.
+/// A DNS answer for a service (RFC 2782). Cluster members ignore priority and weight. For a reverse lookup, the port is
+/// 0.
 /// </summary>
 public readonly record struct SrvRecord(string Target, int Port, int Priority = 0, int Weight = 0);

@@ -3,18 +3,18 @@ using System.Globalization;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Completes names like the C library (resolv.conf(5)). In Kubernetes, "etcd" stands for
-/// "etcd.NAMESPACE.svc.cluster.local", which only the search list defines.
+/// Completes DNS names like the C library (resolv.conf(5)): in Kubernetes, "etcd" becomes
+/// "etcd.NAMESPACE.svc.cluster.local". A name with fewer than <paramref name="DotsMin"/> dots is first tried with each
+/// domain in order, then unchanged.
 /// </summary>
-/// <param name="Domains">The domains in the order in which they are tried.</param>
-/// <param name="DotsMin">A name with fewer dots is first tried with the domains, then unchanged.</param>
 public sealed record SearchList(IReadOnlyList<string> Domains, int DotsMin)
 {
     private const int DotsMinDefault = 1;
     private const int DotsMinMax = 15;
 
-    /// <param name="lines">The lines of resolv.conf. If there are several of a kind, the last one counts.</param>
-    /// <param name="hostName">The name of this machine. If the file has no list, the machine's domain is used.</param>
+    /// <summary>
+    /// Parses resolv.conf; the last line of each kind counts. Without a search list, the host name's domain is used.
+    /// </summary>
     public static SearchList Read(IEnumerable<string> lines, string hostName)
     {
         var list = new SearchList(

@@ -4,9 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Functions of the C library that .NET does not offer. They use plain DllImport, because LibraryImport generates
-/// unsafe code, which this project forbids. The arguments are only numbers and a path, so a generator would bring no
-/// advantage.
+/// Functions of the C library that .NET does not offer. They use DllImport: LibraryImport generates unsafe code, which
+/// this project forbids, and gains nothing for numbers and paths.
 /// </summary>
 internal static class Libc
 {

@@ -3,7 +3,6 @@ using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>Information about mounted file systems on Linux (proc(5), <c>/proc/self/mountinfo</c>).</summary>
 internal static class MountFacts
 {
     private const string Table = "/proc/self/mountinfo";

@@ -24,13 +24,11 @@ public sealed class OsFileSystem : IFileSystem
     private readonly Action<TimeSpan>? _onWritten;
     private readonly bool _waitsForDisk;
 
-    /// <param name="onSync">
-    /// Called with the duration of each successful sync of a file, for the histogram. Runs on the syncing thread.
-    /// </param>
-    /// <param name="waitsForDisk">
-    /// False: a sync does nothing (--unsafe-no-fsync). A crash of the machine can then lose acknowledged writes.
-    /// </param>
-    /// <param name="onWritten">Called with the duration of each successful write. Runs on the writing thread.</param>
+    /// <summary>
+    /// The callbacks get the duration of each successful file sync or write, on its thread. Without
+    /// <paramref name="waitsForDisk"/> (--unsafe-no-fsync), syncs do nothing, and a machine crash can lose acknowledged
+    /// writes.
+    /// </summary>
     public OsFileSystem(Action<TimeSpan>? onSync = null, bool waitsForDisk = true, Action<TimeSpan>? onWritten = null)
     {
         _onSync = onSync;
@@ -222,7 +220,6 @@ public sealed class OsFileSystem : IFileSystem
 
 internal static class StorageErrors
 {
-    /// <summary>The error of the last C call.</summary>
     public static StorageException OfLastCall(string act, string path) =>
         OfNumber(Marshal.GetLastPInvokeError(), act, path);
 

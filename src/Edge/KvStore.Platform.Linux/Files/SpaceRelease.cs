@@ -60,11 +60,10 @@ public sealed class SpaceRelease : IDisposable
     private readonly WakeSignal _stopped = new();
     private Thread? _thread;
 
-    /// <param name="directories">The directories whose files are kept open, including their subdirectories.</param>
-    /// <param name="filesMax">
-    /// Maximum number of files kept open, including removed ones. Each needs a descriptor. Other files are freed by the
-    /// system as usual.
-    /// </param>
+    /// <summary>
+    /// Keeps at most <paramref name="filesMax"/> files below these directories open, removed ones included, each with a
+    /// descriptor. The system frees other files as usual.
+    /// </summary>
     internal SpaceRelease(IEnumerable<string> directories, int filesMax)
     {
         _directories = [.. directories];
@@ -113,7 +112,7 @@ public sealed class SpaceRelease : IDisposable
             Hold(directory);
     }
 
-    /// <summary>Frees the space of one step. False if there is nothing to free.</summary>
+    /// <summary>Frees one step's space. False if there is nothing to free.</summary>
     internal bool Step()
     {
         if (!_removed.TryPeek(out var file))
@@ -167,8 +166,8 @@ public sealed class SpaceRelease : IDisposable
     }
 
     /// <summary>
-    /// Whether there may be new or removed files, or new ones may still grow. A directory's time changes when files in
-    /// it are created or removed. Checking that is faster than reading the directories.
+    /// Whether files may have been added or removed, or may still grow. Checks the directories' modification times,
+    /// which is faster than listing them.
     /// </summary>
     internal bool MayFindMore()
     {

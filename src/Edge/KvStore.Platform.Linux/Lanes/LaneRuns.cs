@@ -1,9 +1,8 @@
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// The lanes that the current thread must run because it posted to them while their own threads were parked. If a lane
-/// posts to another one, that one runs after it, not within it. So no lane waits in the middle of a batch, and the
-/// stack does not grow.
+/// The parked lanes that the current thread has taken over by posting to them. They run one after another, never
+/// nested, so no lane waits in the middle of a batch, and the stack does not grow.
 /// </summary>
 internal sealed class LaneRuns
 {

@@ -45,9 +45,8 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     private const int LongRunsMin = 2;
 
     /// <summary>
-    /// Slots are allocated in chunks of this size, when they are first needed. Allocated at once, they would be large
-    /// objects, 10 MB for all lanes. The garbage collector would then scan the whole heap during the start, and these
-    /// objects in each later collection.
+    /// Slots are allocated on demand, in chunks of this size. Allocated at once, they would be 10 MB of large objects
+    /// for all lanes, causing a full collection during the start and being scanned in each later one.
     /// </summary>
     private const int ChunkSlots = 512;
 
@@ -295,7 +294,6 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
 /// <summary>A lane without its message type, so that the factory can start and stop all lanes.</summary>
 internal interface IThreadLane : IDisposable
 {
-    /// <summary>Whether a message waits.</summary>
     bool HasNext { get; }
 
     /// <summary>

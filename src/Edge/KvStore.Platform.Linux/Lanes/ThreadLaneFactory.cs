@@ -113,8 +113,8 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
     }
 
     /// <summary>
-    /// Refuses new messages, handles the waiting ones, and ends the threads, in the order in which the lanes were
-    /// created. A message that is posted at the same time may be lost.
+    /// Refuses new messages, handles the waiting ones, and ends the threads in order of creation. A message posted
+    /// concurrently may be lost.
     /// </summary>
     public void Dispose()
     {

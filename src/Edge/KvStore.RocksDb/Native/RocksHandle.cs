@@ -95,11 +95,10 @@ internal sealed unsafe class ReadOptionsHandle : RocksHandle
 {
     private byte* _upperBound;
 
-    /// <param name="upperBoundExclusive">The end of a scan; empty for no end.</param>
-    /// <param name="fillCache">Whether blocks read from disk stay in the block cache.</param>
-    /// <param name="aheadBytes">
-    /// How many bytes of a file a scan reads at once. With 0, RocksDB reads more the longer the scan lasts.
-    /// </param>
+    /// <summary>
+    /// An empty bound means none. With <paramref name="fillCache"/>, blocks read from disk stay cached. A scan reads
+    /// <paramref name="aheadBytes"/> at once; with 0, more the longer it lasts.
+    /// </summary>
     public ReadOptionsHandle(ReadOnlySpan<byte> upperBoundExclusive, bool fillCache, int aheadBytes)
     {
         Own(RocksDbNative.rocksdb_readoptions_create());

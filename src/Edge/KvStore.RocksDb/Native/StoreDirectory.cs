@@ -2,13 +2,11 @@ using KvStore.Platform;
 
 namespace KvStore.RocksDb;
 
-/// <summary>Creates and removes the directory of a database, with Platform's exceptions.</summary>
 internal static class StoreDirectory
 {
     /// <summary>
-    /// Creates the directory if it does not exist. Tables without CURRENT, the file that names the manifest, mean that
-    /// the store is damaged. RocksDB would then create an empty store in the same directory, because it is asked to
-    /// create missing ones.
+    /// Creates the directory if it is missing. Refuses tables without CURRENT, the file that names the manifest:
+    /// RocksDB would create an empty store over that damaged one.
     /// </summary>
     public static void Prepare(string directory) =>
         Translated(() =>
