@@ -1,13 +1,10 @@
 namespace KvStore.Primitives;
 
 /// <summary>
-/// The term of each index of the log, stored as runs. The term changes only with a new leader, so a few pairs describe
+/// The term of each log index, stored as runs. The term changes only with a new leader, so a few pairs describe
 /// millions of entries.
 /// </summary>
-/// <remarks>
-/// Raft and the log on disk each compile this file. Primitives is a published package, and this type is not for its
-/// users.
-/// </remarks>
+/// <remarks>Raft and the log each compile this file, to keep it out of the published package Primitives.</remarks>
 internal sealed class TermRuns
 {
     private readonly List<(LogIndex First, Term Term)> _runs = [];

@@ -1,13 +1,11 @@
 namespace KvStore.Platform;
 
-/// <summary>
-/// The disk of one member. Paths use '/' as separator and are passed on unchanged from the composition root.
-/// </summary>
+/// <summary>The disk of one member. Paths use '/' and come unchanged from the composition root.</summary>
 /// <remarks>
-/// What may fail. A crash may lose or tear bytes that were not synced, in any combination. A created, renamed or
-/// deleted name is durable only after <see cref="SyncDirectory"/> of its directory. Every failure is a
-/// <see cref="StorageException"/>. An error from a sync is final: the state of the unsynced bytes is unknown, so the
-/// process must stop and read the files again at the next start. In simulation, the member may crash in any call.
+/// A crash may lose or tear any unsynced bytes. A created, renamed or deleted name is durable only after
+/// <see cref="SyncDirectory"/>. Every failure is a <see cref="StorageException"/>. After a failed sync the unsynced
+/// bytes are in an unknown state, so the process must stop and read the files again. In simulation, the member may
+/// crash in any call.
 /// </remarks>
 public interface IFileSystem
 {

@@ -50,9 +50,8 @@ public interface ILaneFactory
 public interface ILaneHandler<TMessage>
 {
     /// <summary>
-    /// Handles the waiting messages in order, on one thread at a time, and never blocks on another lane. The thread is
-    /// the lane's own or, if the policy allows it, the thread that posts. An exception stops the process (in
-    /// simulation: the member).
+    /// Handles the waiting messages in order, on one thread at a time: the lane's own or, if the policy allows, a
+    /// sender's. Never blocks on another lane. An exception stops the process (in simulation: the member).
     /// </summary>
     void Handle(ReadOnlySpan<TMessage> batch);
 

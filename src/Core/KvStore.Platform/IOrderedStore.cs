@@ -2,14 +2,10 @@ using System.Buffers;
 
 namespace KvStore.Platform;
 
-/// <summary>
-/// An ordered map from bytes to bytes: one key space in lexicographic order. One writer at a time; reads from any
-/// thread at any time.
-/// </summary>
+/// <summary>A map from bytes to bytes, in lexicographic order. One writer at a time; reads from any thread.</summary>
 /// <remarks>
-/// What may fail. <see cref="Write"/> is atomic and visible at once, but durable only after a later <see cref="Flush"/>
-/// has returned. A crash may lose the last written batches, never one from the middle. Every failure is a
-/// <see cref="StorageException"/>.
+/// <see cref="Write"/> is atomic and visible at once, but durable only after a later <see cref="Flush"/>. A crash may
+/// lose the last batches, never one from the middle. Every failure is a <see cref="StorageException"/>.
 /// </remarks>
 public interface IOrderedStore : IDisposable
 {
@@ -51,9 +47,9 @@ public interface IOrderedStore : IDisposable
     void Checkpoint(string directory);
 
     /// <summary>
-    /// Rewrites the files without overwritten and removed data, and returns when the old files are gone. May take
-    /// minutes; other calls continue meanwhile. Needs disk space for a second copy, and fails without it. Ends early
-    /// when the store is closed. Any thread.
+    /// Rewrites the files without overwritten and removed data, and waits until the old files are gone, which may take
+    /// minutes; other calls continue. Fails without disk space for a second copy. Ends early when the store is closed.
+    /// Any thread.
     /// </summary>
     void Merge()
     {

@@ -3,13 +3,12 @@ using KvStore.Primitives;
 namespace KvStore.Platform;
 
 /// <summary>
-/// Sends messages to the other members as frames of opaque bytes. A frame may be dropped, delayed or overtaken by a
-/// later one. One connection of one channel keeps the order. Never blocks.
+/// Sends opaque frames to the other members. A frame may be dropped, delayed or overtaken, though one connection of one
+/// channel keeps the order. Never blocks.
 /// </summary>
 /// <remarks>
-/// A frame of <see cref="PeerChannel.Log"/> is delivered at most once, because it may be a forwarded proposal, which
-/// must not be applied twice. A transport therefore never resends one; raft does, where that is safe. Frames of other
-/// channels may also be duplicated.
+/// A frame of <see cref="PeerChannel.Log"/> is delivered at most once, because a forwarded proposal must not be applied
+/// twice. Only raft resends, where that is safe. Frames of other channels may be duplicated.
 /// </remarks>
 public interface IPeerNetwork
 {
@@ -19,9 +18,8 @@ public interface IPeerNetwork
     bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame);
 
     /// <summary>
-    /// The largest frame that a member accepts. <see cref="TrySend"/> refuses larger ones every time, so no log entry
-    /// may need one: every entry must reach every member. For a member that has not been heard from, this is the size
-    /// that current releases accept.
+    /// The largest frame that a member accepts; for one not heard from, the limit of current releases.
+    /// <see cref="TrySend"/> always refuses larger frames, so no log entry may need one.
     /// </summary>
     int FrameBytesMax(MemberId member) => RequestSizes.FrameBytesMax;
 
@@ -49,9 +47,8 @@ public interface IPeerInbox
     bool TryReceive(MemberId from, PeerChannel channel, ReadOnlyMemory<byte> frame);
 
     /// <summary>
-    /// The connection of the <see cref="PeerChannel.Control"/> or <see cref="PeerChannel.Log"/> channel to a member was
-    /// lost or could not be made; raft stops sending ahead to that member. A lost snapshot connection is not reported:
-    /// its chunks are sent again.
+    /// The <see cref="PeerChannel.Control"/> or <see cref="PeerChannel.Log"/> connection to a member was lost or
+    /// failed; raft stops pipelining to it. A lost snapshot connection is not reported: its chunks are resent.
     /// </summary>
     void OnUnreachable(MemberId member);
 }

@@ -118,8 +118,6 @@ public sealed class LargeArrays : ArrayPool<byte>
 
 /// <summary>How a process keeps to a limited heap. Any thread may call the two functions.</summary>
 /// <param name="KeptBytesMax">An empty buffer keeps no larger array.</param>
-/// <param name="BeforeAllocation">Gets the length of a large array before it is allocated.</param>
-/// <param name="TryMakeRoom">
-/// Gets the length of an array that did not fit, and the number of that attempt. False if it cannot help.
-/// </param>
+/// <param name="BeforeAllocation">Gets a large array's length before its allocation.</param>
+/// <param name="TryMakeRoom">Gets a failed allocation's length and attempt number. False if it cannot help.</param>
 public sealed record HeapLimit(int KeptBytesMax, Action<int> BeforeAllocation, Func<int, int, bool> TryMakeRoom);

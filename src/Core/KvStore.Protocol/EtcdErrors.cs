@@ -5,9 +5,8 @@ namespace KvStore.Protocol;
 /// text, some tools the code.
 /// </summary>
 /// <remarks>
-/// Two entries have the code Unknown, although the client library knows them by another code:
-/// <see cref="MemberNotEnoughStarted"/> and <see cref="TooManyRequests"/>. etcd's server sends them so, and the Go
-/// client maps the text back.
+/// etcd's server sends <see cref="MemberNotEnoughStarted"/> and <see cref="TooManyRequests"/> as Unknown; the Go client
+/// maps their texts to other codes.
 /// </remarks>
 public static class EtcdErrors
 {

@@ -3,9 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// A sparse index of where entries are in the log's files. A location says that its entry, and all later ones, were
-/// written there or after it, which stays true when entries are overwritten. A segment's name says the same, so
-/// locations only save time, and only the latest are kept.
+/// A sparse index of the log's latest entries. A location says that its entry, and all later ones, were written there
+/// or after it, even if entries are overwritten. A segment's name says the same, so locations only save time.
 /// </summary>
 internal sealed class EntryLocations
 {

@@ -132,8 +132,8 @@ internal sealed class Replay(long loadedBytesMax)
         return loaded;
     }
 
-    // Entries are written before the hard state of the same batch. If a crash kept only the entries, no other member
-    // has been sent the new term or a vote in it yet. So the term can be taken from the entries.
+    // Takes the term from the entries if a crash lost the hard state that was written after them. That is safe: no
+    // other member has yet been sent that term or a vote in it.
     private HardState Completed()
     {
         var lastTerm =

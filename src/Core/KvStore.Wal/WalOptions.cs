@@ -16,8 +16,8 @@ public sealed record WalOptions
     public const long SegmentBytesMax = 16L << 30;
 
     /// <summary>
-    /// The member and cluster that the log must belong to; a new log is created for them. Null accepts any existing log
-    /// but not an empty directory. Offline tools use null, and so does a member that restarts before it knows its ids.
+    /// The member and cluster that the log must belong to, or is created for. Null accepts any existing log but creates
+    /// none; offline tools use it, as does a restarting member before it knows its ids.
     /// </summary>
     public WalIdentity? Identity { get; init; }
 

@@ -328,10 +328,9 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Removes the segments that contain only entries up to an index, which must be before the first entry. Syncs
-    /// first, because the mark that replaces these segments must be durable before they are removed.
+    /// Removes the segments with only entries up to an index before the log's first, and returns their number. Syncs
+    /// first, because the mark that replaces them must be durable.
     /// </summary>
-    /// <returns>The number of removed segments.</returns>
     public int RemovePrefix(LogIndex upTo, int segmentsMax = int.MaxValue)
     {
         Check.That(upTo < FirstIndex, "only entries before the start of the log are removed");
@@ -379,8 +378,8 @@ public sealed class WriteAheadLog : IDisposable
         _lock.Dispose();
     }
 
-    // Starts a new segment if the next record and the seal no longer fit into the current one. A record that fits into
-    // no segment gets a larger one of its own.
+    // Starts a new segment if the next record and the seal do not fit. An oversized record gets a larger segment of its
+    // own.
     private void MakeRoom(long recordBytes)
     {
         var limit = _options.SegmentBytes - RecordBuffer.SealSize;

@@ -3,16 +3,13 @@ using Amazon.Runtime;
 namespace KvStore.Archive.Stores;
 
 /// <summary>
-/// The credentials that the SDK's search finds, with each role in them replaced by an <see cref="AssumedRole"/>. Any
-/// thread.
+/// The credentials that the SDK's search finds, with each role replaced by an <see cref="AssumedRole"/>. Any thread.
 /// </summary>
 /// <remarks>
-/// The SDK's own roles load their STS client by reflection, which a native program cannot do. A client from the SDK's
-/// registry of runtime dependencies is no substitute: it does not get the credentials that must sign the request.
+/// The SDK's own roles load their STS client by reflection, which a native program cannot do. A client from its
+/// registry of runtime dependencies does not get the signing credentials. <paramref name="search"/> returns the same
+/// object until the environment or a profile changes. <paramref name="secrets"/> gets all credentials before their use.
 /// </remarks>
-/// <param name="search">Returns the same object until the environment or a profile changes.</param>
-/// <param name="tokens">Where roles are assumed.</param>
-/// <param name="secrets">Gets all credentials before their use, to redact them.</param>
 internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenService tokens, Secrets secrets)
     : AWSCredentials
 {

@@ -9,10 +9,9 @@ public static class ProcessSignals
     private const nint Ignored = 1;
 
     /// <summary>
-    /// USR1, ALRM, USR2, XCPU, XFSZ, VTALRM, PROF, IO and PWR, with their numbers on Linux for x86 and ARM. By default
-    /// each would end the process without a message. Scripts written for other servers send USR1 to reopen a log file.
-    /// XFSZ comes when a file reaches its size limit; without it, the write fails with a reason. The .NET runtime uses
-    /// none of these signals. Empty on other systems.
+    /// Signals that would end the process silently, and that .NET does not use: USR1, ALRM, USR2, XCPU, XFSZ, VTALRM,
+    /// PROF, IO and PWR on Linux (x86, ARM); none elsewhere. Other servers' scripts send USR1 to reopen a log file.
+    /// With XFSZ ignored, a write beyond the file size limit fails with a reason.
     /// </summary>
     public static ReadOnlySpan<int> Harmless => OperatingSystem.IsLinux() ? [10, 14, 12, 24, 25, 26, 27, 29, 30] : [];
 

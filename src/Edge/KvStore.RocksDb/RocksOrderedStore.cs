@@ -6,15 +6,14 @@ using KvStore.Platform;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// An ordered store in a RocksDB database, with RocksDB's own log turned off. It uses a single column family. Only then
-/// does a crash lose the last batches and never some in the middle.
+/// An ordered store in RocksDB, with RocksDB's own log turned off. It uses a single column family, because only then
+/// does a crash lose just the last batches.
 /// </summary>
 /// <remarks>
-/// A flush is durable when it returns (tables, then the manifest, each synced). RocksDB also flushes full memory tables
-/// itself, and again when it is closed. After a failed background flush every write fails, so the caller must stop the
-/// process. RocksDB starts to merge files only after the first flush or full table. A starting member first reads all
-/// keys, and unfinished merges would take a core from that. Enabling merges costs two syncs, which would delay the
-/// first write and so the member's first answer.
+/// A flush is durable when it returns (tables, then the manifest, each synced). RocksDB also flushes full memory
+/// tables, and when it is closed. After a failed background flush every write fails, so the caller must stop the
+/// process. Merges begin only after the first flush or full table: they would take a core from the start's reading of
+/// all keys, and enabling them costs two syncs, which would delay the member's first answer.
 /// </remarks>
 public sealed class RocksOrderedStore : IOrderedStore
 {
@@ -186,9 +185,9 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     private void MergeFiles(long bytes)
     {
-        // If the disk gets full during the merge, the process ends, because its log needs space. The old files stay
-        // until the new ones are written. RocksDB's estimate of live data leaves out recent files, so only the total
-        // size is a safe bound.
+        // Require free space for a second copy: old files stay until the new ones are written, and a full disk ends the
+        // process, whose log needs space. Use the total size, because RocksDB's estimate of live data omits recent
+        // files.
         var needed = bytes + _options.LogReserveBytes;
         var free = _options.FreeBytes(_directory);
         if (free < needed)

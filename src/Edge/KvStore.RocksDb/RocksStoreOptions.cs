@@ -47,8 +47,8 @@ public sealed record RocksStoreOptions
     public BlockCache? SharedCache { get; init; }
 
     /// <summary>
-    /// Size of a table block in bytes before compression. A point read decompresses one block. 8 KiB contain about 25
-    /// records of 256 bytes. With 4 KiB the index is twice as large; with 16 KiB a read from disk costs twice the work.
+    /// Uncompressed size of a table block, the unit of a point read. 8 KiB hold about 25 records of 256 bytes. 4 KiB
+    /// double the index; 16 KiB double the work of a disk read.
     /// </summary>
     public int BlockBytes { get; init; } = 8 << 10;
 

@@ -25,9 +25,9 @@ public sealed class ArchiveKeys
     public ulong CurrentId => IsEmpty ? 0 : _keys[0].Id;
 
     /// <summary>
-    /// One key on each line: 32 bytes, in hexadecimal or base64. Empty lines and lines that begin with # are skipped.
+    /// Parses one key per line: 32 bytes in hexadecimal or base64. Skips empty lines and # comments. Throws
+    /// FormatException for any other line, or if there is no key.
     /// </summary>
-    /// <exception cref="FormatException">A line is not a key, or there is no key.</exception>
     public static ArchiveKeys Parse(string text)
     {
         var keys = new List<(ulong, byte[])>();

@@ -5,12 +5,11 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Where a history (one cluster's folder of the archive) comes from. A member keeps this in its own store, so that it
-/// reaches the archive even if the archive is down at first.
+/// The origin of a history (one cluster's archive folder), kept in the member's store in case the archive is down at
+/// first. The parent, if not zero, is the history that was restored or forced into a new cluster;
+/// <paramref name="Branch"/> is their last shared revision. <paramref name="History"/> is zero until a restored cluster
+/// has chosen its ID.
 /// </summary>
-/// <param name="History">Zero in a restored store, until the new cluster has chosen its ID.</param>
-/// <param name="Parent">The history that was restored, or forced into a new cluster. Zero if there is none.</param>
-/// <param name="Branch">The last revision that the history shares with its parent.</param>
 public sealed record ArchiveLineage(ulong History, ulong Parent, Revision Branch)
 {
     private const int ParentField = 1;

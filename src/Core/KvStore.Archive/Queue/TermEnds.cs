@@ -5,12 +5,10 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The last change of each earlier Raft term. It lets a member tell whether the archive ends with its own change or a
-/// clone's, long after that change has left the queue. A clone elects its own leader, so the fingerprints of its later
-/// terms differ. Immutable.
+/// The last change of each term before <paramref name="Current"/>, oldest first. It tells whether the archive ends with
+/// this member's change or a clone's, long after that change has left the queue: a clone elects its own leader, so its
+/// later terms have other fingerprints. Nothing is known up to the first point. Immutable.
 /// </summary>
-/// <param name="Current">The term of the newest change.</param>
-/// <param name="Points">Oldest first. The first has no fingerprint, so nothing is known up to it.</param>
 internal sealed record TermEnds(Term Current, ChangePoint[] Points)
 {
     /// <summary>This many terms take 4 KiB, which are written once per term.</summary>

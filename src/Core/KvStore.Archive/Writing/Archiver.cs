@@ -3,9 +3,8 @@ using System.Threading;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A member's part in its cluster's archive. It has three jobs (queue, writing, upkeep), each on its own thread because
-/// the archive store or the disk may hang. The composition root calls each job's step in a loop, and waits for the
-/// returned time in between.
+/// Runs a member's three archive jobs: queue, writing and upkeep. Each needs its own thread, because the archive store
+/// or the disk may hang. The composition root calls each job's step in a loop, waiting for the returned time.
 /// </summary>
 public sealed class Archiver : IDisposable
 {

@@ -3,9 +3,8 @@ using System.Numerics;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Finds the one bit that would make an invalid record valid (D10). Such a record can look torn: its length may have
-/// grown, or its data may contain zeros like those of unwritten space. But it was written completely, so it may have
-/// been acknowledged.
+/// Finds the one bit that would make an invalid record valid (D10). Such a record can look torn, by a grown length or
+/// zeros in its data, but was written completely and may have been acknowledged.
 /// </summary>
 internal static class FlippedBit
 {

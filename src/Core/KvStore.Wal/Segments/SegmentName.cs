@@ -4,9 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// The position of a segment in the log, which is also its file name: <c>sequence-firstindex.wal</c> in hexadecimal.
-/// The first index is the index of the next entry when the segment was created; raft may later overwrite entries below
-/// it.
+/// A segment's file name: <c>sequence-firstindex.wal</c> in hexadecimal. The first index was the log's next index when
+/// the segment was created; raft may later overwrite entries below it.
 /// </summary>
 internal readonly record struct SegmentName(ulong Sequence, LogIndex FirstIndex)
 {

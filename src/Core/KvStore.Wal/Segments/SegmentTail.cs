@@ -1,17 +1,15 @@
 namespace KvStore.Wal;
 
 /// <summary>
-/// Checks the bytes after the last valid record of the last segment. There are three cases. Unused space is zero. A
-/// batch that a crash tore before its sync was not acknowledged, so it is removed. If synced records are damaged, the
-/// member must not start, because a quorum may rely on them.
+/// Checks the bytes after the log's last valid record. Zeros are unused space. A batch torn by a crash before its sync
+/// was not acknowledged, and is removed. Damaged synced records stop the start, because a quorum may rely on them.
 /// </summary>
 /// <remarks>
-/// A torn write leaves whole disk sectors unwritten, and unwritten space in a segment is zero. So the tail is damaged
-/// in four cases: (1) a later valid record was written after a sync that covered the gap; (2) the record at the gap is
-/// valid but does not continue the chain; (3) the invalid record is complete, so no part is missing and none of its
-/// sectors is zero; (4) one flipped bit in its written part explains it (<see cref="FlippedBit"/>). Other damage in the
-/// last batch before a crash can look like a torn write, for example if it zeroes a sector. A clean stop prevents this
-/// by writing one more record.
+/// A torn write leaves whole sectors unwritten, and so zero. The tail is therefore damaged if (1) a later valid record
+/// was written after a sync that covered the gap; (2) the record at the gap is valid but does not continue the chain;
+/// (3) the invalid record is complete, with no zero sector; or (4) one flipped bit in its written part explains it
+/// (<see cref="FlippedBit"/>). Other damage in the last batch, such as a zeroed sector, can look like a torn write. A
+/// clean stop prevents this by writing one more record.
 /// </remarks>
 internal readonly struct SegmentTail
 {

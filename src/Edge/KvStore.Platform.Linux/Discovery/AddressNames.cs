@@ -43,8 +43,8 @@ public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = Addres
     }
 
     /// <summary>
-    /// The DNS name for an address: its bytes or half bytes in reverse order (RFC 1035, section 3.5, and RFC 3596,
-    /// section 2.5). The dot at the end marks it as complete.
+    /// The absolute DNS name for a reverse lookup: the address's bytes or nibbles in reverse order (RFC 1035, section
+    /// 3.5; RFC 3596, section 2.5).
     /// </summary>
     private static string Question(IPAddress address)
     {

@@ -41,10 +41,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
         );
     }
 
-    /// <summary>
-    /// Tries the names that the search list makes of this one, and returns the records of the first name that has any.
-    /// Empty if none has.
-    /// </summary>
+    /// <summary>Returns the records of the first completion of the name that has any; otherwise none.</summary>
     /// <exception cref="IOException">No server answered, or each one refused.</exception>
     /// <exception cref="InvalidDataException">The name or an answer is invalid.</exception>
     public async Task<IReadOnlyList<SrvRecord>> FindAsync(string name, CancellationToken stop)

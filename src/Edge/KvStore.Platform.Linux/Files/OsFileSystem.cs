@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// The disk of this machine (Linux; other systems must behave like POSIX). New files and directories are readable only
-/// by their owner, because they contain keys, values and password hashes without encryption.
+/// This machine's disk (Linux, or another POSIX system). New files and directories are private to their owner, because
+/// they contain unencrypted keys, values and password hashes.
 /// </summary>
 public sealed class OsFileSystem : IFileSystem
 {
@@ -37,9 +37,8 @@ public sealed class OsFileSystem : IFileSystem
     }
 
     /// <summary>
-    /// Makes the data directory accessible only to its owner (0700), whether it is new or not (CVE-2020-15113). A
-    /// directory whose mode this user cannot change stays as it is: Kubernetes gives a volume to root, and lets the
-    /// pod's group write to it.
+    /// Restricts a new or existing data directory to its owner (0700, CVE-2020-15113), unless this user cannot change
+    /// its mode: Kubernetes gives a volume to root, and lets the pod's group write to it.
     /// </summary>
     public static DirectoryAccess PrepareDataDirectory(string path) => Guard("prepare", path, () =>
         {

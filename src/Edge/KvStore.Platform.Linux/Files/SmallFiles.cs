@@ -13,10 +13,10 @@ public static class SmallFiles
         throwOnInvalidBytes: true
     );
 
-    /// <summary>Reads a UTF-8 file. A byte order mark stays in the text.</summary>
-    /// <exception cref="IOException">
-    ///  The file cannot be read, is too long, or is not text in UTF-8. The message names it.
-    /// </exception>
+    /// <summary>
+    /// Reads a UTF-8 file, keeping a byte order mark. Throws an IOException that names the file if it is unreadable,
+    /// too long or not UTF-8 text.
+    /// </summary>
     public static string ReadText(string path, int bytesMax)
     {
         var bytes = ReadBytes(path, bytesMax);
@@ -26,12 +26,9 @@ public static class SmallFiles
     }
 
     /// <summary>
-    /// Reads a file that users copy between machines and that only our programs read. It may have a byte order mark,
-    /// and be in UTF-16.
+    /// Like <see cref="ReadText"/>, but also accepts UTF-16 and drops a byte order mark. For files that users copy
+    /// around and only our programs read.
     /// </summary>
-    /// <exception cref="IOException">
-    ///  The file cannot be read, is too long, or is not text. The message names it.
-    /// </exception>
     public static string ReadSavedText(string path, int bytesMax)
     {
         var bytes = ReadBytes(path, bytesMax);

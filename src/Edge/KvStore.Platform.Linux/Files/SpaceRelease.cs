@@ -4,14 +4,13 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Frees the space of large removed files in steps. With the mount option "discard", the file system reports all freed
-/// blocks to the disk when its journal commits. Syncs must wait meanwhile: 30 to 90 ms for one table of 64 MiB (ext4 on
-/// a virtual disk), and a merge removes several tables at once. So large files are kept open, and a removed one is
-/// truncated step by step. On other file systems this type does nothing.
+/// Frees the space of large removed files in steps, by keeping them open and truncating them. With the mount option
+/// "discard", a journal commit reports all freed blocks to the disk, and syncs wait meanwhile: 30 to 90 ms per table of
+/// 64 MiB (ext4 on a virtual disk), and a merge removes several. Does nothing without that option.
 /// </summary>
 /// <remarks>
-/// A program that still reads a removed file sees it shrink. So use this only for files that are closed before they are
-/// removed, like those of the store and the log.
+/// A reader of a removed file sees it shrink. So use this only for files that are closed before their removal, like the
+/// store's and the log's.
 /// </remarks>
 public sealed class SpaceRelease : IDisposable
 {

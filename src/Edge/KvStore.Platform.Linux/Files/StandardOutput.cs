@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// The standard output, for data that must not be lost silently. .NET's console ignores a broken pipe, and its file
-/// streams keep a position of their own, which overwrites standard error if both go to one file.
+/// Standard output for data that must not be lost silently. .NET's console ignores a broken pipe, and its file streams
+/// keep their own position, overwriting standard error if both share a file.
 /// </summary>
 public static class StandardOutput
 {

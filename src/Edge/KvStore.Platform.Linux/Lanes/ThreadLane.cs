@@ -4,17 +4,15 @@ using System.Runtime.InteropServices;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// A queue with a limited size, whose messages are handled by one thread at a time. To post, a thread claims a numbered
-/// slot, writes the message, and publishes it through the slot's number (the producer side of Vyukov's bounded queue).
-/// This needs no lock and no allocation, and keeps the order of each sender. The handler gets all waiting messages at
-/// once, up to the batch limit.
+/// A bounded queue whose messages one thread at a time handles, in batches of all that wait, up to a limit. A sender
+/// claims a numbered slot, writes the message, and publishes it through the slot's number (Vyukov's bounded queue).
+/// This needs no lock or allocation, and keeps each sender's order.
 /// </summary>
 /// <remarks>
-/// Which thread runs the lane: an idle thread spins shortly, marks the lane as parked, and sleeps. Posting to a busy
-/// lane needs no system call. The first thread that posts to a parked lane clears the mark and thereby takes the lane.
-/// It either handles a batch itself and parks the lane again, while the lane's thread keeps sleeping, or it wakes that
-/// thread (ADR 0017). Two full memory fences prevent a missed message: the lane's thread marks first and then checks
-/// for messages, and a sender publishes first and then checks the mark.
+/// An idle lane's thread spins shortly, marks the lane as parked, and sleeps. Posting to a busy lane needs no system
+/// call. The first sender to a parked lane takes it by clearing the mark. It then either handles a batch itself and
+/// parks the lane again, or wakes the lane's thread (ADR 0017). Two full memory fences prevent a missed message: the
+/// lane's thread marks and then checks for messages; a sender publishes and then checks the mark.
 /// </remarks>
 internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
 {
@@ -316,18 +314,15 @@ internal interface IThreadLane : IDisposable
     void Wake();
 
     /// <summary>
-    /// Handles one batch on this thread, or a few brief ones. Then parks the lane again, or wakes its own thread if
-    /// there are more messages.
+    /// Handles one batch on this thread, or a few brief ones while this thread's <paramref name="own"/> lane has no
+    /// message. Then parks the lane again, or wakes its thread if messages remain.
     /// </summary>
-    /// <param name="own">
-    /// The lane to which this thread belongs, if any. No further batch begins while that lane has a message.
-    /// </param>
     void RunHere(IThreadLane? own);
 }
 
 /// <summary>
-/// Fields that senders and the lane's thread write, each in 128 bytes of its own, because processors load cache lines
-/// in pairs. Not nested in the lane, because a generic type cannot have an explicit layout.
+/// Fields that senders and the lane's thread write, 128 bytes apart because processors load cache lines in pairs. Not
+/// nested, because a generic type cannot have an explicit layout.
 /// </summary>
 [StructLayout(LayoutKind.Explicit, Size = 512)]
 internal struct LanePositions

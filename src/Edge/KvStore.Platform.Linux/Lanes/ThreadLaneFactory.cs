@@ -31,13 +31,10 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
     private int _started;
     private volatile bool _isEnding;
 
-    /// <param name="onFatal">
-    /// Called with the lane's name and the exception that ended it. The callback must stop the process.
-    /// </param>
+    /// <param name="onFatal">Gets the lane's name and the exception that ended it. Must stop the process.</param>
     /// <param name="briefRun">
-    /// If a lane's last batch took at most this long, a thread that posts to the parked lane also runs it. Otherwise it
-    /// wakes the lane's thread; with <see cref="LaneRunPolicy.AnyPoster"/> only after two long batches in a row.
-    /// Default: 50 µs, or 1 ms for <see cref="LaneRunPolicy.LoneCallers"/>.
+    /// A sender runs a parked lane itself if its last batch (with <see cref="LaneRunPolicy.AnyPoster"/>, one of the
+    /// last two) took at most this long. Default: 50 µs, or 1 ms for <see cref="LaneRunPolicy.LoneCallers"/>.
     /// </param>
     public ThreadLaneFactory(Action<string, Exception> onFatal, TimeSpan? briefRun = null)
     {

@@ -6,8 +6,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// The functions of RocksDB's C API that this project uses, with their original names and in the order of rocksdb/c.h
-/// (7.8.3). Every <c>errptr</c> must point to zero before the call; pass it to <see cref="ErrorString"/> afterwards.
+/// The used functions of RocksDB's C API, named and ordered as in rocksdb/c.h (7.8.3). Every <c>errptr</c> must point
+/// to zero before the call; pass it to <see cref="ErrorString"/> afterwards.
 /// </summary>
 internal static unsafe partial class RocksDbNative
 {
