@@ -43,12 +43,8 @@ internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong 
     /// </summary>
     public void Share(NodeStatus status, bool differs)
     {
-        if (
-            feed.Histories.TakeBranchQuestion()
-            && LeadsThisHistory(status)
-            && history != feed.ClusterHistory
-            && !differs
-        )
+        var isAsked = feed.Histories.TakeBranchQuestion();
+        if (isAsked && LeadsThisHistory(status) && history != feed.ClusterHistory && !differs)
             Propose(history, LogIndex.Zero);
         if (!differs || status.IsLeader || platform.Node.Now < _questionDue)
             return;
