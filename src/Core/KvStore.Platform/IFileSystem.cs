@@ -20,7 +20,7 @@ public interface IFileSystem
     /// </summary>
     IFile OpenForReading(string path) => Open(path);
 
-    /// <summary>Creates an empty file, and replaces an existing one.</summary>
+    /// <summary>Creates an empty file, replacing an existing one.</summary>
     IFile Create(string path);
 
     bool Exists(string path);

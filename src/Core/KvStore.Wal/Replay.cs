@@ -42,7 +42,7 @@ internal sealed class Replay(long loadedBytesMax)
 
     private LogIndex Last => new(_first.Value + (ulong)_entries.Count - 1);
 
-    /// <summary>Reads all valid records of the next segment, up to its seal.</summary>
+    /// <summary>Reads the next segment's valid records, up to its seal.</summary>
     public void Read(SegmentReader reader, SegmentName name, string path)
     {
         _segment = name;

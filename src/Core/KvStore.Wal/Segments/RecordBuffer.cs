@@ -27,14 +27,12 @@ internal sealed class RecordBuffer
     /// <summary>The file offset of the first byte of <see cref="Bytes"/>.</summary>
     public long Offset { get; private set; }
 
-    /// <summary>The file offset of the next record.</summary>
     public long EndOffset => Offset + _bytes.WrittenCount;
 
     public uint LastChecksum { get; private set; }
 
     public ReadOnlySpan<byte> Bytes => _bytes.WrittenSpan;
 
-    /// <summary>Continues a segment at an offset, after a record with this checksum.</summary>
     public void StartAt(ulong sequence, long offset, uint lastChecksum)
     {
         Check.That(_bytes.WrittenCount == 0, "all records of a segment are written before the next segment starts");

@@ -34,7 +34,7 @@ public sealed class DirectoryLock : IDisposable
             : null;
     }
 
-    /// <summary>Unlocks first, because a child process that is just starting has a copy of the descriptor.</summary>
+    /// <summary>Unlocks first, because a starting child process has a copy of the descriptor.</summary>
     public void Dispose()
     {
         if (!_handle.IsClosed)

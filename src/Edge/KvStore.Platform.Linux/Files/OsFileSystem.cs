@@ -234,7 +234,7 @@ internal static class StorageErrors
         return new StorageException(failure, $"{act} {path}: {Marshal.GetPInvokeErrorMessage(error)} (errno {error})");
     }
 
-    /// <summary>The error behind an exception of .NET; null if it is not a disk error.</summary>
+    /// <summary>Translates a .NET exception; null unless it is a disk error.</summary>
     public static StorageException? Of(Exception exception, string act, string path)
     {
         // .NET throws this if a file has reached the size limit of the file system or the process.

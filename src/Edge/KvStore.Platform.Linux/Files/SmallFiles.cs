@@ -96,7 +96,7 @@ public static class SmallFiles
         file.Flush(flushToDisk: true);
     }
 
-    /// <summary>Replaces a file in one step, durably.</summary>
+    /// <summary>Replaces a file atomically and durably.</summary>
     public static void Replace(string path, string text, UnixFileMode mode, FileOwner? owner)
     {
         Create(path + ".new", _strict.GetBytes(text), mode, owner);

@@ -289,7 +289,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     }
 }
 
-/// <summary>A lane without its message type, so that the factory can start and stop all lanes.</summary>
+/// <summary>A lane without its message type, for the factory.</summary>
 internal interface IThreadLane : IDisposable
 {
     bool HasNext { get; }

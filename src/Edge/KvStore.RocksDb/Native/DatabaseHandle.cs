@@ -115,7 +115,6 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         ErrorString.ThrowIfSet(error);
     }
 
-    /// <param name="nameZeroTerminated">The name as a literal that ends with a zero byte.</param>
     public long Property(ReadOnlySpan<byte> nameZeroTerminated)
     {
         fixed (byte* name = nameZeroTerminated)

@@ -2,7 +2,6 @@ using System.Text;
 
 namespace KvStore.RocksDb;
 
-/// <summary>Creates RocksDB's options from ours, with the settings that are fixed in this project.</summary>
 internal static class OpenOptions
 {
     // Every RocksDB since 6.6 can read this format, and a filter look-up needs one cache line.
