@@ -70,8 +70,8 @@ public sealed record NodeStatus
     /// <summary>True if entries or a vote wait for a sync of the log.</summary>
     public bool IsPersisting { get; init; }
 
-    /// <inheritdoc cref="RaftCore.FitnessOfOthers"/>
-    public Fitness FitnessOfOthers { get; init; }
+    /// <inheritdoc cref="RaftCore.HealthOfOthers"/>
+    public MemberHealth HealthOfOthers { get; init; }
 
     /// <summary>True if a received snapshot is about to replace the store.</summary>
     public bool IsInstalling { get; init; }

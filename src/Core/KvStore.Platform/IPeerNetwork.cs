@@ -64,7 +64,7 @@ public enum PeerFeatures
     None = 0,
 
     /// <summary>A heartbeat response says whether its sender is unhealthy or full.</summary>
-    Fitness = 1,
+    Health = 1,
 
     /// <summary>A forwarded proposal can be limited to one term.</summary>
     ProposalsInTerm = 2,
@@ -93,7 +93,7 @@ public enum PeerFeatures
     ReadReplicas = 128,
 
     All =
-        Fitness
+        Health
         | ProposalsInTerm
         | RenewalGroups
         | CompressedSnapshots

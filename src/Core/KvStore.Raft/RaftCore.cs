@@ -87,7 +87,7 @@ public sealed class RaftCore
     public Membership Membership { get; private set; }
 
     /// <summary>This member's own fitness. Set it before <see cref="Tick"/>.</summary>
-    public Fitness Fitness { get; set; }
+    public MemberHealth Health { get; set; }
 
     /// <summary>Set it on a learner that has no room for more. It then tells its leader that it is full.</summary>
     public bool TakesNoEntries { get; set; }
@@ -95,10 +95,10 @@ public sealed class RaftCore
     /// <summary>
     /// The fitness of the best other voter, as far as the leader knows. Sick if there is none, or no leader.
     /// </summary>
-    public Fitness FitnessOfOthers =>
-        Role == RaftRole.Leader ? _leader.BestFitnessWithout(Self)
-        : Leader.IsNone ? Fitness.Sick
-        : _follower.FitnessOfOthers;
+    public MemberHealth HealthOfOthers =>
+        Role == RaftRole.Leader ? _leader.BestHealthWithout(Self)
+        : Leader.IsNone ? MemberHealth.Sick
+        : _follower.HealthOfOthers;
 
     /// <summary>True if entries or a vote were handed out, and are not reported as persisted yet.</summary>
     public bool IsPersisting => Log.Tail.HasOutstanding;
@@ -154,7 +154,7 @@ public sealed class RaftCore
     /// </summary>
     internal bool MayCampaign =>
         Membership.IsVoter(Self)
-        && Fitness != Fitness.Sick
+        && Health != MemberHealth.Sick
         && Installing is null
         && Quarantine is null
         && Log.LastMembershipWithin(Log.Applied, Log.Committed) is null;
@@ -453,8 +453,8 @@ public sealed class RaftCore
     internal bool TickElectionTimer(int ticksIfSlow)
     {
         ElectionElapsed =
-            Fitness == Fitness.Sick ? Math.Min(ElectionElapsed + 1, ElectionTimeout) : ElectionElapsed + 1;
-        return ElectionElapsed >= ElectionTimeout + (Fitness == Fitness.Fit ? 0 : ticksIfSlow);
+            Health == MemberHealth.Sick ? Math.Min(ElectionElapsed + 1, ElectionTimeout) : ElectionElapsed + 1;
+        return ElectionElapsed >= ElectionTimeout + (Health == MemberHealth.Healthy ? 0 : ticksIfSlow);
     }
 
     /// <summary>

@@ -36,7 +36,7 @@ public readonly record struct RaftMessage
 
     public MemberId Target { get; init; }
 
-    public Fitness Fitness { get; init; }
+    public MemberHealth Health { get; init; }
 
     public bool IsFull { get; init; }
 
@@ -103,13 +103,13 @@ public enum RaftMessageKind : byte
 
     /// <summary>
     /// Commit is never above the index that the peer has acknowledged. Token identifies the round. HintIndex is
-    /// <see cref="RaftCore.NeededFrom"/>, and Fitness the receiver's <see cref="RaftCore.FitnessOfOthers"/>. Older
+    /// <see cref="RaftCore.NeededFrom"/>, and Health the receiver's <see cref="RaftCore.HealthOfOthers"/>. Older
     /// releases send zero in both, and ignore them.
     /// </summary>
     Heartbeat = 7,
 
     /// <summary>
-    /// Token is copied from the heartbeat; Commit is the sender's commit index, and Fitness its own. IsFull: it accepts
+    /// Token is copied from the heartbeat; Commit is the sender's commit index, and Health its own. IsFull: it accepts
     /// no appends now.
     /// </summary>
     HeartbeatResponse = 8,

@@ -338,7 +338,7 @@ public sealed class PeerCodecTests
             HintIndex = new LogIndex(prng.NextUInt64()),
             Token = new ReadToken(prng.NextUInt64(), prng.NextUInt64()),
             Force = prng.Chance(1, 2),
-            Fitness = (Fitness)prng.Below(3),
+            Health = (MemberHealth)prng.Below(3),
             IsFull = prng.Chance(1, 2),
             Target = new MemberId(prng.NextUInt64()),
         };

@@ -10,7 +10,7 @@ internal sealed class LateMember
 {
     /// <summary>What the release before compressed snapshots announces.</summary>
     public const PeerFeatures FormerFeatures =
-        PeerFeatures.Fitness | PeerFeatures.ProposalsInTerm | PeerFeatures.RenewalGroups;
+        PeerFeatures.Health | PeerFeatures.ProposalsInTerm | PeerFeatures.RenewalGroups;
 
     private readonly Dictionary<TestMember, Uplink> _uplinks = [];
     private readonly Prng _random = new(1);

@@ -100,13 +100,13 @@ internal sealed class ScriptedCluster
                 Member(command).Core.PeerUnreachable(new MemberId(command.Number(1)));
                 break;
             case "sick":
-                Member(command).Core.Fitness = Fitness.Sick;
+                Member(command).Core.Health = MemberHealth.Sick;
                 break;
             case "slow":
-                Member(command).Core.Fitness = Fitness.Slow;
+                Member(command).Core.Health = MemberHealth.Slow;
                 break;
             case "others":
-                Say(Member(command).Core.FitnessOfOthers);
+                Say(Member(command).Core.HealthOfOthers);
                 break;
             case "compact":
                 Member(command).Compact(new LogIndex(command.Number(1)));

@@ -364,7 +364,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _status.Suspension = _raft.Membership.IsVoter(_self)
             ? null
             : _suspension ?? (_vitals.LacksDisk ? Suspension.ForDisk : null);
-        _raft.Fitness = _status.Suspension is null ? _vitals.Fitness : Fitness.Sick;
+        _raft.Health = _status.Suspension is null ? _vitals.Health : MemberHealth.Sick;
         _raft.TakesNoEntries = _status.Suspension is { TakesEntries: false };
         _raft.Tick();
         // If the Apply lane is full, this message is dropped and leases do not age. That is right, because renewals

@@ -102,7 +102,7 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     /// True if the peer could lead now. A member that a CORRUPT alarm names cannot: it would hand the leadership back.
     /// </summary>
     private bool IsHealthy(in PeerStatus peer) =>
-        peer is { IsLearner: false, IsPrompt: true, Fitness: Fitness.Fit, State: ReplicationState.Replicate }
+        peer is { IsLearner: false, IsPrompt: true, Health: MemberHealth.Healthy, State: ReplicationState.Replicate }
         && peer.Match >= _committed.Due
         && !store.Applied.IsNamedCorrupt(peer.Member);
 }

@@ -85,7 +85,7 @@ internal sealed class StatusPublisher
             Peers = Peers,
             CatchUpReports = CatchUps,
             IsPersisting = raft.IsPersisting,
-            FitnessOfOthers = raft.FitnessOfOthers,
+            HealthOfOthers = raft.HealthOfOthers,
             IsInstalling = raft.Installing is not null,
             IsPublished = isPublished,
             IsRemoved = IsRemoved,

@@ -33,7 +33,7 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
     private const int ForceFlag = 2;
     private const int FullFlag = 4;
     private const int InTermFlag = 8;
-    private const int FitnessShift = 4;
+    private const int HealthShift = 4;
 
     private readonly ClusterId _cluster = cluster;
     private readonly MemberId _self = self;
@@ -143,7 +143,7 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
             Reject = (flags & RejectFlag) != 0,
             Force = (flags & ForceFlag) != 0,
             IsFull = (flags & FullFlag) != 0,
-            Fitness = (Fitness)(flags >> FitnessShift),
+            Health = (MemberHealth)(flags >> HealthShift),
             Term = new Term(reader.ReadNumber()),
             Index = new LogIndex(reader.ReadNumber()),
             LogTerm = new Term(reader.ReadNumber()),
@@ -156,7 +156,7 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
         };
         return !reader.IsBroken
             && kind is > RaftMessageKind.None and <= RaftMessageKind.Commit
-            && message.Fitness <= Fitness.Sick
+            && message.Health <= MemberHealth.Sick
             && flags == FlagsOf(message)
             && message.Index.Value < ulong.MaxValue - (ulong)message.Entries.Length
             && EntriesFit(message);
@@ -168,7 +168,7 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
             | (message.Force ? ForceFlag : 0)
             | (message.IsFull ? FullFlag : 0)
             | (message.Kind == RaftMessageKind.Propose && message.LogTerm != Term.Zero ? InTermFlag : 0)
-            | ((int)message.Fitness << FitnessShift)
+            | ((int)message.Health << HealthShift)
         );
 
     private static LogEntry[] ReadEntries(ref FrameReader reader)

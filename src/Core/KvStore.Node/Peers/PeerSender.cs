@@ -20,9 +20,10 @@ internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
     /// </summary>
     public bool Send(in RaftMessage message)
     {
-        var isTooNew = (message.Fitness != Fitness.Fit || message.IsFull) && !Knows(message.To, PeerFeatures.Fitness);
+        var isTooNew =
+            (message.Health != MemberHealth.Healthy || message.IsFull) && !Knows(message.To, PeerFeatures.Health);
         var frame = isTooNew
-            ? _codec.Encode(message with { Fitness = Fitness.Fit, IsFull = false })
+            ? _codec.Encode(message with { Health = MemberHealth.Healthy, IsFull = false })
             : _codec.Encode(message);
         return _network.TrySend(message.To, message.IsControl ? PeerChannel.Control : PeerChannel.Log, frame);
     }

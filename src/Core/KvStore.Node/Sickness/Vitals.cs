@@ -7,7 +7,7 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Detects a member that makes no progress. A part that has work, and does not advance for an election timeout, is
-/// stalled. A member whose Log or Apply lane is stalled is sick. Raft acts on <see cref="Fitness"/>; health checks,
+/// stalled. A member whose Log or Apply lane is stalled is sick. Raft acts on <see cref="Health"/>; health checks,
 /// metrics and the log show the stall.
 /// </summary>
 /// <remarks>
@@ -65,7 +65,7 @@ internal sealed class Vitals
 
     public WorkMeter Background { get; } = new();
 
-    public Fitness Fitness => _verdict.Fitness;
+    public MemberHealth Health => _verdict.Health;
 
     /// <summary>
     /// The current stall, or null. If ticks have stopped, it reports the Consensus lane: the ticking thread may be
@@ -100,21 +100,21 @@ internal sealed class Vitals
         Timer(StallKind.Backlog).Tick(passed, hasBacklog, reading: default);
         var awaitsCommit = status.HasLeader && status.LastIndex > status.CommitIndex;
         Timer(StallKind.Commit).Tick(passed, awaitsCommit, ((long)status.CommitIndex.Value, 0));
-        var fitness = JudgeFitness();
+        var health = JudgeHealth();
         var stall = FirstStall();
-        Check.That(fitness != Fitness.Sick || stall is { IsHang: true }, "a sick member can say which lane hangs");
+        Check.That(health != MemberHealth.Sick || stall is { IsHang: true }, "a sick member can say which lane hangs");
         // After a long stall, slow peers count as healthy too, unless this member is itself only slow and so no worse
         // than they are.
         var worst =
-            fitness != Fitness.Slow && stall?.Duration > _options.ElectionTimeout * SlowPeerIsBetterTimeouts
-                ? Fitness.Slow
-                : Fitness.Fit;
+            health != MemberHealth.Slow && stall?.Duration > _options.ElectionTimeout * SlowPeerIsBetterTimeouts
+                ? MemberHealth.Slow
+                : MemberHealth.Healthy;
         // A peer counts only after an election timeout of health, because disks that stalled together do not recover in
         // the same tick.
-        _healthyPeerFor = status.FitnessOfOthers <= worst ? _healthyPeerFor + passed : TimeSpan.Zero;
+        _healthyPeerFor = status.HealthOfOthers <= worst ? _healthyPeerFor + passed : TimeSpan.Zero;
         if (stall is { } found && _healthyPeerFor >= _options.ElectionTimeout)
             stall = found with { HasHealthyPeer = true };
-        _verdict = fitness == Fitness.Fit && stall is null ? Verdict.Healthy : new Verdict(fitness, stall);
+        _verdict = health == MemberHealth.Healthy && stall is null ? Verdict.Healthy : new Verdict(health, stall);
     }
 
     private StallTimer Timer(StallKind kind) => _timers[(int)kind];
@@ -123,14 +123,14 @@ internal sealed class Vitals
     /// A stalled Watch lane or a backlog harms only this member's own clients. So it makes the member slow (not chosen
     /// as leader), but not sick (no election).
     /// </summary>
-    private Fitness JudgeFitness()
+    private MemberHealth JudgeHealth()
     {
         var log = Timer(StallKind.Log);
         var apply = Timer(StallKind.Apply);
         if (log.Stalled is not null || apply.Stalled is not null)
-            return Fitness.Sick;
+            return MemberHealth.Sick;
         var delaysOwnClients = (Timer(StallKind.Watch).Stalled ?? Timer(StallKind.Backlog).Stalled) is not null;
-        return log.IsSlow || apply.IsSlow || delaysOwnClients ? Fitness.Slow : Fitness.Fit;
+        return log.IsSlow || apply.IsSlow || delaysOwnClients ? MemberHealth.Slow : MemberHealth.Healthy;
     }
 
     private Stall? FirstStall()
@@ -144,8 +144,8 @@ internal sealed class Vitals
         return null;
     }
 
-    private sealed record Verdict(Fitness Fitness, Stall? Stall)
+    private sealed record Verdict(MemberHealth Health, Stall? Stall)
     {
-        public static readonly Verdict Healthy = new(Fitness.Fit, Stall: null);
+        public static readonly Verdict Healthy = new(MemberHealth.Healthy, Stall: null);
     }
 }

@@ -55,9 +55,9 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     public bool IsAlive => IsActive || _wasActive;
 
     /// <summary>The fitness that the peer has reported last. Members of older releases always seem fit.</summary>
-    public Fitness Fitness { get; private set; }
+    public MemberHealth Health { get; private set; }
 
-    public bool IsWorking => IsAlive && Fitness != Fitness.Sick;
+    public bool IsWorking => IsAlive && Health != MemberHealth.Sick;
 
     /// <summary>True if the peer is working, and has answered within the last few ticks.</summary>
     public bool IsPrompt => IsWorking && _silentTicks <= SilentTicksMax;
@@ -71,7 +71,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         new(Member, IsLearner, State, Match, Next, IsWorking, Inflights.Count, Inflights.Bytes)
         {
             IsPrompt = IsPrompt,
-            Fitness = Fitness,
+            Health = Health,
         };
 
     public bool IsPaused =>
@@ -113,7 +113,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
 
     public void Tick() => _silentTicks = Math.Min(_silentTicks, SilentTicksMax) + 1;
 
-    public void Reported(Fitness fitness, bool isFull) => (Fitness, _isFull) = (fitness, isFull);
+    public void Reported(MemberHealth health, bool isFull) => (Health, _isFull) = (health, isFull);
 
     public void QuorumChecked(bool isSelf)
     {
@@ -252,7 +252,7 @@ public readonly record struct PeerStatus(
     public bool IsPrompt { get; init; }
 
     /// <summary>As the peer has reported last.</summary>
-    public Fitness Fitness { get; init; }
+    public MemberHealth Health { get; init; }
 }
 
 /// <summary>How a leader sends to one peer.</summary>

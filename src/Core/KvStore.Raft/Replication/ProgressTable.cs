@@ -69,11 +69,11 @@ internal sealed class ProgressTable(RaftOptions options)
     }
 
     /// <summary>True if the prompt peers of at least this fitness are a quorum, with or without this member.</summary>
-    public bool CanElect(Fitness worst, bool withOwnVote)
+    public bool CanElect(MemberHealth worst, bool withOwnVote)
     {
         var self = options.Self;
         return Reached(progress =>
-                (progress.Member == self ? withOwnVote : progress.IsPrompt && progress.Fitness <= worst) ? 1UL : 0UL
+                (progress.Member == self ? withOwnVote : progress.IsPrompt && progress.Health <= worst) ? 1UL : 0UL
             ) > 0;
     }
 
@@ -90,7 +90,7 @@ internal sealed class ProgressTable(RaftOptions options)
                 peer.Next > committed ? LeaderPriority.Max : LeaderPriority.Default
             );
         (bool, bool, int, ulong) Rank(Progress peer) =>
-            (peer.IsPrompt, peer.Fitness == Fitness.Fit, Priority(peer), peer.Match.Value);
+            (peer.IsPrompt, peer.Health == MemberHealth.Healthy, Priority(peer), peer.Match.Value);
         Progress? best = null;
         foreach (var peer in _all)
         {

@@ -16,7 +16,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     public int PendingReads => _reads.Count;
 
     /// <summary>As the last heartbeat said.</summary>
-    public Fitness FitnessOfOthers { get; private set; }
+    public MemberHealth HealthOfOthers { get; private set; }
 
     /// <summary>
     /// RAFT-20. A backlog and a slow disk end without further entries. Too many uncommitted entries may not:
@@ -214,7 +214,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
             return;
         }
 
-        (core.NeededFrom, FitnessOfOthers) = (message.HintIndex, message.Fitness);
+        (core.NeededFrom, HealthOfOthers) = (message.HintIndex, message.Health);
         // A snapshot is about to replace this log, so nothing more is committed in it.
         if (core.Installing is null)
             _mayExceed = !core.Log.CommitTo(message.Commit) && !core.IsPersisting;
@@ -223,7 +223,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
             {
                 Token = message.Token,
                 Commit = core.Log.Tail.PersistedCommit,
-                Fitness = core.Fitness,
+                Health = core.Health,
                 IsFull = IsFull,
             }
         );

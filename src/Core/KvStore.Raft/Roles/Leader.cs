@@ -152,7 +152,10 @@ internal sealed class Leader(RaftCore core) : IRole
         var cost = data.Length + LogEntry.OverheadBytes;
         if (UncommittedBytes > 0 && UncommittedBytes + cost > core.Options.UncommittedBytesMax)
             return ProposeResult.Overloaded;
-        if (core.Log.BacklogBytes > core.Options.BacklogBytesMax * (core.Fitness == Fitness.Sick ? 1 : BacklogFactor))
+        if (
+            core.Log.BacklogBytes
+            > core.Options.BacklogBytesMax * (core.Health == MemberHealth.Sick ? 1 : BacklogFactor)
+        )
             return ProposeResult.Overloaded;
         Append(kind, data);
         return ProposeResult.Accepted;
@@ -167,19 +170,19 @@ internal sealed class Leader(RaftCore core) : IRole
         return _reads.LatestRound;
     }
 
-    public Fitness BestFitnessWithout(MemberId member)
+    public MemberHealth BestHealthWithout(MemberId member)
     {
-        var best = member == core.Self ? Fitness.Sick : core.Fitness;
+        var best = member == core.Self ? MemberHealth.Sick : core.Health;
         foreach (var peer in _peers.All)
         {
             if (
-                peer.Fitness < best
+                peer.Health < best
                 && peer.Member != member
                 && peer.Member != core.Self
                 && !peer.IsLearner
                 && peer.IsPrompt
             )
-                best = peer.Fitness;
+                best = peer.Health;
         }
 
         return best;
@@ -279,13 +282,14 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         if (_handOverPause > 0)
             _handOverPause--;
-        _sickTicks = core.Fitness == Fitness.Sick ? _sickTicks + 1 : 0;
+        _sickTicks = core.Health == MemberHealth.Sick ? _sickTicks + 1 : 0;
         if (_sickTicks == 0 || _handOverPause > 0 || !Transferee.IsNone || IsLeaving)
             return;
-        var worst = _sickTicks > SickTimeoutsMax * core.Options.ElectionTicksMin ? Fitness.Slow : Fitness.Fit;
+        var worst =
+            _sickTicks > SickTimeoutsMax * core.Options.ElectionTicksMin ? MemberHealth.Slow : MemberHealth.Healthy;
         if (
             Successor is { IsPrompt: true } next
-            && next.Fitness <= worst
+            && next.Health <= worst
             && _peers.CanElect(worst, withOwnVote: !core.IsPersisting)
             && TransferLeadership(next.Member)
         )
@@ -337,7 +341,7 @@ internal sealed class Leader(RaftCore core) : IRole
             message.Token.Epoch == core.Term.Value && message.Token.Sequence <= _reads.LatestRound
                 ? message.Token.Sequence
                 : 0;
-        peer.Reported(message.Fitness, message.IsFull);
+        peer.Reported(message.Health, message.IsFull);
         peer.HeartbeatAnswered(round, message.Commit, core.Log.LastIndex);
         AnswerReads();
         LeaveIfKnown();
@@ -355,7 +359,7 @@ internal sealed class Leader(RaftCore core) : IRole
         {
             if (
                 !peer.IsLearner
-                && peer.Fitness != Fitness.Sick
+                && peer.Health != MemberHealth.Sick
                 && peer.CommitKnown >= index
                 && (successor is null || Rank(peer).CompareTo(Rank(successor)) > 0)
             )
@@ -481,7 +485,7 @@ internal sealed class Leader(RaftCore core) : IRole
                     Commit = LogIndex.Min(core.Log.Committed, peer.Match),
                     Token = token,
                     HintIndex = core.NeededFrom,
-                    Fitness = BestFitnessWithout(peer.Member),
+                    Health = BestHealthWithout(peer.Member),
                 }
             );
         }

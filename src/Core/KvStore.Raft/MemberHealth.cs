@@ -4,9 +4,9 @@ namespace KvStore.Raft;
 /// Whether a member gets its work done. Raft does not measure this: its caller does, and followers tell their leader.
 /// It affects who leads (RAFT-19) and where clients go, never what is committed. The numbers are on the wire.
 /// </summary>
-public enum Fitness : byte
+public enum MemberHealth : byte
 {
-    Fit = 0,
+    Healthy = 0,
 
     /// <summary>Its work is late, or was so a moment ago. It leads only if no fit member does.</summary>
     Slow = 1,
