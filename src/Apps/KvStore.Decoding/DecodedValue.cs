@@ -183,14 +183,11 @@ public sealed class DecodedValue
     /// <summary>The form is <c>k8s:enc:PROVIDER:VERSION:NAME:</c> and the ciphertext.</summary>
     private static DecodedValue? Encrypted(byte[] bytes)
     {
-        if (
-            !bytes.AsSpan().StartsWith("k8s:enc:"u8)
-            || Encoding.UTF8.GetString(bytes, 0, Math.Min(bytes.Length, NameLengthMax)).Split(':', 6)
-                is not [_, _, var provider, var version, var name, var rest]
-        )
-        {
+        if (!bytes.AsSpan().StartsWith("k8s:enc:"u8))
             return null;
-        }
+        var head = Encoding.UTF8.GetString(bytes, 0, Math.Min(bytes.Length, NameLengthMax));
+        if (head.Split(':', 6) is not [_, _, var provider, var version, var name, var rest])
+            return null;
 
         return new DecodedValue(bytes, ValueKind.Encrypted)
         {
@@ -212,18 +209,17 @@ public sealed class DecodedValue
         {
             var isOfTime = name is [.., >= '0' and <= '9'] && part is [>= '0' and <= '9', >= '0' and <= '9', ..];
             var isNumber = part.TrimStart('v') is [_, ..] digits && digits.All(char.IsAsciiDigit);
-            if (
-                !(isCertain || isOfTime || isNumber || part.Length >= 4)
-                || !part.All(static letter =>
-                    char.IsAsciiLetterOrDigit(letter) || letter is '-' or '+' or '.' or '_' or '/'
-                )
-            )
+            var isPlausible = isCertain || isOfTime || isNumber || part.Length >= 4;
+            if (!isPlausible || !part.All(IsNameCharacter))
                 break;
             name += ":" + part;
         }
 
         return name;
     }
+
+    private static bool IsNameCharacter(char letter) =>
+        char.IsAsciiLetterOrDigit(letter) || letter is '-' or '+' or '.' or '_' or '/';
 
     private static Tree? Read(byte[] bytes)
     {
@@ -249,17 +245,13 @@ public sealed class DecodedValue
             && map.TextOf("kind") is { Length: <= NameLengthMax } kind
         )
         {
+            var isSecret = hasSecretKey || kind is "Secret" or "SecretList";
+            var hasHidden = !showSecrets && (isSecret ? SecretData.Hide(map) : SecretData.HideInOther(map));
             return new DecodedValue(bytes, ValueKind.Kubernetes)
             {
                 ApiVersion = TerminalText.Line(version),
                 ObjectKind = TerminalText.Line(kind),
-                SecretsHidden =
-                    !showSecrets
-                    && (
-                        hasSecretKey || kind is "Secret" or "SecretList"
-                            ? SecretData.Hide(map)
-                            : SecretData.HideInOther(map)
-                    ),
+                SecretsHidden = hasHidden,
                 Fields = tree,
             };
         }

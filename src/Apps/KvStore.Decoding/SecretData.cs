@@ -74,11 +74,8 @@ internal static class SecretData
         // A reference to a Secret has the same kind, but no data.
         if (map.TextOf("kind") == "Secret" && (map["data"] ?? map["stringData"]) is not null)
             return Hide(map);
-        if (
-            !HideEmbeddedInAll([.. map.Fields.Select(static field => (field.Key, field.Value))], (name, hidden) =>
-                map.Fields[name] = hidden
-            )
-        )
+        var fields = map.Fields.Select(static field => (field.Key, field.Value)).ToArray();
+        if (!HideEmbeddedInAll(fields, (name, hidden) => map.Fields[name] = hidden))
             return false;
         if (map["metadata"] is TreeMap metadata)
             HideInMetadata(metadata);

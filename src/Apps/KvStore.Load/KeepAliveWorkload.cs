@@ -32,12 +32,11 @@ public sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptio
             Enumerable.Range(0, leases),
             new ParallelOptions { MaxDegreeOfParallelism = GrantsAtOnce, CancellationToken = cancellationToken },
             async (number, token) =>
-                granted.Add(
-                    (
-                        await plan.Channels[number % plan.Channels.Count]
-                            .UnaryAsync(GrantPath, request, LeaseGrantResponse.Parser, options, token)
-                    ).ID
-                )
+            {
+                var channel = plan.ChannelOf(number);
+                var lease = await channel.UnaryAsync(GrantPath, request, LeaseGrantResponse.Parser, options, token);
+                granted.Add(lease.ID);
+            }
         );
         _granted = [.. granted];
     }

@@ -34,16 +34,8 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
             .Select(number =>
             {
                 var caller = workload.ClientOf(number, plan, random.Fork());
-                return Task.Run(
-                    () =>
-                        ClientAsync(
-                            number,
-                            caller,
-                            ending.Token,
-                            plan.FinishesCalls ? cancellationToken : ending.Token
-                        ),
-                    CancellationToken.None
-                );
+                var calls = plan.FinishesCalls ? cancellationToken : ending.Token;
+                return Task.Run(() => ClientAsync(number, caller, ending.Token, calls), CancellationToken.None);
             })
             .ToArray();
         var all = Task.WhenAll(clients);

@@ -43,11 +43,15 @@ internal sealed class FrequentPairs(int slots)
     // is lost.
     private ref Slot SlotOf(ItemRevision revision)
     {
-        var table = _slots ??= new Slot[slots];
+        var table = _slots;
+        if (table is null)
+        {
+            table = new Slot[slots];
+            _slots = table;
+        }
         // An odd factor spreads the pairs of one transaction, while consecutive revisions never share a slot.
-        return ref table[
-            unchecked((ulong)revision.Main.Value + ((ulong)revision.Sub * 0x9E3779B9)) % (ulong)table.Length
-        ];
+        var hash = unchecked((ulong)revision.Main.Value + ((ulong)revision.Sub * 0x9E3779B9));
+        return ref table[hash % (ulong)table.Length];
     }
 
     private struct Slot

@@ -57,7 +57,8 @@ public sealed class KvHash
     public bool Next(int revisionsMax, long bytesMax)
     {
         using var scan = ScanFrom(_next);
-        for (var (count, bytes) = (0, 0L); count < revisionsMax && bytes < bytesMax; count++)
+        long bytes = 0;
+        for (var count = 0; count < revisionsMax && bytes < bytesMax; count++)
         {
             if (!scan.MoveNext())
             {
@@ -145,11 +146,11 @@ public sealed class KvHash
     private bool Counts(ItemRevision revision, ReadOnlySpan<byte> stored, out bool isTombstone)
     {
         var key = stored[KeyValueWire.KeyOf(stored, out isTombstone)];
-        return revision.Main > _view.Compacted
-            || (
-                !isTombstone
-                && _view.TryGet(key, _anyKept ? Revision : _view.Compacted, out var version)
-                && version.Modified == revision
-            );
+        if (revision.Main > _view.Compacted)
+            return true;
+        if (isTombstone)
+            return false;
+        var liveAt = _anyKept ? Revision : _view.Compacted;
+        return _view.TryGet(key, liveAt, out var version) && version.Modified == revision;
     }
 }

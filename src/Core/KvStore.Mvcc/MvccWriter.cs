@@ -183,15 +183,9 @@ public sealed class MvccWriter : MvccReader
             KeyValueWire.WriteDeleted(pair.Span, cursor.Key, _state.Current.Next.Value);
             var deletedKey = KeyIn(pair);
             _deleted.Add(new DeletedKey(deletedKey, cursor.Version));
-            _events.Add(
-                new KeyEvent(
-                    KeyEventType.Delete,
-                    new ItemRevision(_state.Current.Next, _nextSub + _deleted.Count - 1),
-                    deletedKey,
-                    pair,
-                    VersionBeforeTxn(cursor.Key, cursor.Version)
-                )
-            );
+            var revision = new ItemRevision(_state.Current.Next, _nextSub + _deleted.Count - 1);
+            var previous = VersionBeforeTxn(cursor.Key, cursor.Version);
+            _events.Add(new KeyEvent(KeyEventType.Delete, revision, deletedKey, pair, previous));
         }
 
         for (var i = 0; i < _deleted.Count; i++)
@@ -241,7 +235,10 @@ public sealed class MvccWriter : MvccReader
         _events.Clear();
         _deleted.Clear();
         if (_events.Capacity > KeptEventsMax)
-            (_events.Capacity, _deleted.Capacity) = (0, 0);
+        {
+            _events.Capacity = 0;
+            _deleted.Capacity = 0;
+        }
         return committed;
     }
 

@@ -49,13 +49,7 @@ internal static class MessageRules
             return "a message of an unknown kind";
         if (CarriesNoTerm(message.Kind) != (message.Term == Term.Zero))
             return "a message with a wrong term";
-        if (
-            message.Term.Value > NumberMax
-            || message.CommitTerm.Value > NumberMax
-            || message.Index.Value > NumberMax
-            || message.HintIndex.Value > NumberMax
-            || message.Commit.Value > NumberMax
-        )
+        if (HasImpossibleNumber(message))
             return "a message with an impossible number";
         return message.Kind switch
         {
@@ -64,6 +58,13 @@ internal static class MessageRules
             _ => message.Entries.IsEmpty ? null : "entries in a message of a kind without entries",
         };
     }
+
+    private static bool HasImpossibleNumber(in RaftMessage message) =>
+        message.Term.Value > NumberMax
+        || message.CommitTerm.Value > NumberMax
+        || message.Index.Value > NumberMax
+        || message.HintIndex.Value > NumberMax
+        || message.Commit.Value > NumberMax;
 
     private static string? AppendFault(in RaftMessage message)
     {

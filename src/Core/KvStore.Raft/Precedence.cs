@@ -34,10 +34,7 @@ internal sealed class Precedence
     /// </summary>
     public void Remember(in RaftMessage question)
     {
-        if (
-            _question is not { } other
-            || (IsVote(question), Rank(question)).CompareTo((IsVote(other), Rank(other))) > 0
-        )
+        if (_question is not { } other || Outranks(question, other))
             _question = question;
     }
 
@@ -61,6 +58,9 @@ internal sealed class Precedence
         _gaveWayTimes++;
         return true;
     }
+
+    private static bool Outranks(in RaftMessage question, in RaftMessage other) =>
+        (IsVote(question), Rank(question)).CompareTo((IsVote(other), Rank(other))) > 0;
 
     private static bool IsVote(in RaftMessage question) => question.Kind == RaftMessageKind.Vote;
 

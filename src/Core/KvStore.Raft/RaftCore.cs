@@ -282,14 +282,9 @@ public sealed class RaftCore
     /// </summary>
     public bool OfferSnapshot(in SnapshotMetadata snapshot, MemberId from, Term term)
     {
-        if (
-            Quarantine is not null
-            || from.IsNone
-            || from == Self
-            || term < Term
-            || snapshot.Index == LogIndex.Zero
-            || snapshot.Term > term
-        )
+        var hasValidSender = !from.IsNone && from != Self;
+        var hasValidPosition = snapshot.Index != LogIndex.Zero && snapshot.Term <= term;
+        if (Quarantine is not null || !hasValidSender || term < Term || !hasValidPosition)
             return false;
         if (term == Term && Role == RaftRole.Leader)
         {
@@ -452,8 +447,9 @@ public sealed class RaftCore
     /// </summary>
     internal bool TickElectionTimer(int ticksIfSlow)
     {
-        ElectionElapsed =
-            Health == MemberHealth.Sick ? Math.Min(ElectionElapsed + 1, ElectionTimeout) : ElectionElapsed + 1;
+        ElectionElapsed++;
+        if (Health == MemberHealth.Sick)
+            ElectionElapsed = Math.Min(ElectionElapsed, ElectionTimeout);
         return ElectionElapsed >= ElectionTimeout + (Health == MemberHealth.Healthy ? 0 : ticksIfSlow);
     }
 
@@ -549,10 +545,8 @@ public sealed class RaftCore
     // the leader grant no votes (R6), and its next heartbeat restores the normal state.
     private void LoseSightOfLeader()
     {
-        var left = Math.Min(
-            ElectionTimeout - ElectionElapsed,
-            (int)_prng.Between(ElectionTicksUnseen, Options.ElectionTicksMin)
-        );
+        var shortTimeout = (int)_prng.Between(ElectionTicksUnseen, Options.ElectionTicksMin);
+        var left = Math.Min(ElectionTimeout - ElectionElapsed, shortTimeout);
         SetLeader(MemberId.None);
         ElectionElapsed = ElectionTimeout - left;
     }
@@ -592,10 +586,8 @@ public sealed class RaftCore
         }
 
         // A pre-vote request and its approval carry a term that no member has entered yet.
-        if (
-            message.Kind == RaftMessageKind.PreVote
-            || (message.Kind == RaftMessageKind.PreVoteResponse && !message.Reject)
-        )
+        var isGrantedPreVote = message.Kind == RaftMessageKind.PreVoteResponse && !message.Reject;
+        if (message.Kind == RaftMessageKind.PreVote || isGrantedPreVote)
             return true;
         BecomeFollower(message.Term, MessageRules.IsOfLeader(message.Kind) ? message.From : MemberId.None);
         return true;
@@ -611,18 +603,10 @@ public sealed class RaftCore
     // never asks it.
     private void AnswerEarlierTerm(in RaftMessage message)
     {
-        if (message.Kind is RaftMessageKind.PreVote or RaftMessageKind.Vote)
-            Send(
-                To(
-                    message.From,
-                    message.Kind == RaftMessageKind.PreVote
-                        ? RaftMessageKind.PreVoteResponse
-                        : RaftMessageKind.VoteResponse
-                ) with
-                {
-                    Reject = true,
-                }
-            );
+        if (message.Kind == RaftMessageKind.PreVote)
+            Send(To(message.From, RaftMessageKind.PreVoteResponse) with { Reject = true });
+        else if (message.Kind == RaftMessageKind.Vote)
+            Send(To(message.From, RaftMessageKind.VoteResponse) with { Reject = true });
         else if (MessageRules.IsOfLeader(message.Kind))
             Send(To(message.From, RaftMessageKind.AppendResponse));
     }
@@ -706,11 +690,8 @@ public sealed class RaftCore
             Log.TakeEntriesToApply(ready.ApplyList, Options.ApplyBatchBytesMax);
         // The commit index on disk is never above the last entry on disk. Otherwise a torn end of the log would look
         // like lost entries.
-        var state = new HardState(
-            Term,
-            _vote,
-            LogIndex.Max(_handedOut.Commit, LogIndex.Min(Log.Committed, Log.Tail.Persisted))
-        );
+        var committedOnDisk = LogIndex.Min(Log.Committed, Log.Tail.Persisted);
+        var state = new HardState(Term, _vote, LogIndex.Max(_handedOut.Commit, committedOnDisk));
         // A member that forgets a committed membership change would count the old majority, and might need the vote of
         // a removed member (RAFT-16).
         var mustSync =

@@ -49,10 +49,8 @@ public sealed record RaftState
         // The store may have been flushed after the last hard state (R11). All entries that it applied were committed.
         var known = LogIndex.Max(LogIndex.Max(HardState.Commit, Applied), log.CommittedByMembership());
         log.Tail.RestoreCommit(LogIndex.Max(HardState.Commit, Start.Index));
-        log.Restore(
-            LogIndex.Max(LogIndex.Min(known, log.LastIndex), Start.Index),
-            LogIndex.Min(Applied, log.LastIndex)
-        );
+        var committed = LogIndex.Max(LogIndex.Min(known, log.LastIndex), Start.Index);
+        log.Restore(committed, LogIndex.Min(Applied, log.LastIndex));
         return known;
     }
 }

@@ -67,11 +67,9 @@ public static class StateTables
         numbers.Clear();
         while (!value.IsEmpty)
         {
-            if (
-                !Wire.TryReadField(ref value, out var field, out var type, out var number, out _)
-                || field > 3
-                || type != Wire.WireType.Varint
-            )
+            if (!Wire.TryReadField(ref value, out var field, out var type, out var number, out _))
+                return false;
+            if (field > 3 || type != Wire.WireType.Varint)
                 return false;
             numbers[field] = number;
         }

@@ -23,8 +23,8 @@ internal sealed class Alignment
         var endAfter = after.Length;
         while (endBefore > start && endAfter > start && before[endBefore - 1] == after[endAfter - 1])
         {
-            endBefore = endBefore - 1;
-            endAfter = endAfter - 1;
+            endBefore--;
+            endAfter--;
         }
         var b = start;
         var a = start;
@@ -34,13 +34,14 @@ internal sealed class Alignment
         {
             while (b < nextBefore || a < nextAfter)
             {
-                (int? Before, int? After) pair = (b < nextBefore ? b++ : null, a < nextAfter ? a++ : null);
-                if (pair is not ({ } old, { } now) || before[old] != after[now])
-                    yield return pair;
+                int? old = b < nextBefore ? b++ : null;
+                int? now = a < nextAfter ? a++ : null;
+                if (old is null || now is null || before[old.Value] != after[now.Value])
+                    yield return (old, now);
             }
 
-            b = b + 1;
-            a = a + 1;
+            b++;
+            a++;
         }
     }
 

@@ -18,13 +18,14 @@ public enum ChangeKind
 /// <param name="After">The same after the change.</param>
 public sealed record FieldChange(ChangeKind Kind, string Path, string? Before, string? After)
 {
-    internal static FieldChange Of(string path, string? before, string? after) =>
-        new(
-            before is null ? ChangeKind.Added
-                : after is null ? ChangeKind.Removed
-                : ChangeKind.Changed,
-            path,
-            before,
-            after
-        );
+    internal static FieldChange Of(string path, string? before, string? after)
+    {
+        var kind = (before, after) switch
+        {
+            (null, _) => ChangeKind.Added,
+            (_, null) => ChangeKind.Removed,
+            _ => ChangeKind.Changed,
+        };
+        return new FieldChange(kind, path, before, after);
+    }
 }

@@ -26,15 +26,8 @@ public static class ValueChanges
             .Take(ChangesMax + 1)
             .Select(change => after.ShowsManagedFields ? change : Folded(change))
             .ToList();
-        if (
-            !after.ShowsManagedFields
-            && before.Fields is not null
-            && after.Fields is not null
-            && !Tree.AreEqual(before.ManagedFields() ?? TreeLiteral.Null, after.ManagedFields() ?? TreeLiteral.Null)
-        )
-        {
+        if (!after.ShowsManagedFields && ManagedFieldsDiffer(before, after))
             changes.Add(new FieldChange(ChangeKind.Changed, "metadata.managedFields", null, null));
-        }
 
         return changes.Count is 0 or > ChangesMax
             ? [FieldChange.Of("value", before.Summary, after.Summary + Hint(before, after, changes.Count))]
@@ -58,16 +51,19 @@ public static class ValueChanges
                 + (paths.Count > pathsMax ? $" and {paths.Count - pathsMax} more" : "");
     }
 
+    private static bool ManagedFieldsDiffer(DecodedValue before, DecodedValue after)
+    {
+        if (before.Fields is null || after.Fields is null)
+            return false;
+        return !Tree.AreEqual(before.ManagedFields() ?? TreeLiteral.Null, after.ManagedFields() ?? TreeLiteral.Null);
+    }
+
     private static FieldChange Folded(FieldChange change)
     {
         static string? Fold(string? json) => json is ['"', ..] ? "<folded>" : json;
-        return change.Path == LastApplied
-            ? change with
-            {
-                Before = Fold(change.Before),
-                After = Fold(change.After),
-            }
-            : change;
+        if (change.Path != LastApplied)
+            return change;
+        return change with { Before = Fold(change.Before), After = Fold(change.After) };
     }
 
     /// <summary>For a change of the whole value, whose two summaries may be equal.</summary>
@@ -126,11 +122,13 @@ public static class ValueChanges
             : JsonText.Compact(tree);
     }
 
-    private static string PathOf(string parent, string name) =>
-        name.Length == 0 || !name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '_' or '-')
-            ? $"{parent}[{JsonText.Compact(new TreeText(name))}]"
-        : parent.Length == 0 ? name
-        : $"{parent}.{name}";
+    private static string PathOf(string parent, string name)
+    {
+        var isPlain = name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '_' or '-');
+        if (name.Length == 0 || !isPlain)
+            return $"{parent}[{JsonText.Compact(new TreeText(name))}]";
+        return parent.Length == 0 ? name : $"{parent}.{name}";
+    }
 
     private static IEnumerable<FieldChange> Items(Alignment alignment, string path, List<Tree> before, List<Tree> after)
     {

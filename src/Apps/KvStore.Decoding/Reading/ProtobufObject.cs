@@ -74,8 +74,10 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         if (field.Shape is FieldShape.List or FieldShape.Map)
         {
             var values = fields.TakeAll(field.Number);
-            return values.Count == 0 ? absent
-                : field.Shape == FieldShape.List ? List(field.Type, values, depth + 1)
+            if (values.Count == 0)
+                return absent;
+            return field.Shape == FieldShape.List
+                ? List(field.Type, values, depth + 1)
                 : Map(field.Type, values, depth + 1);
         }
 
@@ -90,10 +92,8 @@ internal sealed class ProtobufObject(DecodingLimits limits)
             is TreeText { Text: "" }
                 or TreeLiteral { Json: "0" or "false" or "null" }
                 or TreeMap { Fields.Count: 0 };
-        return
-            field.Shape == FieldShape.Plain && isZero && (field.IsOmittedIfZero || (field.IsOmittedIfEmpty && isScalar))
-            ? null
-            : value;
+        var omitsZero = field.IsOmittedIfZero || (field.IsOmittedIfEmpty && isScalar);
+        return field.Shape == FieldShape.Plain && isZero && omitsZero ? null : value;
     }
 
     private TreeList List(string type, List<WireValue> values, int depth) =>
@@ -172,14 +172,7 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         type switch
         {
             "time" or "microtime" when fields.Remaining.Count == 0 => TreeLiteral.Null,
-            "time" or "microtime" => GoForms.Time(
-                fields.TakeInteger(1),
-                fields.TakeInteger(2),
-                withMicroseconds: type == "microtime"
-            )
-                is { } time
-                ? new TreeText(time)
-                : null,
+            "time" or "microtime" => Time(fields, withMicroseconds: type == "microtime"),
             "duration" => new TreeText(GoDuration.FormatNanoseconds(fields.TakeInteger(1))),
             "quantity" => new TreeText(fields.Take(1)?.Text ?? "0"),
             "intorstring" => (fields.TakeInteger(1), fields.TakeInteger(2), fields.TakeText(3)) switch
@@ -189,11 +182,25 @@ internal sealed class ProtobufObject(DecodingLimits limits)
                 _ => null,
             },
             "strings" => List("string", fields.TakeAll(1), depth + 1),
-            "json" => fields.Take(1) is not { Bytes: { IsEmpty: false } raw } ? TreeLiteral.Null
-            : raw.Span.StartsWith(CborTree.Magic) ? CborTree.Read(raw, limits, depth)
-            : JsonTree.Read(raw.Span, limits, depth),
+            "json" => Embedded(fields, depth),
             _ => null,
         };
+
+    private static TreeText? Time(WireFields fields, bool withMicroseconds)
+    {
+        var seconds = fields.TakeInteger(1);
+        var nanoseconds = fields.TakeInteger(2);
+        return GoForms.Time(seconds, nanoseconds, withMicroseconds) is { } time ? new TreeText(time) : null;
+    }
+
+    private Tree Embedded(WireFields fields, int depth)
+    {
+        if (fields.Take(1) is not { Bytes: { IsEmpty: false } raw })
+            return TreeLiteral.Null;
+        if (raw.Span.StartsWith(CborTree.Magic))
+            return CborTree.Read(raw, limits, depth);
+        return JsonTree.Read(raw.Span, limits, depth);
+    }
 
     /// <summary>
     /// In the schema of a custom resource, JSON has one field of these messages in place of the message.

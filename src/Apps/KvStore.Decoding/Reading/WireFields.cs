@@ -35,7 +35,10 @@ internal sealed class WireFields
                 throw Damaged();
             limits.Count(depth);
             if (!fields._fields.TryGetValue(field, out var values))
-                fields._fields[field] = values = [];
+            {
+                values = [];
+                fields._fields[field] = values;
+            }
             values.Add(
                 new WireValue(type, number, message.Slice(message.Length - rest.Length - bytes.Length, bytes.Length))
             );

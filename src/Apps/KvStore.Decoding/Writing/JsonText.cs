@@ -39,18 +39,21 @@ internal static class JsonText
             case TreeMap { Fields.Count: > 0 } map:
                 foreach (var (index, name) in map.Fields.Keys.Order(Comparer<string>.Create(CompareNames)).Index())
                 {
-                    AppendText(
-                        NewLine(json.Append(index == 0 ? '{' : ','), depth + 1),
-                        name,
-                        escapesHtml: depth is not null
-                    );
-                    Append(json.Append(depth is null ? ":" : ": "), map.Fields[name], depth + 1);
+                    json.Append(index == 0 ? '{' : ',');
+                    NewLine(json, depth + 1);
+                    AppendText(json, name, escapesHtml: depth is not null);
+                    json.Append(depth is null ? ":" : ": ");
+                    Append(json, map.Fields[name], depth + 1);
                 }
 
                 return NewLine(json, depth).Append('}');
             case TreeList { Items.Count: > 0 } list:
                 foreach (var (index, item) in list.Items.Index())
-                    Append(NewLine(json.Append(index == 0 ? '[' : ','), depth + 1), item, depth + 1);
+                {
+                    json.Append(index == 0 ? '[' : ',');
+                    NewLine(json, depth + 1);
+                    Append(json, item, depth + 1);
+                }
                 return NewLine(json, depth).Append(']');
             case TreeText text:
                 return AppendText(json, text.Text, escapesHtml: depth is not null);

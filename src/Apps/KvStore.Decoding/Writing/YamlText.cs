@@ -114,15 +114,7 @@ internal sealed class YamlText
         for (var i = 0; i < text.Length; i++)
         {
             var character = text[i];
-            if (
-                character == ' '
-                && folds
-                && Column > Width
-                && i > 0
-                && i < text.Length - 1
-                && text[i - 1] != ' '
-                && (text[i + 1] != ' ' || style == YamlStyle.DoubleQuoted)
-            )
+            if (folds && Column > Width && CanFoldAt(text, i, style))
             {
                 NewLine(indent);
                 _yaml.Append(text[i + 1] == ' ' ? "\\" : "");
@@ -143,24 +135,28 @@ internal sealed class YamlText
         _yaml.Append(quote);
     }
 
+    private static bool CanFoldAt(string text, int index, YamlStyle style)
+    {
+        var isInnerSpace = text[index] == ' ' && index > 0 && index < text.Length - 1;
+        if (!isInnerSpace || text[index - 1] == ' ')
+            return false;
+        return text[index + 1] != ' ' || style == YamlStyle.DoubleQuoted;
+    }
+
     private void WriteEscape(int character)
     {
         var known =
             character > char.MaxValue
                 ? -1
                 : "\0\a\b\t\n\v\f\r\e\"\\\u0085\u2028\u2029".IndexOf((char)character, StringComparison.Ordinal);
-        _yaml
-            .Append('\\')
-            .Append(
-                known >= 0
-                    ? "0abtnvfre\"\\NLP"[known..(known + 1)]
-                    : character switch
-                    {
-                        <= 0xFF => "x" + character.ToString("X2", CultureInfo.InvariantCulture),
-                        <= 0xFFFF => "u" + character.ToString("X4", CultureInfo.InvariantCulture),
-                        _ => "U" + character.ToString("X8", CultureInfo.InvariantCulture),
-                    }
-            );
+        var escape = character switch
+        {
+            _ when known >= 0 => "0abtnvfre\"\\NLP"[known..(known + 1)],
+            <= 0xFF => "x" + character.ToString("X2", CultureInfo.InvariantCulture),
+            <= 0xFFFF => "u" + character.ToString("X4", CultureInfo.InvariantCulture),
+            _ => "U" + character.ToString("X8", CultureInfo.InvariantCulture),
+        };
+        _yaml.Append('\\').Append(escape);
     }
 
     /// <summary>
@@ -169,17 +165,14 @@ internal sealed class YamlText
     /// </summary>
     private void WriteBlock(string text, int indent)
     {
-        _yaml
-            .Append('|')
-            .Append(text[0] is ' ' or '\n' ? "2" : "")
-            .Append(
-                text switch
-                {
-                    "\n" or [.., '\n', '\n'] => "+",
-                    [.., '\n'] => "",
-                    _ => "-",
-                }
-            );
+        var indentation = text[0] is ' ' or '\n' ? "2" : "";
+        var chomping = text switch
+        {
+            "\n" or [.., '\n', '\n'] => "+",
+            [.., '\n'] => "",
+            _ => "-",
+        };
+        _yaml.Append('|').Append(indentation).Append(chomping);
         var lines = text.AsSpan(0, text[^1] == '\n' ? text.Length - 1 : text.Length);
         foreach (var line in lines.Split('\n'))
         {

@@ -27,16 +27,13 @@ internal sealed class EventLeases(ServerLink link)
     {
         lock (_lock)
         {
-            if (
-                _current is null or { IsFaulted: true }
-                || _currentKeys == SharedKeys
-                || Stopwatch.GetElapsedTime(_currentSince).TotalSeconds >= SharedSeconds
-            )
-                (_current, _currentSince, _currentKeys) = (
-                    Task.Run(() => GrantAsync(KubernetesModel.EventSeconds + SharedSeconds)),
-                    Stopwatch.GetTimestamp(),
-                    0
-                );
+            var isTooOld = Stopwatch.GetElapsedTime(_currentSince).TotalSeconds >= SharedSeconds;
+            if (_current is null or { IsFaulted: true } || _currentKeys == SharedKeys || isTooOld)
+            {
+                _current = Task.Run(() => GrantAsync(KubernetesModel.EventSeconds + SharedSeconds));
+                _currentSince = Stopwatch.GetTimestamp();
+                _currentKeys = 0;
+            }
             _currentKeys++;
             return _current;
         }

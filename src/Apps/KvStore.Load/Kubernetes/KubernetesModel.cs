@@ -77,15 +77,14 @@ public sealed record KubernetesModel
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(nodes);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(nodes, NodesMax);
-        double Scaled(double atLargestSupported, double atTenfold) =>
-            nodes <= LargestSupportedNodes
-                ? atLargestSupported * nodes / LargestSupportedNodes
-                : atLargestSupported
-                    + (
-                        (atTenfold - atLargestSupported)
-                        * (nodes - LargestSupportedNodes)
-                        / (TenfoldNodes - LargestSupportedNodes)
-                    );
+        double Scaled(double atLargestSupported, double atTenfold)
+        {
+            if (nodes <= LargestSupportedNodes)
+                return atLargestSupported * nodes / LargestSupportedNodes;
+            var growth = atTenfold - atLargestSupported;
+            var extraNodes = nodes - LargestSupportedNodes;
+            return atLargestSupported + (growth * extraNodes / (TenfoldNodes - LargestSupportedNodes));
+        }
         var podsPerSecond = Scaled(50, 200);
         return new KubernetesModel
         {

@@ -33,7 +33,8 @@ internal sealed class KubernetesResource
         KubernetesTally tally
     )
     {
-        (Prefix, End) = (ByteString.CopyFromUtf8(prefix), KeySpace.EndOf(prefix));
+        Prefix = ByteString.CopyFromUtf8(prefix);
+        End = KeySpace.EndOf(prefix);
         ValueBytes = valueBytes;
         Stored = stored;
         Keys = new KeyLedger(stored + added, NameOf, tally);

@@ -95,16 +95,15 @@ public sealed record KubernetesResult
 
         if (Progress.Micros(100) / 1000 is > ProgressMillisMax and var slowest)
             yield return Invariant($"progress took up to {slowest:n0} ms; the limit is {ProgressMillisMax:n0} ms");
-        foreach (
-            var (name, times) in new[]
-            {
-                ("write", Writes),
-                ("event", Events),
-                ("progress", Progress),
-                ("list", Lists),
-                ("compaction", Compactions),
-            }
-        )
+        (string Name, LatencySummary Times)[] required =
+        [
+            ("write", Writes),
+            ("event", Events),
+            ("progress", Progress),
+            ("list", Lists),
+            ("compaction", Compactions),
+        ];
+        foreach (var (name, times) in required)
         {
             if (times.Count == 0)
                 yield return $"no {name} was measured";

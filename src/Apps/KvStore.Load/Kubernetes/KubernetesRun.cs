@@ -130,19 +130,17 @@ public sealed class KubernetesRun
         return _objects.DeleteAsync(compacts);
     }
 
-    private async Task<bool> HasKeysAsync(ByteString key, ByteString end, CancellationToken cancellationToken) =>
-        (
-            await _servers[0]
-                .Link.RangeAsync(
-                    new RangeRequest
-                    {
-                        Key = key,
-                        RangeEnd = end,
-                        CountOnly = true,
-                    },
-                    cancellationToken
-                )
-        ).Count > 0;
+    private async Task<bool> HasKeysAsync(ByteString key, ByteString end, CancellationToken cancellationToken)
+    {
+        var request = new RangeRequest
+        {
+            Key = key,
+            RangeEnd = end,
+            CountOnly = true,
+        };
+        var answer = await _servers[0].Link.RangeAsync(request, cancellationToken);
+        return answer.Count > 0;
+    }
 
     private async Task UntilWatchingAsync(CancellationToken cancellationToken)
     {

@@ -21,10 +21,11 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
     public IEnumerable<DueCall> Calls()
     {
         var next = new PriorityQueue<IEnumerator<DueCall>, TimeSpan>();
-        foreach (
-            var series in Series().Select(static calls => calls.GetEnumerator()).Where(static calls => calls.MoveNext())
-        )
-            next.Enqueue(series, series.Current.At);
+        foreach (var series in Series().Select(static calls => calls.GetEnumerator()))
+        {
+            if (series.MoveNext())
+                next.Enqueue(series, series.Current.At);
+        }
         while (next.TryDequeue(out var series, out var at) && at < plan.WarmUp + plan.Duration)
         {
             yield return series.Current;
@@ -75,12 +76,10 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
     private DueCall PodWrite(long turn)
     {
         var (round, step) = Math.DivRem(turn, KubernetesModel.WritesPerPod);
-        return step < KubernetesModel.WritesPerPod - 1
-            ? Put(resources.Pods, _model.Pods + round - (step * (long)Math.Ceiling(_model.PodsPerSecond)))
-            : Put(resources.Pods, round) with
-            {
-                Kind = DueKind.Delete,
-            };
+        if (step == KubernetesModel.WritesPerPod - 1)
+            return Put(resources.Pods, round) with { Kind = DueKind.Delete };
+        var newerPods = step * (long)Math.Ceiling(_model.PodsPerSecond);
+        return Put(resources.Pods, _model.Pods + round - newerPods);
     }
 
     private DueCall Put(KubernetesResource resource, long number) =>

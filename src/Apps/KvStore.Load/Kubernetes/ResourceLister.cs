@@ -129,11 +129,18 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         for (var fields = new EncodedFields(answer); fields.MoveNext(); )
         {
             if (fields.Field == RangeResponse.KvsFieldNumber)
-                onPair(last = new EncodedPair(fields.Bytes));
+            {
+                last = new EncodedPair(fields.Bytes);
+                onPair(last);
+            }
             else if (fields.Field == RangeResponse.HeaderFieldNumber)
+            {
                 revision = EncodedFields.NumberOf(fields.Bytes, ResponseHeader.RevisionFieldNumber);
+            }
             else if (fields.Field == RangeResponse.MoreFieldNumber)
+            {
                 hasMore = fields.Number != 0;
+            }
         }
 
         return (

@@ -210,15 +210,13 @@ internal sealed class IndexTree
     private void MendChild(ref Inner parent, int slot, int childHeight)
     {
         int count = SlotsOf(parent.Slots.Targets[slot], childHeight).Count;
+        if (count >= JoinBelow)
+            return;
         if (count == 0)
             DropEmptyChild(ref parent, slot, childHeight);
-        else if (
-            count < JoinBelow
-            && slot + 1 < parent.Slots.Count
-            && count + CountOf(ref parent, slot + 1, childHeight) <= JoinedMax
-        )
+        else if (slot + 1 < parent.Slots.Count && count + CountOf(ref parent, slot + 1, childHeight) <= JoinedMax)
             JoinWithNext(ref parent, slot, childHeight);
-        else if (count < JoinBelow && slot > 0 && count + CountOf(ref parent, slot - 1, childHeight) <= JoinedMax)
+        else if (slot > 0 && count + CountOf(ref parent, slot - 1, childHeight) <= JoinedMax)
             JoinWithNext(ref parent, slot - 1, childHeight);
     }
 

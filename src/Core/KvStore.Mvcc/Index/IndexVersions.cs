@@ -59,13 +59,8 @@ internal sealed class IndexVersions
             number > last.Number && current >= last.Current && compacted >= last.Compacted,
             "published revisions never decrease"
         );
-        var next = new IndexVersion(
-            number,
-            root,
-            current,
-            compacted,
-            _spare.TryPop(out var spare) ? spare : new RetiredList()
-        );
+        var emptyList = _spare.TryPop(out var spare) ? spare : new RetiredList();
+        var next = new IndexVersion(number, root, current, compacted, emptyList);
         retired.MoveTo(last.Retired);
         _held.Add(next);
         Volatile.Write(ref _published, next);

@@ -34,7 +34,8 @@ internal sealed class RetiredList
         if (destination.Count == 0)
         {
             (_items, destination._items) = (destination._items, _items);
-            (Count, destination.Count) = (0, Count);
+            destination.Count = Count;
+            Count = 0;
             return;
         }
 

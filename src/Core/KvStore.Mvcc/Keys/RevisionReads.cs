@@ -45,13 +45,19 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
         Span<byte> key = stackalloc byte[StoreKeys.RevisionKeyBytes];
         StoreKeys.WriteRevisionKey(key, revision);
         if (_staysInMemory)
-            return store.TryGetFromMemory(key, destination)
-                ? true
-                : throw new StorageException(StorageFailure.NotInMemory, "the pair is on disk");
+        {
+            if (!store.TryGetFromMemory(key, destination))
+                throw new StorageException(StorageFailure.NotInMemory, "the pair is on disk");
+            return true;
+        }
         var isNear = revision > _last && revision.Main.Value - _last.Main.Value <= 1;
         _last = revision;
         if (_isListNext)
-            (isNear, _near, _isListNext) = (true, NearBeforeScan, false);
+        {
+            isNear = true;
+            _near = NearBeforeScan;
+            _isListNext = false;
+        }
         if (!isNear)
             EndScan();
         else if (_near < NearBeforeScan)

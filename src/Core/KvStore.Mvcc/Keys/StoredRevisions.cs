@@ -136,12 +136,10 @@ public static class StoredRevisions
         {
             if (Read(place, value, out key, out var record) is not null)
                 return false;
-            (numbers[0], numbers[1], numbers[2], numbers[3]) = (
-                record.Created,
-                record.Version,
-                record.Lease,
-                record.StoredBytes
-            );
+            numbers[0] = record.Created;
+            numbers[1] = record.Version;
+            numbers[2] = record.Lease;
+            numbers[3] = record.StoredBytes;
         }
         else
         {
@@ -153,7 +151,8 @@ public static class StoredRevisions
             }
         }
 
-        (numbers[4], numbers[5]) = (place.Main.Value, place.Sub);
+        numbers[4] = place.Main.Value;
+        numbers[5] = place.Sub;
         var sum = Crc32C.Append(Crc32C.Of(key), System.Runtime.InteropServices.MemoryMarshal.AsBytes(numbers));
         balance = isPair ? sum : -(long)sum;
         return true;
@@ -199,15 +198,11 @@ public static class StoredRevisions
         var modified = revision.Main.Value;
         for (var rest = pair; !rest.IsEmpty; isFirst = false)
         {
-            if (
-                !Wire.TryReadField(ref rest, out var field, out var type, out var number, out var bytes)
-                || isFirst != (field == 1)
-                || (type == Wire.WireType.LengthDelimited) != (field is 1 or 5)
-                || field > 6
-            )
-            {
+            var isRead = Wire.TryReadField(ref rest, out var field, out var type, out var number, out var bytes);
+            var isKeyFirst = isFirst == (field == 1);
+            var hasRightType = (type == Wire.WireType.LengthDelimited) == (field is 1 or 5);
+            if (!isRead || !isKeyFirst || !hasRightType || field > 6)
                 return "a pair is not encoded as etcd encodes it";
-            }
 
             switch (field)
             {
@@ -231,8 +226,8 @@ public static class StoredRevisions
             }
         }
 
-        return key.IsEmpty ? "a pair has no key"
-            : modified != revision.Main.Value ? "a pair is stored under another revision"
-            : null;
+        if (key.IsEmpty)
+            return "a pair has no key";
+        return modified != revision.Main.Value ? "a pair is stored under another revision" : null;
     }
 }

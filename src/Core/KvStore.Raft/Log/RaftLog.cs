@@ -93,12 +93,14 @@ internal sealed class RaftLog
     // with the current ones.
     public LogIndex CommittedByMembership()
     {
-        LogIndex last = default,
-            beforeLast = default;
+        LogIndex last = default;
+        LogIndex beforeLast = default;
         for (var index = FirstLoaded; index <= LastIndex; index = index.Next)
         {
-            if (this[index].Kind == LogEntryKind.Membership)
-                (last, beforeLast) = (index, last);
+            if (this[index].Kind != LogEntryKind.Membership)
+                continue;
+            beforeLast = last;
+            last = index;
         }
 
         return beforeLast;
@@ -193,13 +195,12 @@ internal sealed class RaftLog
     /// </summary>
     public void Unload(LogIndex upTo, long bytesMax)
     {
-        while (
-            _chunks is [var chunk, ..]
-            && chunk.Last <= Applied
-            && IsFull(chunk)
-            && (chunk.Last <= upTo || LoadedBytes > bytesMax)
-        )
+        while (_chunks is [var chunk, ..] && chunk.Last <= Applied && IsFull(chunk))
+        {
+            if (chunk.Last > upTo && LoadedBytes <= bytesMax)
+                return;
             DropFirstChunk();
+        }
     }
 
     public bool CommitTo(LogIndex index)

@@ -12,12 +12,12 @@ internal static class MembershipChanger
     public static bool TryApply(Membership current, MembershipChange change, out Membership next, out string? why)
     {
         next = current;
-        why =
-            change.IsLeaveJoint == current.IsJoint ? null
-            : current.IsJoint ? "the joint membership must be left first"
-            : "the membership is not joint";
-        if (why is not null)
+        why = null;
+        if (change.IsLeaveJoint != current.IsJoint)
+        {
+            why = current.IsJoint ? "the joint membership must be left first" : "the membership is not joint";
             return false;
+        }
         if (change.IsLeaveJoint)
         {
             next = Leave(current);

@@ -109,11 +109,19 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         Next = LogIndex.Max(Next, Match.Next);
     }
 
-    public void Heard() => (IsActive, _silentTicks) = (true, 0);
+    public void Heard()
+    {
+        IsActive = true;
+        _silentTicks = 0;
+    }
 
     public void Tick() => _silentTicks = Math.Min(_silentTicks, SilentTicksMax) + 1;
 
-    public void Reported(MemberHealth health, bool isFull) => (Health, _isFull) = (health, isFull);
+    public void Reported(MemberHealth health, bool isFull)
+    {
+        Health = health;
+        _isFull = isFull;
+    }
 
     public void QuorumChecked(bool isSelf)
     {
@@ -135,7 +143,11 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         CommitSent = LogIndex.Max(CommitSent, LogIndex.Min(committed, last));
     }
 
-    public void AwaitDisk() => (_awaitsDisk, _isDiskOutdated) = (true, false);
+    public void AwaitDisk()
+    {
+        _awaitsDisk = true;
+        _isDiskOutdated = false;
+    }
 
     public void SentFromDisk(ReadOnlySpan<(LogIndex Last, long Bytes)> sent, LogIndex committed)
     {

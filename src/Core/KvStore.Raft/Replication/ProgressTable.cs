@@ -72,9 +72,8 @@ internal sealed class ProgressTable(RaftOptions options)
     public bool CanElect(MemberHealth worst, bool withOwnVote)
     {
         var self = options.Self;
-        return Reached(progress =>
-                (progress.Member == self ? withOwnVote : progress.IsPrompt && progress.Health <= worst) ? 1UL : 0UL
-            ) > 0;
+        bool WouldVote(Progress peer) => peer.Member == self ? withOwnVote : peer.IsPrompt && peer.Health <= worst;
+        return Reached(peer => WouldVote(peer) ? 1UL : 0UL) > 0;
     }
 
     /// <summary>
@@ -94,12 +93,9 @@ internal sealed class ProgressTable(RaftOptions options)
         Progress? best = null;
         foreach (var peer in _all)
         {
-            if (
-                peer.Member != options.Self
-                && !peer.IsLearner
-                && peer.IsWorking
-                && (best is null || Rank(peer).CompareTo(Rank(best)) > 0)
-            )
+            if (peer.Member == options.Self || peer.IsLearner || !peer.IsWorking)
+                continue;
+            if (best is null || Rank(peer).CompareTo(Rank(best)) > 0)
                 best = peer;
         }
 

@@ -138,11 +138,8 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         // is installed. A full member tells the leader so with its answer to the next heartbeat.
         if (core.Installing is not null || IsFull)
             return;
-        if (
-            message.Index <= core.Log.Committed
-            && core.Log.TermAt(message.Index) is { } term
-            && term != message.LogTerm
-        )
+        var committedTerm = message.Index <= core.Log.Committed ? core.Log.TermAt(message.Index) : null;
+        if (committedTerm is { } term && term != message.LogTerm)
         {
             core.EnterQuarantine(message.From, message.Index, "the leader's log does not match a committed entry");
             return;
@@ -214,10 +211,14 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
             return;
         }
 
-        (core.NeededFrom, HealthOfOthers) = (message.HintIndex, message.Health);
+        core.NeededFrom = message.HintIndex;
+        HealthOfOthers = message.Health;
         // A snapshot is about to replace this log, so nothing more is committed in it.
         if (core.Installing is null)
-            _mayExceed = !core.Log.CommitTo(message.Commit) && !core.IsPersisting;
+        {
+            var hasCommittedMore = core.Log.CommitTo(message.Commit);
+            _mayExceed = !hasCommittedMore && !core.IsPersisting;
+        }
         core.Send(
             core.To(message.From, RaftMessageKind.HeartbeatResponse) with
             {
@@ -258,12 +259,9 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         _areProposalsOfTerm = false;
         for (var start = 0; start < all.Length; )
         {
-            var end = start;
-            for (
-                long bytes = 0;
-                end < all.Length && (end == start || bytes + all[end].CostBytes <= core.Options.AppendBytesMax);
-                end++
-            )
+            var end = start + 1;
+            long bytes = all[start].CostBytes;
+            for (; end < all.Length && bytes + all[end].CostBytes <= core.Options.AppendBytesMax; end++)
                 bytes += all[end].CostBytes;
             core.Send(
                 new RaftMessage

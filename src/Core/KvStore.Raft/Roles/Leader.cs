@@ -152,10 +152,8 @@ internal sealed class Leader(RaftCore core) : IRole
         var cost = data.Length + LogEntry.OverheadBytes;
         if (UncommittedBytes > 0 && UncommittedBytes + cost > core.Options.UncommittedBytesMax)
             return ProposeResult.Overloaded;
-        if (
-            core.Log.BacklogBytes
-            > core.Options.BacklogBytesMax * (core.Health == MemberHealth.Sick ? 1 : BacklogFactor)
-        )
+        var backlogFactor = core.Health == MemberHealth.Sick ? 1 : BacklogFactor;
+        if (core.Log.BacklogBytes > core.Options.BacklogBytesMax * backlogFactor)
             return ProposeResult.Overloaded;
         Append(kind, data);
         return ProposeResult.Accepted;
@@ -175,13 +173,8 @@ internal sealed class Leader(RaftCore core) : IRole
         var best = member == core.Self ? MemberHealth.Sick : core.Health;
         foreach (var peer in _peers.All)
         {
-            if (
-                peer.Health < best
-                && peer.Member != member
-                && peer.Member != core.Self
-                && !peer.IsLearner
-                && peer.IsPrompt
-            )
+            var isOtherVoter = peer.Member != member && peer.Member != core.Self && !peer.IsLearner;
+            if (isOtherVoter && peer.IsPrompt && peer.Health < best)
                 best = peer.Health;
         }
 
@@ -199,12 +192,8 @@ internal sealed class Leader(RaftCore core) : IRole
             return true;
         // A member that does not answer, is sick or needs a snapshot would not catch up while proposals are refused
         // (R13).
-        if (
-            !Transferee.IsNone
-            || !peer.IsWorking
-            || peer.State == ReplicationState.Snapshot
-            || peer.Match.Next < core.Log.FirstIndex
-        )
+        var needsSnapshot = peer.State == ReplicationState.Snapshot || peer.Match.Next < core.Log.FirstIndex;
+        if (!Transferee.IsNone || !peer.IsWorking || needsSnapshot)
             return false;
         Transferee = to;
         core.ElectionElapsed = 0;
@@ -259,12 +248,8 @@ internal sealed class Leader(RaftCore core) : IRole
 
     public void OnApplied()
     {
-        if (
-            core.Membership.IsJoint
-            && core.Membership.AutoLeave
-            && _membershipPending <= core.Log.Applied
-            && HasCommittedInTerm
-        )
+        var mustLeaveJoint = core.Membership.IsJoint && core.Membership.AutoLeave;
+        if (mustLeaveJoint && _membershipPending <= core.Log.Applied && HasCommittedInTerm)
             Append(LogEntryKind.Membership, default);
     }
 
@@ -285,14 +270,11 @@ internal sealed class Leader(RaftCore core) : IRole
         _sickTicks = core.Health == MemberHealth.Sick ? _sickTicks + 1 : 0;
         if (_sickTicks == 0 || _handOverPause > 0 || !Transferee.IsNone || IsLeaving)
             return;
-        var worst =
-            _sickTicks > SickTimeoutsMax * core.Options.ElectionTicksMin ? MemberHealth.Slow : MemberHealth.Healthy;
-        if (
-            Successor is { IsPrompt: true } next
-            && next.Health <= worst
-            && _peers.CanElect(worst, withOwnVote: !core.IsPersisting)
-            && TransferLeadership(next.Member)
-        )
+        var isSickForLong = _sickTicks > SickTimeoutsMax * core.Options.ElectionTicksMin;
+        var worst = isSickForLong ? MemberHealth.Slow : MemberHealth.Healthy;
+        if (Successor is not { IsPrompt: true } next || next.Health > worst)
+            return;
+        if (_peers.CanElect(worst, withOwnVote: !core.IsPersisting) && TransferLeadership(next.Member))
             _handOverPause = core.Options.ElectionTicksMin * 3 / 2;
     }
 
@@ -337,10 +319,8 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         // The answer counts only if this leader sent that round in its current term. It then proves that the peer still
         // follows (RAFT-9).
-        var round =
-            message.Token.Epoch == core.Term.Value && message.Token.Sequence <= _reads.LatestRound
-                ? message.Token.Sequence
-                : 0;
+        var isOwnRound = message.Token.Epoch == core.Term.Value && message.Token.Sequence <= _reads.LatestRound;
+        var round = isOwnRound ? message.Token.Sequence : 0;
         peer.Reported(message.Health, message.IsFull);
         peer.HeartbeatAnswered(round, message.Commit, core.Log.LastIndex);
         AnswerReads();
@@ -357,12 +337,9 @@ internal sealed class Leader(RaftCore core) : IRole
         Progress? successor = null;
         foreach (var peer in _peers.All)
         {
-            if (
-                !peer.IsLearner
-                && peer.Health != MemberHealth.Sick
-                && peer.CommitKnown >= index
-                && (successor is null || Rank(peer).CompareTo(Rank(successor)) > 0)
-            )
+            if (peer.IsLearner || peer.Health == MemberHealth.Sick || peer.CommitKnown < index)
+                continue;
+            if (successor is null || Rank(peer).CompareTo(Rank(successor)) > 0)
                 successor = peer;
         }
 

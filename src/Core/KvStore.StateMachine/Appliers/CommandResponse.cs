@@ -45,7 +45,10 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
 
     public void Begin(RequestId request)
     {
-        (_request, _isWanted, _bytesMax, IsDropped) = (request, options.IsAwaitedHere(request), null, false);
+        _request = request;
+        _isWanted = options.IsAwaitedHere(request);
+        _bytesMax = null;
+        IsDropped = false;
         Body.Clear();
     }
 
@@ -92,10 +95,12 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
     /// <summary>
     /// Null unless the response was dropped. Only a command that changed nothing may be reported as refused (R16).
     /// </summary>
-    public EtcdError? ErrorAfter(in TxnResult applied) =>
-        !IsDropped ? null
-        : applied.Changed ? KvStoreErrors.AppliedWithoutResponse
-        : EtcdErrors.ResponseTooLarge;
+    public EtcdError? ErrorAfter(in TxnResult applied)
+    {
+        if (!IsDropped)
+            return null;
+        return applied.Changed ? KvStoreErrors.AppliedWithoutResponse : EtcdErrors.ResponseTooLarge;
+    }
 
     public ReadOnlyMemory<byte> Take()
     {

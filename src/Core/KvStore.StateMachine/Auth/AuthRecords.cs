@@ -78,10 +78,8 @@ internal static class AuthRecords
                         scan.Key.SequenceEqual(StateKey) && scan.Value.Length == StateBytes,
                         "an auth record is a user, a role or the state"
                     );
-                    (isEnabled, revision) = (
-                        scan.Value[0] != 0,
-                        new AuthRevision(BinaryPrimitives.ReadUInt64BigEndian(scan.Value[1..]))
-                    );
+                    isEnabled = scan.Value[0] != 0;
+                    revision = new AuthRevision(BinaryPrimitives.ReadUInt64BigEndian(scan.Value[1..]));
                     break;
             }
         }

@@ -221,13 +221,11 @@ internal sealed class RangePermissions
 
         public bool Reaches(byte[] key) => End is null || key.AsSpan().SequenceCompareTo(End) <= 0;
 
-        public Range JoinedWith(Range next) =>
-            End is null || (next.End is not null && next.End.AsSpan().SequenceCompareTo(End) <= 0)
-                ? this
-                : this with
-                {
-                    End = next.End,
-                };
+        public Range JoinedWith(Range next)
+        {
+            var containsNext = End is null || (next.End is not null && next.End.AsSpan().SequenceCompareTo(End) <= 0);
+            return containsNext ? this : this with { End = next.End };
+        }
 
         public bool Covers(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
         {

@@ -42,11 +42,8 @@ public static class NameText
             message = rest
         )
         {
-            if (
-                type == Wire.WireType.LengthDelimited
-                && fields.Contains(field)
-                && !System.Text.Unicode.Utf8.IsValid(bytes)
-            )
+            var isName = type == Wire.WireType.LengthDelimited && fields.Contains(field);
+            if (isName && !System.Text.Unicode.Utf8.IsValid(bytes))
                 copy.WriteMessageField(field, Encoding.UTF8.GetBytes(Of(bytes)));
             else
                 copy.Write(message[..^rest.Length]);

@@ -341,7 +341,10 @@ public sealed class Lessor
     internal void AttachWhenGranted(LeaseId lease, ReadOnlySpan<byte> key)
     {
         if (!_orphans.TryGetValue(lease, out var keys))
-            _orphans.Add(lease, keys = new AttachedKeys());
+        {
+            keys = new AttachedKeys();
+            _orphans.Add(lease, keys);
+        }
         keys.Add(key);
     }
 

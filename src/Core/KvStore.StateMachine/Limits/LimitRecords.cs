@@ -20,10 +20,9 @@ internal static class LimitRecords
     public static Limit? Decode(ReadOnlySpan<byte> value)
     {
         var isMarked = value is [ByteRateMark, ..];
-        return
-            Limit.Parser.TryParse(isMarked ? value[1..] : value, out var record)
-            && isMarked == (record.BytesPerSecond != 0)
-            ? record
-            : null;
+        if (!Limit.Parser.TryParse(isMarked ? value[1..] : value, out var record))
+            return null;
+        var hasByteRate = record.BytesPerSecond != 0;
+        return isMarked == hasByteRate ? record : null;
     }
 }

@@ -47,7 +47,9 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
             if (range.Limit > 0 && pairs == range.Limit)
                 return new RangeLength(pairs, bytes, pairBytesMax, HasMore: true);
             var pair = OfPair(range, range.KeysOnly ? cursor.Key : default, version);
-            (pairs, bytes, pairBytesMax) = (pairs + 1, bytes + pair, Math.Max(pairBytesMax, pair));
+            pairs++;
+            bytes += pair;
+            pairBytesMax = Math.Max(pairBytesMax, pair);
         } while (bytes <= bytesMax && cursor.MoveNext());
         return new RangeLength(pairs, bytes, pairBytesMax, HasMore: false);
     }

@@ -21,7 +21,8 @@ public sealed class RangePieces
 
     private RangePieces(MvccReader reader, ReadOnlyMemory<byte> request, in RangeFields range)
     {
-        (_request, _next) = (request, range.Key.ToArray());
+        _request = request;
+        _next = range.Key.ToArray();
         HeaderRevision = reader.Current;
         Revision = range.Revision > Revision.Zero ? range.Revision : reader.Current;
         var length = RangeLength.Of(reader, range);

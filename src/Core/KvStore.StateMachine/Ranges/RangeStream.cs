@@ -103,10 +103,8 @@ public sealed class RangeStream
             KeysOnly = _keysOnly,
             SortTarget = _sortTarget,
         };
-        if (
-            RangeSort.Write(reader, range, At(reader), body, (int)Math.Min(2L * _chunkBytesTarget, int.MaxValue))
-            is not null
-        )
+        var bytesMax = (int)Math.Min(2L * _chunkBytesTarget, int.MaxValue);
+        if (RangeSort.Write(reader, range, At(reader), body, bytesMax) is not null)
         {
             // The sorted result is too large for one chunk.
             body.TruncateTo(start);

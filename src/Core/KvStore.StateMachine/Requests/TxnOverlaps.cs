@@ -43,11 +43,9 @@ internal static class TxnOverlaps
         written = new WrittenKeys();
         foreach (var encoded in ops)
         {
-            if (
-                Read(encoded, out var op)
-                && op.Kind == OpKind.DeleteRange
-                && DeleteRangeFields.TryRead(op.Request, out var delete)
-            )
+            if (!Read(encoded, out var op) || op.Kind != OpKind.DeleteRange)
+                continue;
+            if (DeleteRangeFields.TryRead(op.Request, out var delete))
                 written.AddDelete(delete.Key, delete.End);
         }
 
@@ -59,12 +57,9 @@ internal static class TxnOverlaps
 
         foreach (var encoded in ops)
         {
-            if (
-                Read(encoded, out var op)
-                && op.Kind == OpKind.Put
-                && PutFields.TryRead(op.Request, out var put)
-                && !written.TryAddPut(put.Key)
-            )
+            if (!Read(encoded, out var op) || op.Kind != OpKind.Put)
+                continue;
+            if (PutFields.TryRead(op.Request, out var put) && !written.TryAddPut(put.Key))
                 return EtcdErrors.DuplicateKey;
         }
 
