@@ -17,7 +17,7 @@ internal static class SecretData
     /// </summary>
     private const int AnnotationLengthMax = 100;
 
-    private static readonly SearchValues<char> NameCharacters = SearchValues.Create(
+    private static readonly SearchValues<char> _nameCharacters = SearchValues.Create(
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._/"
     );
 
@@ -82,14 +82,14 @@ internal static class SecretData
         return true;
     }
 
-    private static bool HideEmbeddedInAll<TPlace>((TPlace Place, Tree Value)[] children, Action<TPlace, Tree> replace)
+    private static bool HideEmbeddedInAll<TKey>((TKey Key, Tree Value)[] children, Action<TKey, Tree> replace)
     {
         var hasHidden = false;
-        foreach (var (place, value) in children)
+        foreach (var (key, value) in children)
         {
             var isManifest = value is TreeText text && IsManifestOfSecret(text.Text);
             if (isManifest)
-                replace(place, Hidden(value));
+                replace(key, Hidden(value));
             hasHidden |= isManifest || HideEmbedded(value);
         }
 
@@ -169,7 +169,7 @@ internal static class SecretData
     /// <summary>With a damaged length, a name takes in the data that follows it.</summary>
     private static void CheckNames(TreeMap map)
     {
-        if (map.Fields.Keys.Any(static name => name.AsSpan().ContainsAnyExcept(NameCharacters)))
+        if (map.Fields.Keys.Any(static name => name.AsSpan().ContainsAnyExcept(_nameCharacters)))
             throw new UndecodableException("a Secret with an invalid name of a field");
     }
 

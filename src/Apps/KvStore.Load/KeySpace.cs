@@ -85,15 +85,15 @@ internal sealed class RequestTemplate
     {
         _keys = keys;
         // This is not a possible key, so it occurs in the message only where the key is.
-        var mark = ByteString.CopyFromUtf8(keys.Prefix + new string('?', keys.Digits));
-        _encoded = make(mark).ToByteArray();
+        var placeholder = ByteString.CopyFromUtf8(keys.Prefix + new string('?', keys.Digits));
+        _encoded = make(placeholder).ToByteArray();
         for (var at = 0; ; )
         {
-            var next = _encoded.AsSpan(at).IndexOf(mark.Span);
+            var next = _encoded.AsSpan(at).IndexOf(placeholder.Span);
             if (next < 0)
                 break;
             _digitsAt.Add(at + next + Encoding.UTF8.GetByteCount(keys.Prefix));
-            at += next + mark.Length;
+            at += next + placeholder.Length;
         }
 
         Check.That(_digitsAt.Count > 0, "a request of a load contains a key");

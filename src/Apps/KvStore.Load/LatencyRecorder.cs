@@ -12,7 +12,7 @@ public sealed class LatencyRecorder
 
     private const int SignificantDigits = 3;
 
-    private static readonly double[] Percentiles = [0, 10, 25, 50, 75, 90, 95, 99, 99.9, 99.99, 100];
+    private static readonly double[] _percentiles = [0, 10, 25, 50, 75, 90, 95, 99, 99.9, 99.99, 100];
 
     // In units of 100 ns (TimeSpan's ticks).
     private readonly LongConcurrentHistogram _ticks = new(1, Longest.Ticks, SignificantDigits);
@@ -31,7 +31,7 @@ public sealed class LatencyRecorder
             Count = _ticks.TotalCount,
             MeanMicros = _ticks.GetMean() / TimeSpan.TicksPerMicrosecond,
             StandardDeviationMicros = _ticks.GetStdDeviation() / TimeSpan.TicksPerMicrosecond,
-            Percentiles = [.. Percentiles.Select(percentile => new LatencyPercentile(percentile, Micros(percentile)))],
+            Percentiles = [.. _percentiles.Select(percentile => new LatencyPercentile(percentile, Micros(percentile)))],
         };
     }
 }

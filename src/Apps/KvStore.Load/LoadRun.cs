@@ -9,7 +9,7 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
     /// <summary>
     /// The pause of a client after a failed call, so that it does not flood a server that refuses everything.
     /// </summary>
-    private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _failureBackoff = TimeSpan.FromMilliseconds(10);
 
     private long _started;
     private long _begun;
@@ -105,7 +105,7 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
             catch (GrpcException failed) when (!calls.IsCancellationRequested)
             {
                 Tally.Failed(workload.ReasonOf(failed));
-                await Task.Delay(PauseAfterFailure, plan.Time, CancellationToken.None);
+                await Task.Delay(_failureBackoff, plan.Time, CancellationToken.None);
             }
             catch (Exception ended)
                 when (ended is GrpcException or OperationCanceledException

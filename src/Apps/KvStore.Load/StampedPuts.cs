@@ -51,7 +51,7 @@ internal sealed class ArrivedEvents(Tally events)
         while (EventStamp.TryRead(ref rest, out var written))
         {
             if (written != _written)
-                Tell();
+                Flush();
             _written = written;
             _bytes += bytes;
             _count++;
@@ -64,7 +64,7 @@ internal sealed class ArrivedEvents(Tally events)
     /// <summary>
     /// Counts the events as delivered now. Called before each wait, and before the events of another put.
     /// </summary>
-    public void Tell()
+    public void Flush()
     {
         if (_count > 0)
             events.Succeeded(_written, _bytes, _count);
@@ -83,25 +83,25 @@ internal static class EventStamp
     public const int Length = 24;
 
     // Random bytes, which do not occur in keys, ids or other values.
-    private static ReadOnlySpan<byte> Mark =>
+    private static ReadOnlySpan<byte> Marker =>
         [0xF7, 0x1D, 0xC3, 0x5E, 0x88, 0xA9, 0x42, 0xB1, 0x6F, 0xE4, 0x90, 0x3B, 0xD2, 0x07, 0xAC, 0x59];
 
     /// <param name="value">At least <see cref="Length"/> bytes.</param>
     /// <param name="timestamp">The time of the put (<see cref="TimeProvider.GetTimestamp"/>).</param>
     public static void Write(Span<byte> value, long timestamp)
     {
-        Mark.CopyTo(value);
-        BinaryPrimitives.WriteInt64LittleEndian(value[Mark.Length..], timestamp);
+        Marker.CopyTo(value);
+        BinaryPrimitives.WriteInt64LittleEndian(value[Marker.Length..], timestamp);
     }
 
     /// <summary>Reads the first stamp in the message and moves behind it. False if there is none.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> message, out long timestamp)
     {
         timestamp = 0;
-        var at = message.IndexOf(Mark);
+        var at = message.IndexOf(Marker);
         if (at < 0 || message.Length - at < Length)
             return false;
-        timestamp = BinaryPrimitives.ReadInt64LittleEndian(message[(at + Mark.Length)..]);
+        timestamp = BinaryPrimitives.ReadInt64LittleEndian(message[(at + Marker.Length)..]);
         message = message[(at + Length)..];
         return true;
     }

@@ -11,7 +11,7 @@ public sealed class WatchRun
     internal const string Path = "/etcdserverpb.Watch/Watch";
 
     /// <summary>How often to check whether all events have arrived.</summary>
-    private static readonly TimeSpan DrainPoll = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly WatchPlan _watch;
     private readonly LoadRun _writers;
@@ -107,7 +107,7 @@ public sealed class WatchRun
         {
             if (readers.FirstOrDefault(reader => reader.IsFaulted) is { } failed)
                 await failed;
-            await Task.Delay(DrainPoll, _time, cancellationToken);
+            await Task.Delay(_pollInterval, _time, cancellationToken);
         }
     }
 
@@ -121,7 +121,7 @@ public sealed class WatchRun
             && _time.GetElapsedTime(started) < _watch.DrainTime
         )
         {
-            await Task.Delay(DrainPoll, _time, CancellationToken.None);
+            await Task.Delay(_pollInterval, _time, CancellationToken.None);
         }
     }
 
@@ -135,7 +135,7 @@ public sealed class WatchRun
                 // The stream ends with the run. A token for each read would cost more than the read itself.
                 var next = stream.MoveNextAsync(CancellationToken.None);
                 if (!next.IsCompleted)
-                    arrived.Tell();
+                    arrived.Flush();
                 if (!await next)
                     return;
                 if (!arrived.TryAdd(stream.Current.Span))
@@ -153,7 +153,7 @@ public sealed class WatchRun
         }
         finally
         {
-            arrived.Tell();
+            arrived.Flush();
         }
     }
 

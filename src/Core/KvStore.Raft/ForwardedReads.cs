@@ -8,10 +8,10 @@ namespace KvStore.Raft;
 /// </summary>
 internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
 {
-    private readonly Queue<Question> _asked = new();
+    private readonly Queue<Request> _sent = new();
     private List<ulong> _waiting = [];
     private ulong _lastSequence;
-    private int _ticksSinceAsked;
+    private int _ticksSinceSent;
 
     public int Count { get; private set; }
 
@@ -30,9 +30,9 @@ internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
         token = default;
         if (_waiting.Count == 0)
             return false;
-        _asked.Enqueue(new Question(++_lastSequence, _waiting));
+        _sent.Enqueue(new Request(++_lastSequence, _waiting));
         _waiting = [];
-        _ticksSinceAsked = 0;
+        _ticksSinceSent = 0;
         token = new ReadToken(epoch, _lastSequence);
         return true;
     }
@@ -40,12 +40,12 @@ internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
     /// <summary>
     /// A question or its answer may be lost. Then the latest question is sent again and covers all earlier ones (R5).
     /// </summary>
-    public bool TryAskAgain(out ReadToken token)
+    public bool TryRetry(out ReadToken token)
     {
         token = new ReadToken(epoch, _lastSequence);
-        if (_asked.Count == 0 || ++_ticksSinceAsked < options.ReadRetryTicks)
+        if (_sent.Count == 0 || ++_ticksSinceSent < options.ReadRetryTicks)
             return false;
-        _ticksSinceAsked = 0;
+        _ticksSinceSent = 0;
         return true;
     }
 
@@ -54,24 +54,24 @@ internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
         // Another epoch means that the question was asked before this member restarted, when its numbers started anew.
         if (token.Epoch != epoch || token.Sequence > _lastSequence)
             return;
-        while (_asked.TryPeek(out var question) && question.Sequence <= token.Sequence)
+        while (_sent.TryPeek(out var request) && request.Sequence <= token.Sequence)
         {
-            _asked.Dequeue();
-            Count -= question.Contexts.Count;
-            foreach (var context in question.Contexts)
+            _sent.Dequeue();
+            Count -= request.Contexts.Count;
+            foreach (var context in request.Contexts)
                 answers.Add(new ReadState(context, index));
         }
     }
 
     public void Abandon(List<ulong> refused)
     {
-        foreach (var question in _asked)
-            refused.AddRange(question.Contexts);
+        foreach (var request in _sent)
+            refused.AddRange(request.Contexts);
         refused.AddRange(_waiting);
-        _asked.Clear();
+        _sent.Clear();
         _waiting.Clear();
         Count = 0;
     }
 
-    private readonly record struct Question(ulong Sequence, List<ulong> Contexts);
+    private readonly record struct Request(ulong Sequence, List<ulong> Contexts);
 }

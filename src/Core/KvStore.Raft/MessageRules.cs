@@ -20,7 +20,7 @@ internal static class MessageRules
                 or RaftMessageKind.TransferLeadership;
 
     /// <summary>Only the leader of the message's term sends these messages.</summary>
-    public static bool IsOfLeader(RaftMessageKind kind) =>
+    public static bool IsFromLeader(RaftMessageKind kind) =>
         kind is RaftMessageKind.Append or RaftMessageKind.Heartbeat or RaftMessageKind.Commit;
 
     /// <summary>

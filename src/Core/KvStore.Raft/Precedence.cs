@@ -16,54 +16,54 @@ internal sealed class Precedence
     /// For each lost leader. The second time is for a winner whose disk hangs. Without a limit, a member that can send
     /// requests but receives no answers could keep the other members from standing for election.
     /// </summary>
-    private const int GiveWayTimesMax = 2;
+    private const int YieldsMax = 2;
 
-    private RaftMessage? _question;
-    private int _gaveWayTimes;
+    private RaftMessage? _request;
+    private int _yields;
 
     /// <summary>A leader is known: the next time it is lost, this member may give way again.</summary>
-    public void Reset() => _gaveWayTimes = 0;
+    public void Reset() => _yields = 0;
 
     /// <summary>
     /// The leader sent a message, or the role changed: the remembered request needs no answer any more.
     /// </summary>
-    public void Forget() => _question = null;
+    public void Forget() => _request = null;
 
     /// <summary>
     /// A request for a vote goes before those for pre-votes: its sender has enough of these, and does not ask again.
     /// </summary>
-    public void Remember(in RaftMessage question)
+    public void Remember(in RaftMessage request)
     {
-        if (_question is not { } other || Outranks(question, other))
-            _question = question;
+        if (_request is not { } other || Outranks(request, other))
+            _request = request;
     }
 
     /// <summary>
     /// This member has lost its leader too. True if it gives way to the member whose request it remembers.
     /// </summary>
-    public bool TryGiveWay(RaftLog log, out RaftMessage question)
+    public bool TryYield(RaftLog log, out RaftMessage request)
     {
-        question = _question.GetValueOrDefault();
-        return _question is not null && log.IsUpToDate(question.Index, question.LogTerm) && TryCount();
+        request = _request.GetValueOrDefault();
+        return _request is not null && log.IsUpToDate(request.Index, request.LogTerm) && TryCountYield();
     }
 
     /// <summary>This member has sent a pre-vote request and receives one. True if it gives way.</summary>
-    public bool TryGiveWay(RaftLog log, MemberId self, in RaftMessage question) =>
-        Rank(question).CompareTo((log.LastTerm.Value, log.LastIndex.Value, self.Value)) >= 0 && TryCount();
+    public bool TryYield(RaftLog log, MemberId self, in RaftMessage request) =>
+        Rank(request).CompareTo((log.LastTerm.Value, log.LastIndex.Value, self.Value)) >= 0 && TryCountYield();
 
-    private bool TryCount()
+    private bool TryCountYield()
     {
-        if (_gaveWayTimes == GiveWayTimesMax)
+        if (_yields == YieldsMax)
             return false;
-        _gaveWayTimes++;
+        _yields++;
         return true;
     }
 
-    private static bool Outranks(in RaftMessage question, in RaftMessage other) =>
-        (IsVote(question), Rank(question)).CompareTo((IsVote(other), Rank(other))) > 0;
+    private static bool Outranks(in RaftMessage request, in RaftMessage other) =>
+        (IsVote(request), Rank(request)).CompareTo((IsVote(other), Rank(other))) > 0;
 
-    private static bool IsVote(in RaftMessage question) => question.Kind == RaftMessageKind.Vote;
+    private static bool IsVote(in RaftMessage request) => request.Kind == RaftMessageKind.Vote;
 
-    private static (ulong Term, ulong Index, ulong Id) Rank(in RaftMessage question) =>
-        (question.LogTerm.Value, question.Index.Value, question.From.Value);
+    private static (ulong Term, ulong Index, ulong Id) Rank(in RaftMessage request) =>
+        (request.LogTerm.Value, request.Index.Value, request.From.Value);
 }

@@ -17,7 +17,7 @@ public sealed class RaftCore
     /// The minimum wait of a follower that lost the connection to its leader. A running leader sends a heartbeat in
     /// every tick.
     /// </summary>
-    private const int ElectionTicksUnseen = 2;
+    private const int ElectionTicksAfterDisconnect = 2;
 
     private readonly Prng _prng;
     private readonly Precedence _precedence = new();
@@ -53,7 +53,7 @@ public sealed class RaftCore
         _role = _follower;
         ResetElectionTimer();
         if (options.ElectsEarly)
-            ElectionElapsed = ElectionTimeout - ElectionTicksUnseen;
+            ElectionElapsed = ElectionTimeout - ElectionTicksAfterDisconnect;
     }
 
     public RaftRole Role { get; private set; }
@@ -178,7 +178,7 @@ public sealed class RaftCore
         }
 
         LearnCommit(message);
-        if (!MessageRules.CarriesNoTerm(message.Kind) && !IsOfThisTerm(message))
+        if (!MessageRules.CarriesNoTerm(message.Kind) && !HandleTerm(message))
             return;
         if (message.Kind is RaftMessageKind.Vote or RaftMessageKind.PreVote)
             OnVoteRequest(message);
@@ -340,7 +340,7 @@ public sealed class RaftCore
         if (Role == RaftRole.Leader)
             _leader.OnUnreachable(peer);
         else if (Role == RaftRole.Follower && peer == Leader)
-            LoseSightOfLeader();
+            OnLeaderDisconnected();
     }
 
     /// <summary>
@@ -457,12 +457,12 @@ public sealed class RaftCore
     /// Call this when the leader has been silent for too long. True if this member gives way: it grants the request of
     /// a member that lost the leader earlier, and does not stand for election.
     /// </summary>
-    internal bool TryAnswerLate()
+    internal bool TryYieldToEarlierRequest()
     {
-        if (!_precedence.TryGiveWay(Log, out var question))
+        if (!_precedence.TryYield(Log, out var request))
             return false;
-        BecomeFollower(question.Kind == RaftMessageKind.Vote ? question.Term : Term, MemberId.None);
-        OnVoteRequest(question);
+        BecomeFollower(request.Kind == RaftMessageKind.Vote ? request.Term : Term, MemberId.None);
+        OnVoteRequest(request);
         return true;
     }
 
@@ -507,7 +507,7 @@ public sealed class RaftCore
     {
         Enter(_candidate, RaftRole.PreCandidate, Term, MemberId.None);
         Trace(TraceKind.BecamePreCandidate, Term.Next.Value);
-        _candidate.AskBeforehand();
+        _candidate.AskForPreVotes();
     }
 
     private void Enter(IRole role, RaftRole name, Term term, MemberId leader)
@@ -543,9 +543,9 @@ public sealed class RaftCore
     // connection, proposals wait here for the next leader. The election timeout is also shortened, because a process
     // that ended closes its connections, while a silent one may still be running. Members that still have contact with
     // the leader grant no votes (R6), and its next heartbeat restores the normal state.
-    private void LoseSightOfLeader()
+    private void OnLeaderDisconnected()
     {
-        var shortTimeout = (int)_prng.Between(ElectionTicksUnseen, Options.ElectionTicksMin);
+        var shortTimeout = (int)_prng.Between(ElectionTicksAfterDisconnect, Options.ElectionTicksMin);
         var left = Math.Min(ElectionTimeout - ElectionElapsed, shortTimeout);
         SetLeader(MemberId.None);
         ElectionElapsed = ElectionTimeout - left;
@@ -568,7 +568,7 @@ public sealed class RaftCore
     /// <summary>
     /// Enters a higher term, or answers a message of a lower one. False if the message needs no further handling.
     /// </summary>
-    private bool IsOfThisTerm(in RaftMessage message)
+    private bool HandleTerm(in RaftMessage message)
     {
         if (message.Term == Term)
             return true;
@@ -589,7 +589,7 @@ public sealed class RaftCore
         var isGrantedPreVote = message.Kind == RaftMessageKind.PreVoteResponse && !message.Reject;
         if (message.Kind == RaftMessageKind.PreVote || isGrantedPreVote)
             return true;
-        BecomeFollower(message.Term, MessageRules.IsOfLeader(message.Kind) ? message.From : MemberId.None);
+        BecomeFollower(message.Term, MessageRules.IsFromLeader(message.Kind) ? message.From : MemberId.None);
         return true;
     }
 
@@ -607,7 +607,7 @@ public sealed class RaftCore
             Send(To(message.From, RaftMessageKind.PreVoteResponse) with { Reject = true });
         else if (message.Kind == RaftMessageKind.Vote)
             Send(To(message.From, RaftMessageKind.VoteResponse) with { Reject = true });
-        else if (MessageRules.IsOfLeader(message.Kind))
+        else if (MessageRules.IsFromLeader(message.Kind))
             Send(To(message.From, RaftMessageKind.AppendResponse));
     }
 
@@ -622,7 +622,7 @@ public sealed class RaftCore
             _vote = message.From;
         }
 
-        if (granted && Role == RaftRole.PreCandidate && (!isPreVote || _precedence.TryGiveWay(Log, Self, message)))
+        if (granted && Role == RaftRole.PreCandidate && (!isPreVote || _precedence.TryYield(Log, Self, message)))
             BecomeFollower(Term, MemberId.None);
 
         Send(

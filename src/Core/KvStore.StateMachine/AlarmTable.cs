@@ -75,11 +75,11 @@ public sealed class AlarmTable
 
     internal AlarmTable With(Alarm alarm)
     {
-        var place = Array.BinarySearch(_alarms, alarm);
-        if (place >= 0)
+        var position = Array.BinarySearch(_alarms, alarm);
+        if (position >= 0)
             return this;
         List<Alarm> alarms = [.. _alarms];
-        alarms.Insert(~place, alarm);
+        alarms.Insert(~position, alarm);
         return new AlarmTable([.. alarms]);
     }
 

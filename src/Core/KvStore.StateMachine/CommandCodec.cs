@@ -135,7 +135,7 @@ public static class CommandWriter
     {
         var encoded = new ByteWriter(16);
         encoded.WriteInt64Field(1, lease.Value);
-        return OfNobody(CommandKind.LeaseRevoke, encoded);
+        return WithoutCaller(CommandKind.LeaseRevoke, encoded);
     }
 
     /// <summary>The command with which the primary records checkpoints. No call waits for it.</summary>
@@ -151,10 +151,10 @@ public static class CommandWriter
             encoded.WriteMessageField(1, one.WrittenSpan);
         }
 
-        return OfNobody(CommandKind.LeaseCheckpoint, encoded);
+        return WithoutCaller(CommandKind.LeaseCheckpoint, encoded);
     }
 
-    private static byte[] OfNobody(CommandKind kind, ByteWriter encoded)
+    private static byte[] WithoutCaller(CommandKind kind, ByteWriter encoded)
     {
         var command = new ByteWriter(encoded.WrittenCount + 8);
         Write(command, RequestId.None, default, kind, encoded.WrittenSpan);

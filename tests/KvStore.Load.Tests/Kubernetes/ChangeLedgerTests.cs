@@ -36,8 +36,8 @@ public sealed class ChangeLedgerTests
                 Play(ledger, watch: 2, script);
             Play(ledger, watch: 0, "5 6");
             Play(ledger, watch: 1, "5 6");
-            ledger.OnAcknowledged(Change(6), Place(6));
-            ledger.OnAcknowledged(Change(5), Place(5));
+            ledger.OnAcknowledged(Change(6), Position(6));
+            ledger.OnAcknowledged(Change(5), Position(5));
             if (!eventsComeFirst)
                 Play(ledger, watch: 2, script);
             ledger.FindMissing();
@@ -52,9 +52,9 @@ public sealed class ChangeLedgerTests
     public void Event_WithOtherRevisionsThanItsWrite_IsWrong(long revision, long previous)
     {
         _ledger.OnSending(Change(5), due: 0);
-        _ledger.OnAcknowledged(Change(5), Place(5));
+        _ledger.OnAcknowledged(Change(5), Position(5));
 
-        _ledger.OnEvent(0, Change(5), new ChangePlace(revision, previous));
+        _ledger.OnEvent(0, Change(5), new ChangePosition(revision, previous));
 
         (_tally.Faults.WrongEvents, _tally.Troubles).Should().Be((1, 1));
     }
@@ -88,7 +88,7 @@ public sealed class ChangeLedgerTests
 
     private static ChangeId Change(long revision) => new(Number: revision, Stamp: 100 + revision);
 
-    private static ChangePlace Place(long revision) => new(revision, Previous: 2);
+    private static ChangePosition Position(long revision) => new(revision, Previous: 2);
 
     private static void Play(ChangeLedger ledger, int watch, string script)
     {
@@ -100,7 +100,7 @@ public sealed class ChangeLedgerTests
             else if (step[0] == 'c')
                 ledger.OnCompacted(watch, revision);
             else
-                ledger.OnEvent(watch, Change(revision), Place(revision));
+                ledger.OnEvent(watch, Change(revision), Position(revision));
         }
     }
 }

@@ -23,8 +23,8 @@ public sealed class ArrivedEventsTests
         _arrived.TryAdd(Message(written, written)).Should().BeTrue();
         _tally.Done.Should().Be(0);
 
-        _arrived.Tell();
-        _arrived.Tell();
+        _arrived.Flush();
+        _arrived.Flush();
 
         var result = _tally.Result("x");
         (result.Done, result.Latency.Count, result.BytesReceived).Should().Be((3L, 3L, 3L * EventStamp.Length));
@@ -44,7 +44,7 @@ public sealed class ArrivedEventsTests
     public void AMessageWithoutEvents_IsNotTaken()
     {
         _arrived.TryAdd([1, 2, 3]).Should().BeFalse();
-        _arrived.Tell();
+        _arrived.Flush();
         _tally.Total.Should().Be(0);
     }
 

@@ -15,7 +15,7 @@ public static class ValueChanges
     private const string LastApplied = "metadata.annotations[\"kubectl.kubernetes.io/last-applied-configuration\"]";
 
     /// <summary>Fields that tell the items of Kubernetes' lists apart.</summary>
-    private static readonly string[] ItemNames = ["name", "type", "manager", "ip", "key"];
+    private static readonly string[] _itemNames = ["name", "type", "manager", "ip", "key"];
 
     /// <summary>Empty only if the bytes are equal. A change of hidden data is reported without the data.</summary>
     public static IReadOnlyList<FieldChange> Between(DecodedValue before, DecodedValue after)
@@ -132,7 +132,7 @@ public static class ValueChanges
 
     private static IEnumerable<FieldChange> Items(Alignment alignment, string path, List<Tree> before, List<Tree> after)
     {
-        foreach (var field in ItemNames)
+        foreach (var field in _itemNames)
         {
             if (
                 Named(before, field) is { } old

@@ -9,13 +9,13 @@ namespace KvStore.Decoding;
 /// </summary>
 internal static class FieldTable
 {
-    private static readonly Dictionary<string, Lazy<MessageField[]>> Messages = Load();
+    private static readonly Dictionary<string, Lazy<MessageField[]>> _messages = Load();
 
     /// <summary>
     /// Null if the table has no such message. The name is that of <see cref="MessageField.Type"/>, such as
     /// <c>apps/v1.Deployment</c>.
     /// </summary>
-    public static MessageField[]? Find(string message) => Messages.GetValueOrDefault(message)?.Value;
+    public static MessageField[]? Find(string message) => _messages.GetValueOrDefault(message)?.Value;
 
     private static Dictionary<string, Lazy<MessageField[]>> Load() =>
         Lines("kubernetes-fields.txt")

@@ -89,9 +89,9 @@ internal sealed class YamlText
         Write(value, inner);
     }
 
-    private void WriteAfter(string mark, Tree value, int indent)
+    private void WriteAfter(string indicator, Tree value, int indent)
     {
-        _yaml.Append(mark);
+        _yaml.Append(indicator);
         Write(value, indent + 2);
     }
 

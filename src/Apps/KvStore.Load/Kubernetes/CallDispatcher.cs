@@ -8,7 +8,7 @@ namespace KvStore.Load;
 /// earlier write of its key, an earlier list of its resource, or a place among its server's running calls. Its time
 /// includes that wait. Use an instance for one run.
 /// </summary>
-internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, KubernetesTally tally) : IDisposable
+internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, KubernetesTally tally) : IDisposable
 {
     /// <summary>An API server's default limits: 400 reading and 200 writing requests.</summary>
     private const int RunningCallsMax = 600;
@@ -17,17 +17,17 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
     /// A call that has waited this long fails without being sent. This bounds the memory and the length of a run that
     /// overloads its cluster.
     /// </summary>
-    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// Waking up for each call would cost more than the call. Calls that become due meanwhile begin together.
     /// </summary>
-    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan _sleepMin = TimeSpan.FromMilliseconds(2);
 
-    private readonly SemaphoreSlim[] _places = [.. servers.Select(static _ => new SemaphoreSlim(RunningCallsMax))];
+    private readonly SemaphoreSlim[] _permits = [.. servers.Select(static _ => new SemaphoreSlim(RunningCallsMax))];
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _lock = new();
-    private readonly Dictionary<(KubernetesResource Resource, long Line), Task> _lastInLine = [];
+    private readonly Dictionary<(KubernetesResource Resource, long Queue), Task> _lastInQueue = [];
 
     // The schedule counts as one call until it has ended.
     private int _unfinished = 1;
@@ -62,8 +62,8 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
 
     public void Dispose()
     {
-        foreach (var places in _places)
-            places.Dispose();
+        foreach (var permits in _permits)
+            permits.Dispose();
     }
 
     private void Follow(
@@ -83,7 +83,7 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
                 call.At - Stopwatch.GetElapsedTime(start) is { Ticks: > 0 } wait
                 && !cancellationToken.IsCancellationRequested
             )
-                cancellationToken.WaitHandle.WaitOne(wait > PauseMin ? wait : PauseMin);
+                cancellationToken.WaitHandle.WaitOne(wait > _sleepMin ? wait : _sleepMin);
             if (cancellationToken.IsCancellationRequested)
                 return;
             if (!isMeasuring && call.At >= warmUp)
@@ -100,11 +100,11 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
 
     private async Task CallAsync(DueCall call, long due, CancellationToken cancellationToken)
     {
-        var line = LineOf(call);
-        var done = line is null ? null : new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var queue = QueueOf(call);
+        var done = queue is null ? null : new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         try
         {
-            if (line is { } key)
+            if (queue is { } key)
                 await Join(key, done!.Task);
             await SendAsync(call, due, cancellationToken);
         }
@@ -123,7 +123,7 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
         }
         finally
         {
-            if (line is { } key)
+            if (queue is { } key)
                 Leave(key, done!);
             Finish();
         }
@@ -131,9 +131,9 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
 
     private async Task SendAsync(DueCall call, long due, CancellationToken cancellationToken)
     {
-        var places = _places[call.Server];
-        var left = WaitMax - Stopwatch.GetElapsedTime(due);
-        if (left <= TimeSpan.Zero || !await places.WaitAsync(left, cancellationToken))
+        var permits = _permits[call.Server];
+        var left = _waitMax - Stopwatch.GetElapsedTime(due);
+        if (left <= TimeSpan.Zero || !await permits.WaitAsync(left, cancellationToken))
             throw new GrpcException(StatusCode.DeadlineExceeded, "not sent, because earlier calls had not ended");
         try
         {
@@ -141,12 +141,12 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
         }
         finally
         {
-            places.Release();
+            permits.Release();
         }
     }
 
     /// <summary>Calls of one line run one after the other. Lists have negative lines, which no object has.</summary>
-    private static (KubernetesResource, long)? LineOf(DueCall call) =>
+    private static (KubernetesResource, long)? QueueOf(DueCall call) =>
         call.Kind switch
         {
             DueKind.Put or DueKind.Delete => (call.Resource, call.Number),
@@ -155,22 +155,22 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
         };
 
     /// <summary>Returns the call before this one.</summary>
-    private Task Join((KubernetesResource, long) line, Task done)
+    private Task Join((KubernetesResource, long) queue, Task done)
     {
         lock (_lock)
         {
-            var before = _lastInLine.GetValueOrDefault(line, Task.CompletedTask);
-            _lastInLine[line] = done;
+            var before = _lastInQueue.GetValueOrDefault(queue, Task.CompletedTask);
+            _lastInQueue[queue] = done;
             return before;
         }
     }
 
-    private void Leave((KubernetesResource, long) line, TaskCompletionSource done)
+    private void Leave((KubernetesResource, long) queue, TaskCompletionSource done)
     {
         lock (_lock)
         {
-            if (_lastInLine[line] == done.Task)
-                _lastInLine.Remove(line);
+            if (_lastInQueue[queue] == done.Task)
+                _lastInQueue.Remove(queue);
         }
 
         done.SetResult();

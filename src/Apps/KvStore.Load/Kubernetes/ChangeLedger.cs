@@ -28,43 +28,48 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
     public void OnSending(ChangeId change, long due)
     {
         lock (_lock)
-            _open[change] = new OpenChange(due, Place: default, Reporters: 0);
+            _open[change] = new OpenChange(due, Position: default, Reporters: 0);
     }
 
-    public void OnAcknowledged(ChangeId change, ChangePlace place)
+    public void OnAcknowledged(ChangeId change, ChangePosition position)
     {
         lock (_lock)
-            Report(change, _open[change], Writer, place);
+            Report(change, _open[change], Writer, position);
     }
 
-    public void OnEvent(int watch, ChangeId change, ChangePlace place)
+    public void OnEvent(int watch, ChangeId change, ChangePosition position)
     {
         lock (_lock)
         {
-            var isLate = place.Revision <= _reached[watch];
+            var isLate = position.Revision <= _reached[watch];
             if (!_open.TryGetValue(change, out var open))
             {
                 var isRepeat = isLate && change.Stamp != ObjectValues.Damaged;
                 Found(
                     isRepeat ? FaultKind.DoubledEvent : FaultKind.WrongEvent,
                     change,
-                    place,
+                    position,
                     isRepeat ? "came again" : "matches no write"
                 );
             }
             else if ((open.Reporters & (1 << watch)) != 0)
             {
-                Found(FaultKind.DoubledEvent, change, place, "came again");
+                Found(FaultKind.DoubledEvent, change, position, "came again");
             }
             else
             {
                 if (isLate)
-                    Found(FaultKind.ReorderedEvent, change, place, Invariant($"came after revision {_reached[watch]}"));
+                    Found(
+                        FaultKind.ReorderedEvent,
+                        change,
+                        position,
+                        Invariant($"came after revision {_reached[watch]}")
+                    );
                 tally.Record(Timed.Event, open.Due);
-                Report(change, open, 1 << watch, place);
+                Report(change, open, 1 << watch, position);
             }
 
-            Advance(watch, place.Revision);
+            Advance(watch, position.Revision);
         }
     }
 
@@ -99,11 +104,11 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
             {
                 for (var watch = 0; watch < Watches; watch++)
                 {
-                    if ((open.Reporters & (1 << watch)) == 0 && HasPassed(watch, open.Place.Revision))
+                    if ((open.Reporters & (1 << watch)) == 0 && HasPassed(watch, open.Position.Revision))
                         Found(
                             FaultKind.MissingEvent,
                             change,
-                            open.Place,
+                            open.Position,
                             Invariant($"never came to API server {watch + 1}")
                         );
                 }
@@ -115,17 +120,17 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
         revision <= _reached[watch]
         && !_compacted.Exists(gap => gap.Watch == watch && revision > gap.After && revision < gap.Before);
 
-    private void Report(ChangeId change, OpenChange open, int reporter, ChangePlace place)
+    private void Report(ChangeId change, OpenChange open, int reporter, ChangePosition position)
     {
         if (open.Reporters == 0)
-            open = open with { Place = place };
-        else if (place != open.Place)
+            open = open with { Position = position };
+        else if (position != open.Position)
             Found(
                 FaultKind.WrongEvent,
                 change,
-                place,
+                position,
                 Invariant(
-                    $"follows revision {place.Previous}, but was also reported at {open.Place.Revision} after {open.Place.Previous}"
+                    $"follows revision {position.Previous}, but was also reported at {open.Position.Revision} after {open.Position.Previous}"
                 )
             );
         if ((open.Reporters | reporter) == Everyone)
@@ -137,10 +142,10 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
     private void Advance(int watch, long revision) =>
         Volatile.Write(ref _reached[watch], Math.Max(_reached[watch], revision));
 
-    private void Found(FaultKind fault, ChangeId change, ChangePlace place, string what) =>
-        tally.Found(fault, Invariant($"the event of {nameOf(change.Number)} at revision {place.Revision} {what}"));
+    private void Found(FaultKind fault, ChangeId change, ChangePosition position, string what) =>
+        tally.Found(fault, Invariant($"the event of {nameOf(change.Number)} at revision {position.Revision} {what}"));
 
-    private readonly record struct OpenChange(long Due, ChangePlace Place, int Reporters);
+    private readonly record struct OpenChange(long Due, ChangePosition Position, int Reporters);
 }
 
 /// <summary>Identifies a write by what its event contains: the object, and the stamp of the value.</summary>
@@ -151,4 +156,4 @@ internal readonly record struct ChangeId(long Number, long Stamp)
 }
 
 /// <summary>The revision of a change, and the mod revision of the key before it. Previous is 0 for a new key.</summary>
-internal readonly record struct ChangePlace(long Revision, long Previous);
+internal readonly record struct ChangePosition(long Revision, long Previous);

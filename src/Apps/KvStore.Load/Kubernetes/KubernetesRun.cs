@@ -14,7 +14,7 @@ public sealed class KubernetesRun
     private readonly KubernetesPlan _plan;
     private readonly KubernetesTally _tally = new();
     private readonly KubernetesResources _resources;
-    private readonly PlayedServer[] _servers;
+    private readonly SimulatedApiServer[] _servers;
     private readonly StoredObjects _objects;
     private volatile KubernetesStage _stage;
     private long _loadBegan;
@@ -27,7 +27,7 @@ public sealed class KubernetesRun
         [
             .. Enumerable
                 .Range(0, KubernetesModel.ApiServers)
-                .Select(number => new PlayedServer(number, plan, _resources, _tally)),
+                .Select(number => new SimulatedApiServer(number, plan, _resources, _tally)),
         ];
         _objects = new StoredObjects(plan, _resources, _servers, _tally);
     }
@@ -147,7 +147,7 @@ public sealed class KubernetesRun
         try
         {
             await Task.WhenAll(Watches.Select(static watch => watch.Created))
-                .WaitAsync(ServerLink.CallLimit, cancellationToken);
+                .WaitAsync(ServerLink.CallTimeout, cancellationToken);
         }
         catch (TimeoutException)
         {

@@ -34,13 +34,13 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
             var write = isDelete
                 ? new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = key } }
                 : PutOf(key, value.AsMemory(0, resource.ValueBytes), change.Stamp, lease);
-            if (await CommitAsync(call, key, write) is not { } place)
+            if (await CommitAsync(call, key, write) is not { } position)
                 return;
             if (isDelete)
                 resource.Keys.OnDeleted(number);
             else
-                resource.Keys.OnPut(number, new ObjectVersion(place.Revision, change.Stamp), lease.Expires);
-            resource.Changes?.OnAcknowledged(change, place);
+                resource.Keys.OnPut(number, new ObjectVersion(position.Revision, change.Stamp), lease.Expires);
+            resource.Changes?.OnAcknowledged(change, position);
         }
         catch (GrpcException)
         {
@@ -69,7 +69,7 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
     }
 
     /// <summary>Null if the key of a delete does not exist, as after a failed create.</summary>
-    private async Task<ChangePlace?> CommitAsync(DueCall call, ByteString key, RequestOp write)
+    private async Task<ChangePosition?> CommitAsync(DueCall call, ByteString key, RequestOp write)
     {
         var resource = call.Resource;
         var isDelete = call.Kind == DueKind.Delete;
@@ -97,7 +97,7 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
                         FaultKind.WrongValue,
                         $"a write of {key.ToStringUtf8()} succeeded, but it compared a wrong revision"
                     );
-                return new ChangePlace(answer.Header.Revision, compare.ModRevision);
+                return new ChangePosition(answer.Header.Revision, compare.ModRevision);
             }
 
             var found = answer.Responses is [{ ResponseRange.Kvs: [var pair] }]

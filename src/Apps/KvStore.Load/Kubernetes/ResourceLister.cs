@@ -35,7 +35,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     public async Task PrepareAsync(KubernetesResource resource, CancellationToken cancellationToken)
     {
         var noKey = new RangeRequest { Key = resource.Prefix }.ToByteArray();
-        var repeated = _options with { Timeout = ServerLink.CallLimit, Repeat = RepeatRule.IfUnavailable };
+        var repeated = _options with { Timeout = ServerLink.CallTimeout, Repeat = RepeatRule.IfUnavailable };
         try
         {
             await plan.ListChannels[link.Member]

@@ -23,9 +23,9 @@ internal sealed class ResourceWatch(
     /// <summary>
     /// How often an API server requests progress while a reader waits. Also the pause before a watch resumes.
     /// </summary>
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _interval = TimeSpan.FromMilliseconds(100);
 
-    private static readonly byte[] ProgressRequest = new WatchRequest
+    private static readonly byte[] _progressRequest = new WatchRequest
     {
         ProgressRequest = new WatchProgressRequest(),
     }.ToByteArray();
@@ -66,7 +66,7 @@ internal sealed class ResourceWatch(
                     return;
                 tally.Failed("watch", failed);
                 link.OnFailed(member, failed);
-                await Task.Delay(Interval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(_interval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -85,14 +85,14 @@ internal sealed class ResourceWatch(
             for (var began = Stopwatch.GetTimestamp(); _changes.Reached(server) < revision; )
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                if (Stopwatch.GetElapsedTime(began) > ServerLink.CallLimit)
+                if (Stopwatch.GetElapsedTime(began) > ServerLink.CallTimeout)
                     throw new GrpcException(
                         StatusCode.DeadlineExceeded,
                         "the watch did not reach the store's revision"
                     );
                 RequestProgress();
                 await waiter
-                    .Reached.Task.WaitAsync(Interval, cancellationToken)
+                    .Reached.Task.WaitAsync(_interval, cancellationToken)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
@@ -114,11 +114,11 @@ internal sealed class ResourceWatch(
             if (
                 _stream is not { } stream
                 || !_requesting.IsCompleted
-                || Stopwatch.GetElapsedTime(_requested) < Interval / 2
+                || Stopwatch.GetElapsedTime(_requested) < _interval / 2
             )
                 return;
             _requested = Stopwatch.GetTimestamp();
-            _requesting = SendAsync(stream, ProgressRequest);
+            _requesting = SendAsync(stream, _progressRequest);
         }
     }
 
@@ -188,7 +188,7 @@ internal sealed class ResourceWatch(
             ? ChangeId.OfDelete(number)
             : new ChangeId(number, ObjectValues.StampOf(pair.Value, resource.ValueBytes));
         var previous = new EncodedPair(EncodedFields.BytesOf(encoded, Event.PrevKvFieldNumber));
-        _changes.OnEvent(server, change, new ChangePlace(pair.ModRevision, previous.ModRevision));
+        _changes.OnEvent(server, change, new ChangePosition(pair.ModRevision, previous.ModRevision));
     }
 
     private void OnNotice(WatchResponse notice, StreamCall stream)

@@ -14,9 +14,9 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
     /// <summary>
     /// Far longer than any call of a run that passes, and than the 7 s after which a member gives up a write.
     /// </summary>
-    public static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(30);
 
-    private readonly CallOptions _limited = plan.Options with { Timeout = CallLimit, Repeat = RepeatRule.Never };
+    private readonly CallOptions _limited = plan.Options with { Timeout = CallTimeout, Repeat = RepeatRule.Never };
     private int _member = number % plan.Channels.Count;
 
     /// <summary>The index of the connections in use.</summary>

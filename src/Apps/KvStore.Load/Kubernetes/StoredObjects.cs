@@ -14,7 +14,7 @@ namespace KvStore.Load;
 internal sealed class StoredObjects(
     KubernetesPlan plan,
     KubernetesResources resources,
-    IReadOnlyList<PlayedServer> servers,
+    IReadOnlyList<SimulatedApiServer> servers,
     KubernetesTally tally
 )
 {
@@ -117,7 +117,7 @@ internal sealed class StoredObjects(
             );
     }
 
-    private async ValueTask FillAsync(PlayedServer server, Portion portion, CancellationToken cancellationToken)
+    private async ValueTask FillAsync(SimulatedApiServer server, Portion portion, CancellationToken cancellationToken)
     {
         var resource = portion.Resource;
         var lease = portion.LeaseSeconds > 0 ? await server.Leases.GrantAsync(portion.LeaseSeconds) : default;
@@ -149,7 +149,11 @@ internal sealed class StoredObjects(
         }
     }
 
-    private async Task CheckAsync(PlayedServer server, KubernetesResource resource, CancellationToken cancellationToken)
+    private async Task CheckAsync(
+        SimulatedApiServer server,
+        KubernetesResource resource,
+        CancellationToken cancellationToken
+    )
     {
         var listed = new BitArray((int)resource.Keys.Capacity);
         void OnPair(EncodedPair pair)

@@ -204,10 +204,10 @@ internal sealed class IndexTree
         ref var inner = ref _slabs.Inners[node];
         var slot = inner.Slots.ChildSlot(key, _slabs.Keys);
         RemoveBelow(OwnChild(ref inner, slot, height - 1), height - 1, key);
-        MendChild(ref inner, slot, height - 1);
+        RebalanceChild(ref inner, slot, height - 1);
     }
 
-    private void MendChild(ref Inner parent, int slot, int childHeight)
+    private void RebalanceChild(ref Inner parent, int slot, int childHeight)
     {
         int count = SlotsOf(parent.Slots.Targets[slot], childHeight).Count;
         if (count >= JoinBelow)

@@ -30,9 +30,9 @@ internal sealed class KeyBytes
     /// </summary>
     private const int SharedUnitsMax = ChunkUnits / 4;
 
-    private static readonly int[] ClassUnits = MakeClasses();
+    private static readonly int[] _classUnits = MakeClasses();
 
-    private readonly uint[] _free = new uint[ClassUnits.Length];
+    private readonly uint[] _free = new uint[_classUnits.Length];
     private readonly Stack<uint> _freeChunks = new();
     private byte[][] _chunks = new byte[8][];
     private int _chunkCount;
@@ -68,7 +68,7 @@ internal sealed class KeyBytes
         {
             var sizeClass = ClassOf(units);
             reference = TakeBlock(sizeClass);
-            UsedBytes += (long)ClassUnits[sizeClass] << UnitBits;
+            UsedBytes += (long)_classUnits[sizeClass] << UnitBits;
         }
 
         var block = Block(reference);
@@ -91,7 +91,7 @@ internal sealed class KeyBytes
         }
 
         var sizeClass = ClassOf(units);
-        UsedBytes -= (long)ClassUnits[sizeClass] << UnitBits;
+        UsedBytes -= (long)_classUnits[sizeClass] << UnitBits;
         PushBlock(sizeClass, reference);
     }
 
@@ -107,7 +107,7 @@ internal sealed class KeyBytes
             return reference;
         }
 
-        var units = ClassUnits[sizeClass];
+        var units = _classUnits[sizeClass];
         if (ChunkUnits - _openUnit < units)
             OpenChunk();
         reference = (_open << ChunkUnitBits) | (uint)_openUnit;
@@ -128,7 +128,7 @@ internal sealed class KeyBytes
         {
             var sizeClass = LargestWithin(ChunkUnits - _openUnit);
             PushBlock(sizeClass, (_open << ChunkUnitBits) | (uint)_openUnit);
-            _openUnit += ClassUnits[sizeClass];
+            _openUnit += _classUnits[sizeClass];
         }
 
         _open = AddChunk(ChunkUnits);
@@ -163,14 +163,14 @@ internal sealed class KeyBytes
     {
         if (units <= ExactUnitsMax)
             return units - 1;
-        var found = Array.BinarySearch(ClassUnits, units);
+        var found = Array.BinarySearch(_classUnits, units);
         return found >= 0 ? found : ~found;
     }
 
     private static int LargestWithin(int units)
     {
         var sizeClass = ClassOf(Math.Min(units, SharedUnitsMax));
-        return ClassUnits[sizeClass] <= units ? sizeClass : sizeClass - 1;
+        return _classUnits[sizeClass] <= units ? sizeClass : sizeClass - 1;
     }
 
     private static int[] MakeClasses()

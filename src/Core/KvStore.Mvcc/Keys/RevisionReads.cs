@@ -23,7 +23,7 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     /// <summary>Maximum number of steps, each a tenth of a search, before a new search is cheaper.</summary>
     private const int StepsMax = 8;
 
-    private static readonly byte[] AfterRevisions = [StoreKeys.RevisionTable + 1];
+    private static readonly byte[] _afterRevisions = [StoreKeys.RevisionTable + 1];
 
     private ItemRevision _last;
     private int _near;
@@ -78,7 +78,7 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
 
     private bool TryStep(ReadOnlySpan<byte> key, ByteWriter destination)
     {
-        _scan ??= store.Scan(key, AfterRevisions);
+        _scan ??= store.Scan(key, _afterRevisions);
         for (var steps = 0; steps < StepsMax && _scan.MoveNext(); steps++)
         {
             var order = _scan.Key.SequenceCompareTo(key);

@@ -126,15 +126,15 @@ public static class StoredRevisions
         var isPair = storeKey[0] == StoreKeys.RevisionTable;
         if (storeKey.Length < StoreKeys.RevisionKeyBytes || (storeKey.Length == StoreKeys.RevisionKeyBytes) != isPair)
             return false;
-        var place = StoreKeys.ReadRevision(storeKey[^StoreKeys.RevisionBytes..]);
+        var stored = StoreKeys.ReadRevision(storeKey[^StoreKeys.RevisionBytes..]);
         ReadOnlySpan<byte> key = storeKey[1..^StoreKeys.RevisionBytes];
         Span<long> numbers = stackalloc long[6];
-        revision = place.Main;
-        if (place.Main <= Revision.Zero || place.Main > RevisionMax || place.Sub is < 0 or > int.MaxValue)
+        revision = stored.Main;
+        if (stored.Main <= Revision.Zero || stored.Main > RevisionMax || stored.Sub is < 0 or > int.MaxValue)
             return false;
         if (isPair)
         {
-            if (Read(place, value, out key, out var record) is not null)
+            if (Read(stored, value, out key, out var record) is not null)
                 return false;
             numbers[0] = record.Created;
             numbers[1] = record.Version;
@@ -151,8 +151,8 @@ public static class StoredRevisions
             }
         }
 
-        numbers[4] = place.Main.Value;
-        numbers[5] = place.Sub;
+        numbers[4] = stored.Main.Value;
+        numbers[5] = stored.Sub;
         var sum = Crc32C.Append(Crc32C.Of(key), System.Runtime.InteropServices.MemoryMarshal.AsBytes(numbers));
         balance = isPair ? sum : -(long)sum;
         return true;

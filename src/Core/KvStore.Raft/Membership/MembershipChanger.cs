@@ -28,7 +28,7 @@ internal static class MembershipChanger
         var learners = new SortedSet<MemberId>(current.Learners);
         foreach (var step in change.Steps)
         {
-            why = Make(step, voters, learners);
+            why = ApplyStep(step, voters, learners);
             if (why is not null)
                 return false;
         }
@@ -45,7 +45,7 @@ internal static class MembershipChanger
         return true;
     }
 
-    private static string? Make(SingleChange step, SortedSet<MemberId> voters, SortedSet<MemberId> learners)
+    private static string? ApplyStep(SingleChange step, SortedSet<MemberId> voters, SortedSet<MemberId> learners)
     {
         if (step.Member.IsNone)
             return "a step has no member id";

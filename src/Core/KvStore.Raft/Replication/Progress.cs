@@ -92,13 +92,13 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     /// </summary>
     public bool IsProbeOpen { get; private set; }
 
-    public bool HasSomethingToHear(LogIndex last, LogIndex committed) =>
+    public bool NeedsMessage(LogIndex last, LogIndex committed) =>
         _mustSend || Next <= last || CommitSent < LogIndex.Min(committed, Next.Previous);
 
     /// <summary>
     /// True if no message that needs an answer is due. Then a commit index can be sent without asking for one.
     /// </summary>
-    public bool HasOnlyToHearCommit(LogIndex last) => State == ReplicationState.Replicate && !_mustSend && Next > last;
+    public bool NeedsOnlyCommit(LogIndex last) => State == ReplicationState.Replicate && !_mustSend && Next > last;
 
     public void CommitWasSent(LogIndex committed) => CommitSent = committed;
 

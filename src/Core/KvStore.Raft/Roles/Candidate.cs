@@ -20,7 +20,7 @@ internal sealed class Candidate(RaftCore core) : IRole
     /// Asks about the next term without entering it. This member counts its own approval at once, because nothing needs
     /// to be on disk.
     /// </summary>
-    public void AskBeforehand()
+    public void AskForPreVotes()
     {
         _ballots.Clear();
         Ask(RaftMessageKind.PreVote, core.Term.Next, force: false);

@@ -11,7 +11,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     private bool _areProposalsOfTerm;
 
     // True from a heartbeat that committed nothing until entries are stored.
-    private bool _mayExceed;
+    private bool _mayExceedUncommittedMax;
 
     public int PendingReads => _reads.Count;
 
@@ -26,7 +26,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         core.TakesNoEntries
         || core.Log.BacklogBytes > core.Options.BacklogBytesMax
         || core.Log.Tail.OutstandingCount > core.Options.UnpersistedReadiesMax
-        || (core.Log.UncommittedBytes > core.Options.UncommittedBytesMax && !_mayExceed);
+        || (core.Log.UncommittedBytes > core.Options.UncommittedBytesMax && !_mayExceedUncommittedMax);
 
     public void Tick()
     {
@@ -36,10 +36,10 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         var hasRunOut =
             core.TickElectionTimer(ticksIfSlow: delay)
             && (!isLastResort || core.ElectionElapsed >= core.ElectionTimeout + delay);
-        var hasGivenWay = core.ElectionElapsed >= core.ElectionTimeout && core.TryAnswerLate();
-        if (hasRunOut && !hasGivenWay && core.MayCampaign)
+        var hasYielded = core.ElectionElapsed >= core.ElectionTimeout && core.TryYieldToEarlierRequest();
+        if (hasRunOut && !hasYielded && core.MayCampaign)
             core.StartElection(force: false);
-        else if (!core.Leader.IsNone && _reads.TryAskAgain(out var token))
+        else if (!core.Leader.IsNone && _reads.TryRetry(out var token))
             AskLeader(token);
     }
 
@@ -179,7 +179,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
             if (entry.Index <= log.LastIndex)
                 log.TruncateAfter(entry.Index.Previous);
             log.Append(entry);
-            _mayExceed = false;
+            _mayExceedUncommittedMax = false;
         }
     }
 
@@ -217,7 +217,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         if (core.Installing is null)
         {
             var hasCommittedMore = core.Log.CommitTo(message.Commit);
-            _mayExceed = !hasCommittedMore && !core.IsPersisting;
+            _mayExceedUncommittedMax = !hasCommittedMore && !core.IsPersisting;
         }
         core.Send(
             core.To(message.From, RaftMessageKind.HeartbeatResponse) with

@@ -26,7 +26,7 @@ internal sealed class Leader(RaftCore core) : IRole
 
     // Ticks until a sick leader tries to hand over again. Proposals wait during a transfer, so they need a turn between
     // two that fail.
-    private int _handOverPause;
+    private int _handOverBackoffTicks;
     private long _sickTicks;
 
     // A membership change may be proposed only when everything up to this index is applied (RAFT-12).
@@ -77,7 +77,7 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         var log = core.Log;
         _heartbeatElapsed = 0;
-        _handOverPause = 0;
+        _handOverBackoffTicks = 0;
         _sickTicks = 0;
         Transferee = MemberId.None;
         _leavesAfter = null;
@@ -265,17 +265,17 @@ internal sealed class Leader(RaftCore core) : IRole
     //   leading.
     private void HandOverIfSick()
     {
-        if (_handOverPause > 0)
-            _handOverPause--;
+        if (_handOverBackoffTicks > 0)
+            _handOverBackoffTicks--;
         _sickTicks = core.Health == MemberHealth.Sick ? _sickTicks + 1 : 0;
-        if (_sickTicks == 0 || _handOverPause > 0 || !Transferee.IsNone || IsLeaving)
+        if (_sickTicks == 0 || _handOverBackoffTicks > 0 || !Transferee.IsNone || IsLeaving)
             return;
         var isSickForLong = _sickTicks > SickTimeoutsMax * core.Options.ElectionTicksMin;
         var worst = isSickForLong ? MemberHealth.Slow : MemberHealth.Healthy;
         if (Successor is not { IsPrompt: true } next || next.Health > worst)
             return;
         if (_peers.CanElect(worst, withOwnVote: !core.IsPersisting) && TransferLeadership(next.Member))
-            _handOverPause = core.Options.ElectionTicksMin * 3 / 2;
+            _handOverBackoffTicks = core.Options.ElectionTicksMin * 3 / 2;
     }
 
     private void Append(LogEntryKind kind, ReadOnlyMemory<byte> data)
@@ -363,7 +363,7 @@ internal sealed class Leader(RaftCore core) : IRole
     private void SendEntries(Progress peer)
     {
         var log = core.Log;
-        while (!peer.IsPaused && peer.HasSomethingToHear(log.LastIndex, log.Committed))
+        while (!peer.IsPaused && peer.NeedsMessage(log.LastIndex, log.Committed))
         {
             var previous = peer.Next.Previous;
             if (log.TermAt(previous) is not { } previousTerm)
@@ -372,7 +372,7 @@ internal sealed class Leader(RaftCore core) : IRole
                 return;
             }
 
-            if (peer.HasOnlyToHearCommit(log.LastIndex))
+            if (peer.NeedsOnlyCommit(log.LastIndex))
             {
                 SendCommit(peer);
                 return;

@@ -118,10 +118,10 @@ internal sealed class AuthApplier
         foreach (var (name, hash) in alignment.PasswordHashes)
         {
             if (Table.FindUser(name) is { } user)
-                Become(new AuthUser(name, hash.ToByteArray(), user.HasNoPassword, user.Roles));
+                Save(new AuthUser(name, hash.ToByteArray(), user.HasNoPassword, user.Roles));
         }
 
-        Become(Table.At(revision));
+        Save(Table.At(revision));
     }
 
     private EtcdError? Enable()
@@ -132,7 +132,7 @@ internal sealed class AuthApplier
             return EtcdErrors.RootUserNotExist;
         if (!root.IsRoot)
             return EtcdErrors.RootRoleNotExist;
-        Become(Table.Enabled());
+        Save(Table.Enabled());
         return null;
     }
 
@@ -140,7 +140,7 @@ internal sealed class AuthApplier
     {
         if (!Table.IsEnabled)
             return null;
-        Become(Table.Disabled());
+        Save(Table.Disabled());
         _tokens.RevokeAll();
         return null;
     }
@@ -171,7 +171,7 @@ internal sealed class AuthApplier
         byte[] hash = [];
         if (!hasNoPassword && !TryReadHash(request.HashedPassword, out hash))
             return EtcdErrors.PasswordForNoPasswordUser;
-        Become(new AuthUser(request.Name, hash, hasNoPassword, []));
+        Save(new AuthUser(request.Name, hash, hasNoPassword, []));
         return null;
     }
 
@@ -182,7 +182,7 @@ internal sealed class AuthApplier
         if (Table.FindUser(name) is null)
             return EtcdErrors.UserNotFound;
         AuthRecords.DeleteUser(_writer.Batch, name);
-        Become(Table.WithoutUser(name));
+        Save(Table.WithoutUser(name));
         _tokens.RevokeUser(name);
         return null;
     }
@@ -194,7 +194,7 @@ internal sealed class AuthApplier
         byte[] hash = [];
         if (!user.HasNoPassword && !TryReadHash(request.HashedPassword, out hash))
             return EtcdErrors.PasswordForNoPasswordUser;
-        Become(new AuthUser(user.Name, hash, user.HasNoPassword, user.Roles));
+        Save(new AuthUser(user.Name, hash, user.HasNoPassword, user.Roles));
         _tokens.RevokeUser(user.Name);
         return null;
     }
@@ -209,7 +209,7 @@ internal sealed class AuthApplier
         if (request.Role != AuthTable.RootName && !Table.HasRole(request.Role))
             return EtcdErrors.RoleNotFound;
         if (!user.Roles.Contains(request.Role))
-            Become(user.WithRoles(user.Roles.Add(request.Role).Sort(Utf8Order.Instance)));
+            Save(user.WithRoles(user.Roles.Add(request.Role).Sort(Utf8Order.Instance)));
         return null;
     }
 
@@ -221,7 +221,7 @@ internal sealed class AuthApplier
             return EtcdErrors.UserNotFound;
         if (!user.Roles.Contains(request.Role))
             return EtcdErrors.RoleNotGranted;
-        Become(user.WithRoles(user.Roles.Remove(request.Role)));
+        Save(user.WithRoles(user.Roles.Remove(request.Role)));
         return null;
     }
 
@@ -231,7 +231,7 @@ internal sealed class AuthApplier
             return EtcdErrors.RoleEmpty;
         if (Table.HasRole(name))
             return EtcdErrors.RoleAlreadyExists;
-        Become(name, []);
+        Save(name, []);
         return null;
     }
 
@@ -245,7 +245,7 @@ internal sealed class AuthApplier
         var table = Table.WithoutRole(name, out var changed);
         foreach (var user in changed)
             AuthRecords.PutUser(_writer.Batch, user);
-        Become(table);
+        Save(table);
         return null;
     }
 
@@ -262,19 +262,19 @@ internal sealed class AuthApplier
         if (!Table.HasRole(request.Name))
             return EtcdErrors.RoleNotFound;
         var permissions = Table.PermissionsOf(request.Name);
-        var place = 0;
-        while (place < permissions.Length && permissions[place].Key.Span.SequenceCompareTo(granted.Key.Span) <= 0)
+        var position = 0;
+        while (position < permissions.Length && permissions[position].Key.Span.SequenceCompareTo(granted.Key.Span) <= 0)
         {
-            if (IsSameRange(permissions[place], granted.Key, granted.RangeEnd))
+            if (IsSameRange(permissions[position], granted.Key, granted.RangeEnd))
             {
-                Become(request.Name, permissions.SetItem(place, granted));
+                Save(request.Name, permissions.SetItem(position, granted));
                 return null;
             }
 
-            place++;
+            position++;
         }
 
-        Become(request.Name, permissions.Insert(place, granted));
+        Save(request.Name, permissions.Insert(position, granted));
         return null;
     }
 
@@ -286,7 +286,7 @@ internal sealed class AuthApplier
         var after = before.RemoveAll(permission => IsSameRange(permission, request.Key, request.RangeEnd));
         if (after.Length == before.Length)
             return EtcdErrors.PermissionNotGranted;
-        Become(request.Role, after);
+        Save(request.Role, after);
         return null;
     }
 
@@ -312,19 +312,19 @@ internal sealed class AuthApplier
         return read;
     }
 
-    private void Become(AuthUser user)
+    private void Save(AuthUser user)
     {
         AuthRecords.PutUser(_writer.Batch, user);
-        Become(Table.WithUser(user));
+        Save(Table.WithUser(user));
     }
 
-    private void Become(string role, ImmutableArray<Permission> permissions)
+    private void Save(string role, ImmutableArray<Permission> permissions)
     {
         AuthRecords.PutRole(_writer.Batch, role, permissions);
-        Become(Table.WithRole(role, permissions));
+        Save(Table.WithRole(role, permissions));
     }
 
-    private void Become(AuthTable table)
+    private void Save(AuthTable table)
     {
         Table = table;
         AuthRecords.PutState(_writer.Batch, table);

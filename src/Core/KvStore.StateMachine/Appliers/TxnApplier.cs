@@ -21,7 +21,7 @@ internal sealed class TxnApplier
     private readonly ByteWriter _deletedBytes = new();
     private readonly List<(int Start, int KeyLength, int EndLength)> _deleted = [];
 
-    private int _place;
+    private int _nextBranch;
     private long _bytes;
 
     public TxnApplier(MvccWriter writer, KvApplier keys, LimitApplier limits, CommandResponse response)
@@ -51,7 +51,7 @@ internal sealed class TxnApplier
         if (!_path.TryChoose(_writer, txn))
             return EtcdErrors.MalformedRequest;
 
-        _place = 0;
+        _nextBranch = 0;
         _deletedBytes.Clear();
         _deleted.Clear();
         _bytes = 0;
@@ -62,7 +62,7 @@ internal sealed class TxnApplier
         if (_limits.Refusal(txn, _path) is { } exceeded)
             return exceeded;
 
-        _place = 0;
+        _nextBranch = 0;
         _writer.BeginTxn();
         RunBranch(txn);
         var applied = _writer.EndTxn();
@@ -73,7 +73,7 @@ internal sealed class TxnApplier
 
     private EtcdError? CheckBranch(in TxnFields txn)
     {
-        foreach (var encoded in txn.Branch(_path[_place++]))
+        foreach (var encoded in txn.Branch(_path[_nextBranch++]))
         {
             if (!OpFields.TryRead(encoded, out var op))
                 return EtcdErrors.MalformedRequest;
@@ -180,7 +180,7 @@ internal sealed class TxnApplier
 
     private void RunBranch(in TxnFields txn)
     {
-        var succeeded = _path[_place++];
+        var succeeded = _path[_nextBranch++];
         if (_response.Next() is { } body)
             TxnResponseWriter.WriteSucceeded(body, succeeded);
         foreach (var encoded in txn.Branch(succeeded))

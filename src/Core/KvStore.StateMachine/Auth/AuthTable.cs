@@ -16,15 +16,15 @@ public sealed class AuthTable
     /// <summary>The user and the role that must exist while authentication is enabled.</summary>
     public const string RootName = "root";
 
-    private static readonly ImmutableSortedDictionary<string, AuthUser> NoUsers = ImmutableSortedDictionary.Create<
+    private static readonly ImmutableSortedDictionary<string, AuthUser> _noUsers = ImmutableSortedDictionary.Create<
         string,
         AuthUser
     >(Utf8Order.Instance);
 
-    private static readonly ImmutableSortedDictionary<string, ImmutableArray<Permission>> NoRoles =
+    private static readonly ImmutableSortedDictionary<string, ImmutableArray<Permission>> _noRoles =
         ImmutableSortedDictionary.Create<string, ImmutableArray<Permission>>(Utf8Order.Instance);
 
-    public static readonly AuthTable Empty = new(isEnabled: false, AuthRevision.First, NoUsers, NoRoles);
+    public static readonly AuthTable Empty = new(isEnabled: false, AuthRevision.First, _noUsers, _noRoles);
 
     private readonly ImmutableSortedDictionary<string, AuthUser> _users;
     private readonly ImmutableSortedDictionary<string, ImmutableArray<Permission>> _roles;
@@ -90,8 +90,8 @@ public sealed class AuthTable
         new(
             isEnabled,
             revision,
-            NoUsers.AddRange(users.Select(static user => KeyValuePair.Create(user.Name, user))),
-            NoRoles.AddRange(roles.Select(static role => KeyValuePair.Create(role.Name, role.Permissions)))
+            _noUsers.AddRange(users.Select(static user => KeyValuePair.Create(user.Name, user))),
+            _noRoles.AddRange(roles.Select(static role => KeyValuePair.Create(role.Name, role.Permissions)))
         );
 
     /// <summary>Enabling authentication does not change users or roles, so the revision stays.</summary>

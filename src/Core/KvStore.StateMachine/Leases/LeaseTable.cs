@@ -10,45 +10,45 @@ internal sealed class LeaseTable
     // slabs for a million leases.
     private const int SlabSlots = 1024;
 
-    private readonly Dictionary<LeaseId, int> _places = [];
+    private readonly Dictionary<LeaseId, int> _indexes = [];
     private readonly List<LeaseSlot[]> _slabs = [];
     private readonly Stack<int> _free = new();
     private int _used;
 
-    public int Count => _places.Count;
+    public int Count => _indexes.Count;
 
     /// <summary>The number of places that were ever used. A free place has no id.</summary>
-    public int PlacesUsed => _used;
+    public int SlotsUsed => _used;
 
-    public bool Contains(LeaseId lease) => _places.ContainsKey(lease);
+    public bool Contains(LeaseId lease) => _indexes.ContainsKey(lease);
 
-    public bool TryFind(LeaseId lease, out int place) => _places.TryGetValue(lease, out place);
+    public bool TryFind(LeaseId lease, out int index) => _indexes.TryGetValue(lease, out index);
 
-    public ref LeaseSlot this[int place] => ref _slabs[place / SlabSlots][place % SlabSlots];
+    public ref LeaseSlot this[int index] => ref _slabs[index / SlabSlots][index % SlabSlots];
 
     public ref LeaseSlot Add(LeaseId lease)
     {
-        ref var entry = ref CollectionsMarshal.GetValueRefOrAddDefault(_places, lease, out var exists);
+        ref var entry = ref CollectionsMarshal.GetValueRefOrAddDefault(_indexes, lease, out var exists);
         Check.That(!exists, "a lease is granted once");
-        if (!_free.TryPop(out var place))
+        if (!_free.TryPop(out var index))
         {
-            place = _used++;
-            if (place / SlabSlots == _slabs.Count)
+            index = _used++;
+            if (index / SlabSlots == _slabs.Count)
                 _slabs.Add(new LeaseSlot[SlabSlots]);
         }
 
-        entry = place;
-        ref var slot = ref this[place];
+        entry = index;
+        ref var slot = ref this[index];
         slot = new LeaseSlot { Id = lease };
         return ref slot;
     }
 
     public void Remove(LeaseId lease)
     {
-        var removed = _places.Remove(lease, out var place);
+        var removed = _indexes.Remove(lease, out var index);
         Check.That(removed, "only an existing lease is removed");
-        this[place] = default;
-        _free.Push(place);
+        this[index] = default;
+        _free.Push(index);
     }
 }
 

@@ -56,31 +56,31 @@ public sealed class Lessor
     public bool TryGetTtl(LeaseId lease, out long ttlSeconds)
     {
         ttlSeconds = 0;
-        if (!_leases.TryFind(lease, out var place))
+        if (!_leases.TryFind(lease, out var index))
             return false;
-        ttlSeconds = _leases[place].TtlSeconds;
+        ttlSeconds = _leases[index].TtlSeconds;
         return true;
     }
 
     /// <summary>Appends the attached keys in key order. They stay valid as long as they are in use.</summary>
     public void CopyKeysTo(LeaseId lease, List<ReadOnlyMemory<byte>> destination)
     {
-        if (_leases.TryFind(lease, out var place))
-            _leases[place].Keys?.CopyTo(destination);
+        if (_leases.TryFind(lease, out var index))
+            _leases[index].Keys?.CopyTo(destination);
     }
 
     /// <summary>Checks that the caller may write every attached key. A lease that does not exist has none.</summary>
     internal EtcdError? CheckWrite(LeaseId lease, in KeyAccess caller) =>
-        _leases.TryFind(lease, out var place) ? _leases[place].Keys?.CheckWrite(caller) : null;
+        _leases.TryFind(lease, out var index) ? _leases[index].Keys?.CheckWrite(caller) : null;
 
     /// <summary>Appends all leases: on the primary ordered by expiry, on other members by id.</summary>
     public void CopyLeasesTo(List<LeaseId> destination)
     {
         var first = destination.Count;
         var expiries = new Dictionary<LeaseId, long>();
-        for (var place = 0; place < _leases.PlacesUsed; place++)
+        for (var index = 0; index < _leases.SlotsUsed; index++)
         {
-            ref var slot = ref _leases[place];
+            ref var slot = ref _leases[index];
             if (slot.Id.IsNone)
                 continue;
             destination.Add(slot.Id);
@@ -111,9 +111,9 @@ public sealed class Lessor
     {
         Check.That(extend >= TimeSpan.Zero, "the time added by a new primary is not negative");
         IsPrimary = true;
-        for (var place = 0; place < _leases.PlacesUsed; place++)
+        for (var index = 0; index < _leases.SlotsUsed; index++)
         {
-            ref var slot = ref _leases[place];
+            ref var slot = ref _leases[index];
             if (slot.Id.IsNone)
                 continue;
             var seconds = slot.CheckpointedSeconds > 0 ? slot.CheckpointedSeconds : slot.TtlSeconds;
@@ -132,8 +132,8 @@ public sealed class Lessor
     public void Demote()
     {
         IsPrimary = false;
-        for (var place = 0; place < _leases.PlacesUsed; place++)
-            _leases[place].ExpiryTicks = long.MaxValue;
+        for (var index = 0; index < _leases.SlotsUsed; index++)
+            _leases[index].ExpiryTicks = long.MaxValue;
         _expiries.Clear();
         _checkpoints.Clear();
     }
@@ -148,9 +148,9 @@ public sealed class Lessor
         ttlSeconds = 0;
         if (!IsPrimary)
             return RenewOutcome.NotPrimary;
-        if (!_leases.TryFind(lease, out var place))
+        if (!_leases.TryFind(lease, out var index))
             return RenewOutcome.NotFound;
-        ref var slot = ref _leases[place];
+        ref var slot = ref _leases[index];
         if (slot.ExpiryTicks <= now.Ticks)
             return RenewOutcome.Expired;
         // Even if the answer must wait, so that the lease does not end while it does.
@@ -169,9 +169,9 @@ public sealed class Lessor
     {
         Check.That(IsPrimary, "the remaining time of a lease is read only on the primary");
         expiry = default;
-        if (!_leases.TryFind(lease, out var place))
+        if (!_leases.TryFind(lease, out var index))
             return false;
-        ref var slot = ref _leases[place];
+        ref var slot = ref _leases[index];
         expiry = new LeaseExpiry(lease, slot.TtlSeconds, new Instant(slot.ExpiryTicks) - now);
         return true;
     }
@@ -191,9 +191,9 @@ public sealed class Lessor
         var found = 0;
         while (found < destination.Length && _expiries.TryTake(now.Ticks, out var lease, out var ticks))
         {
-            if (!_leases.TryFind(lease, out var place) || _leases[place].QueuedTicks != ticks)
+            if (!_leases.TryFind(lease, out var index) || _leases[index].QueuedTicks != ticks)
                 continue;
-            ref var slot = ref _leases[place];
+            ref var slot = ref _leases[index];
             var expired = slot.ExpiryTicks <= now.Ticks;
             if (expired)
                 destination[found++] = lease;
@@ -212,9 +212,9 @@ public sealed class Lessor
         var found = 0;
         while (found < destination.Length && _checkpoints.TryTake(now.Ticks, out var lease, out var ticks))
         {
-            if (!_leases.TryFind(lease, out var place) || _leases[place].CheckpointTicks != ticks)
+            if (!_leases.TryFind(lease, out var index) || _leases[index].CheckpointTicks != ticks)
                 continue;
-            ref var slot = ref _leases[place];
+            ref var slot = ref _leases[index];
             slot.CheckpointTicks = 0;
             var remaining = CeilingSeconds(slot.ExpiryTicks - now.Ticks);
             // A lease that has expired, or was renewed within the last second, needs no checkpoint.
@@ -254,10 +254,10 @@ public sealed class Lessor
     internal List<(LeaseId Id, long TtlSeconds)> CopyTtls()
     {
         var leases = new List<(LeaseId, long)>(Count);
-        for (var place = 0; place < _leases.PlacesUsed; place++)
+        for (var index = 0; index < _leases.SlotsUsed; index++)
         {
-            if (!_leases[place].Id.IsNone)
-                leases.Add((_leases[place].Id, _leases[place].TtlSeconds));
+            if (!_leases[index].Id.IsNone)
+                leases.Add((_leases[index].Id, _leases[index].TtlSeconds));
         }
 
         return leases;
@@ -287,7 +287,7 @@ public sealed class Lessor
 
     internal void Remove(LeaseId lease)
     {
-        if (_leases.TryFind(lease, out var place) && _leases[place].Keys is { } keys)
+        if (_leases.TryFind(lease, out var index) && _leases[index].Keys is { } keys)
             CountKeys(keys, before: keys.Bytes, after: 0);
         _leases.Remove(lease);
         if (_expiries.IsMostlyStale(_leases.Count))
@@ -299,22 +299,22 @@ public sealed class Lessor
     /// <summary>Records a checkpoint, which only the next primary uses. False if the lease no longer exists.</summary>
     internal bool SetCheckpoint(LeaseId lease, long remainingSeconds)
     {
-        if (!_leases.TryFind(lease, out var place))
+        if (!_leases.TryFind(lease, out var index))
             return false;
-        ref var slot = ref _leases[place];
+        ref var slot = ref _leases[index];
         slot.CheckpointedSeconds = Math.Clamp(remainingSeconds, 0, slot.TtlSeconds);
         slot.CheckpointProposed = false;
         return true;
     }
 
     internal long CheckpointOf(LeaseId lease) =>
-        _leases.TryFind(lease, out var place) ? _leases[place].CheckpointedSeconds : 0;
+        _leases.TryFind(lease, out var index) ? _leases[index].CheckpointedSeconds : 0;
 
     internal void Attach(LeaseId lease, ReadOnlySpan<byte> key)
     {
-        var found = _leases.TryFind(lease, out var place);
+        var found = _leases.TryFind(lease, out var index);
         Check.That(found, "a key is attached only to an existing lease");
-        ref var slot = ref _leases[place];
+        ref var slot = ref _leases[index];
         slot.Keys ??= new AttachedKeys();
         var before = slot.Keys.Bytes;
         slot.Keys.Add(key);
@@ -323,7 +323,7 @@ public sealed class Lessor
 
     internal void Detach(LeaseId lease, ReadOnlySpan<byte> key)
     {
-        if (_leases.TryFind(lease, out var place) && _leases[place].Keys is { } attached)
+        if (_leases.TryFind(lease, out var index) && _leases[index].Keys is { } attached)
         {
             var before = attached.Bytes;
             attached.Remove(key);
@@ -365,14 +365,14 @@ public sealed class Lessor
 
     private IEnumerable<(LeaseId Lease, long Ticks)> QueuedExpiries()
     {
-        for (var place = 0; place < _leases.PlacesUsed; place++)
+        for (var index = 0; index < _leases.SlotsUsed; index++)
         {
-            var slot = _leases[place];
+            var slot = _leases[index];
             if (slot.Id.IsNone)
                 continue;
             // Keep the time of an item that waits for a retry, so that the lease is not returned earlier.
             var ticks = Math.Max(slot.QueuedTicks, slot.ExpiryTicks);
-            _leases[place].QueuedTicks = ticks;
+            _leases[index].QueuedTicks = ticks;
             yield return (slot.Id, ticks);
         }
     }
@@ -380,9 +380,9 @@ public sealed class Lessor
     private void RebuildCheckpoints(Instant now)
     {
         _checkpoints.Clear();
-        for (var place = 0; place < _leases.PlacesUsed; place++)
+        for (var index = 0; index < _leases.SlotsUsed; index++)
         {
-            ref var slot = ref _leases[place];
+            ref var slot = ref _leases[index];
             slot.CheckpointTicks = 0;
             if (!slot.Id.IsNone)
                 ScheduleCheckpoint(ref slot, now);
@@ -391,9 +391,9 @@ public sealed class Lessor
 
     private IEnumerable<(LeaseId Lease, long Ticks)> QueuedCheckpoints()
     {
-        for (var place = 0; place < _leases.PlacesUsed; place++)
+        for (var index = 0; index < _leases.SlotsUsed; index++)
         {
-            var slot = _leases[place];
+            var slot = _leases[index];
             if (slot.CheckpointTicks != 0)
                 yield return (slot.Id, slot.CheckpointTicks);
         }

@@ -11,15 +11,15 @@ namespace KvStore.StateMachine;
 /// </summary>
 internal static class LimitRecords
 {
-    private const byte ByteRateMark = 0;
+    private const byte ByteRateMarker = 0;
 
     public static byte[] Encode(Limit record) =>
-        record.BytesPerSecond == 0 ? record.ToByteArray() : [ByteRateMark, .. record.ToByteArray()];
+        record.BytesPerSecond == 0 ? record.ToByteArray() : [ByteRateMarker, .. record.ToByteArray()];
 
     /// <summary>Null if the value is malformed.</summary>
     public static Limit? Decode(ReadOnlySpan<byte> value)
     {
-        var isMarked = value is [ByteRateMark, ..];
+        var isMarked = value is [ByteRateMarker, ..];
         if (!Limit.Parser.TryParse(isMarked ? value[1..] : value, out var record))
             return null;
         var hasByteRate = record.BytesPerSecond != 0;

@@ -24,11 +24,11 @@ internal sealed class TxnGrowth(MvccReader reader)
         Comparer<PrefixLimit>.Create(static (one, other) => other.Prefix.Span.SequenceCompareTo(one.Prefix.Span))
     );
 
-    private int _place;
+    private int _nextBranch;
 
     public EtcdError? Refusal(LimitTable limits, in TxnFields txn, TxnPath path)
     {
-        _place = 0;
+        _nextBranch = 0;
         _puts.Clear();
         _deletes.Clear();
         Collect(limits, txn, path);
@@ -51,7 +51,7 @@ internal sealed class TxnGrowth(MvccReader reader)
 
     private void Collect(LimitTable limits, in TxnFields txn, TxnPath path)
     {
-        foreach (var encoded in txn.Branch(path[_place++]))
+        foreach (var encoded in txn.Branch(path[_nextBranch++]))
         {
             if (!OpFields.TryRead(encoded, out var op))
                 continue;

@@ -89,7 +89,7 @@ public sealed class MemberTable
                 return EtcdErrors.MalformedRequest;
             if (next.Refusal(step, change.LearnersMax) is { } error)
                 return error;
-            next.Carry(step, change.Joint);
+            next.ApplyStep(step, change.Joint);
         }
 
         changed = next;
@@ -183,7 +183,7 @@ public sealed class MemberTable
     /// Makes one step. In a joint change, an added or removed voter only changes its stage, so that both sets of voters
     /// stay known.
     /// </summary>
-    private void Carry(MembershipStep step, bool joint)
+    private void ApplyStep(MembershipStep step, bool joint)
     {
         var id = new MemberId(step.Member.Id);
         switch (step.Kind)

@@ -70,7 +70,7 @@ internal static class RangeSort
         var left = FetchLimit(range);
         // One more than the limit shows that there are more.
         var kept = range.Limit is > 0 and < int.MaxValue ? (int)range.Limit + 1 : int.MaxValue;
-        var place = 0;
+        var keyOrder = 0;
         var stored = new ByteWriter();
         var cursor = reader.Seek(range.Key, range.End, at);
         while (left-- > 0 && cursor.MoveNext())
@@ -78,7 +78,7 @@ internal static class RangeSort
             var version = cursor.Version;
             if (!RangeEvaluator.Passes(range, version))
                 continue;
-            var pair = new Pair { Version = version, Place = place++ };
+            var pair = new Pair { Version = version, KeyOrder = keyOrder++ };
             if (range.KeysOnly)
             {
                 pair.KeyStart = bytes.WrittenCount;
@@ -138,7 +138,7 @@ internal static class RangeSort
         var sign = range.SortOrder == SortOrders.Descend ? -1 : 1;
         if (range.SortTarget == SortTargets.Key)
         {
-            pairs.Sort((left, right) => sign * left.Place.CompareTo(right.Place));
+            pairs.Sort((left, right) => sign * left.KeyOrder.CompareTo(right.KeyOrder));
             return;
         }
 
@@ -150,7 +150,7 @@ internal static class RangeSort
                     target == SortTargets.Value
                         ? Value(bytes, left).SequenceCompareTo(Value(bytes, right))
                         : Number(target, left.Version).CompareTo(Number(target, right.Version));
-                return order != 0 ? sign * order : left.Place.CompareTo(right.Place);
+                return order != 0 ? sign * order : left.KeyOrder.CompareTo(right.KeyOrder);
             }
         );
     }
@@ -173,6 +173,6 @@ internal static class RangeSort
         public int KeyLength;
         public int ValueStart;
         public int ValueLength;
-        public int Place;
+        public int KeyOrder;
     }
 }

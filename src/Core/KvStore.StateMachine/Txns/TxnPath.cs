@@ -12,7 +12,7 @@ internal sealed class TxnPath
     private readonly List<bool> _branches = [];
     private readonly ByteWriter _scratch = new();
 
-    public bool this[int place] => _branches[place];
+    public bool this[int position] => _branches[position];
 
     public ReadOnlySpan<bool> Branches => System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_branches);
 

@@ -4,14 +4,14 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>One API server: makes the calls of the schedule, and measures those that succeed. Thread-safe.</summary>
-internal sealed class PlayedServer
+internal sealed class SimulatedApiServer
 {
     private readonly KubernetesTally _tally;
     private readonly ObjectWriter _writer;
     private readonly Dictionary<KubernetesResource, ResourceWatch> _watches;
     private long _revisionToCompact;
 
-    public PlayedServer(int number, KubernetesPlan plan, KubernetesResources resources, KubernetesTally tally)
+    public SimulatedApiServer(int number, KubernetesPlan plan, KubernetesResources resources, KubernetesTally tally)
     {
         _tally = tally;
         Link = new ServerLink(number, plan);
