@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// The reads of a follower. Reads that arrive together are sent to the leader as one question. An answer also answers
-/// all earlier questions, because its index was taken later.
+/// Batches a follower's reads into ReadIndex requests to the leader. An answer also serves all earlier requests,
+/// because its index was taken later.
 /// </summary>
 internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
 {
@@ -24,7 +24,7 @@ internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
         return true;
     }
 
-    /// <summary>Returns the next question to send, if reads arrived since the last one.</summary>
+    /// <summary>Starts the next ReadIndex request, if reads arrived since the last request.</summary>
     public bool TryAsk(out ReadToken token)
     {
         token = default;
@@ -38,7 +38,8 @@ internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
     }
 
     /// <summary>
-    /// A question or its answer may be lost. Then the latest question is sent again and covers all earlier ones (R5).
+    /// True if the latest ReadIndex request must be resent, because it or its answer may be lost. It covers all earlier
+    /// requests (R5).
     /// </summary>
     public bool TryRetry(out ReadToken token)
     {
@@ -51,7 +52,7 @@ internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
 
     public void Answered(ReadToken token, LogIndex index, List<ReadState> answers)
     {
-        // Another epoch means that the question was asked before this member restarted, when its numbers started anew.
+        // Ignore answers to requests from before this member's restart (another epoch): sequence numbers started anew.
         if (token.Epoch != epoch || token.Sequence > _lastSequence)
             return;
         while (_sent.TryPeek(out var request) && request.Sequence <= token.Sequence)

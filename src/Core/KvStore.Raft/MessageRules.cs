@@ -7,11 +7,11 @@ namespace KvStore.Raft;
 /// </summary>
 internal static class MessageRules
 {
-    // Numbers grow by one per event, so only a faulty or hostile peer reaches this limit. Below it, no calculation can
-    // overflow.
+    // The largest valid term or index. They grow by one per event, so only a faulty or hostile peer reaches it. Below
+    // it, no calculation overflows.
     private const ulong NumberMax = 1UL << 62;
 
-    /// <summary>These messages do not carry the sender's term, so they never change the receiver's term.</summary>
+    /// <summary>True for messages without the sender's term, which never change the receiver's term.</summary>
     public static bool CarriesNoTerm(RaftMessageKind kind) =>
         kind
             is RaftMessageKind.Propose
@@ -19,13 +19,12 @@ internal static class MessageRules
                 or RaftMessageKind.ReadIndexResponse
                 or RaftMessageKind.TransferLeadership;
 
-    /// <summary>Only the leader of the message's term sends these messages.</summary>
+    /// <summary>True for messages that only the leader of their term sends.</summary>
     public static bool IsFromLeader(RaftMessageKind kind) =>
         kind is RaftMessageKind.Append or RaftMessageKind.Heartbeat or RaftMessageKind.Commit;
 
     /// <summary>
-    /// The last entry that the sender of a request for votes, or of its rejection, knows to be committed. Zero for
-    /// other messages.
+    /// The sender's last committed entry, as reported in a vote request or a vote rejection. Zero for other messages.
     /// </summary>
     public static (LogIndex Index, Term Term) CommittedIn(in RaftMessage message) =>
         message.Kind switch

@@ -4,33 +4,34 @@ namespace KvStore.Raft;
 
 /// <summary>Decides which member stands for election if several lose their leader at the same time.</summary>
 /// <remarks>
-/// A pre-vote does not commit the member that grants it. So two members could grant each other a pre-vote, both stand
-/// for election, and split the vote. To avoid this, the member with the shorter log or the lower id gives way. A member
-/// that still has a leader does not answer a request for a pre-vote or a vote but remembers it. If it then loses the
-/// leader too, it answers the request instead of sending its own, as if the network had delayed it. Members of earlier
-/// releases do not do this and may split a vote.
+/// A pre-vote does not bind the member that grants it. So two members could grant each other a pre-vote, both stand for
+/// election, and split the vote. To avoid this, the member with the shorter log or the lower id yields. A member that
+/// still has a leader does not answer a pre-vote or vote request but remembers it. If it then loses the leader too, it
+/// answers the request instead of sending its own, as if the network had delayed it. Members of earlier releases do not
+/// do this and may split a vote.
 /// </remarks>
 internal sealed class Precedence
 {
     /// <summary>
-    /// For each lost leader. The second time is for a winner whose disk hangs. Without a limit, a member that can send
-    /// requests but receives no answers could keep the other members from standing for election.
+    /// How often a member yields to another candidate per lost leader. The second time covers a winner whose disk
+    /// hangs. Without a limit, a member that can send but not receive could block all elections.
     /// </summary>
     private const int YieldsMax = 2;
 
     private RaftMessage? _request;
     private int _yields;
 
-    /// <summary>A leader is known: the next time it is lost, this member may give way again.</summary>
+    /// <summary>Call this when a leader is known. This member may then yield again in the next election.</summary>
     public void Reset() => _yields = 0;
 
     /// <summary>
-    /// The leader sent a message, or the role changed: the remembered request needs no answer any more.
+    /// Drops the remembered vote request. Call this when the leader sends a message or the role changes.
     /// </summary>
     public void Forget() => _request = null;
 
     /// <summary>
-    /// A request for a vote goes before those for pre-votes: its sender has enough of these, and does not ask again.
+    /// Keeps the best request to answer later. A vote request outranks pre-vote requests, because its sender has won
+    /// the pre-vote and does not ask again.
     /// </summary>
     public void Remember(in RaftMessage request)
     {
@@ -39,7 +40,8 @@ internal sealed class Precedence
     }
 
     /// <summary>
-    /// This member has lost its leader too. True if it gives way to the member whose request it remembers.
+    /// Call this after losing the leader. True if this member should answer the remembered vote request instead of
+    /// campaigning.
     /// </summary>
     public bool TryYield(RaftLog log, out RaftMessage request)
     {
@@ -47,7 +49,9 @@ internal sealed class Precedence
         return _request is not null && log.IsUpToDate(request.Index, request.LogTerm) && TryCountYield();
     }
 
-    /// <summary>This member has sent a pre-vote request and receives one. True if it gives way.</summary>
+    /// <summary>
+    /// True if this pre-candidate should yield to another pre-candidate, whose pre-vote request it has received.
+    /// </summary>
     public bool TryYield(RaftLog log, MemberId self, in RaftMessage request) =>
         Rank(request).CompareTo((log.LastTerm.Value, log.LastIndex.Value, self.Value)) >= 0 && TryCountYield();
 

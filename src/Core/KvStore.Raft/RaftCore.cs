@@ -14,8 +14,8 @@ namespace KvStore.Raft;
 public sealed class RaftCore
 {
     /// <summary>
-    /// The minimum wait of a follower that lost the connection to its leader. A running leader sends a heartbeat in
-    /// every tick.
+    /// The shortest election timeout of a follower that lost the connection to its leader. A running leader sends a
+    /// heartbeat every tick.
     /// </summary>
     private const int ElectionTicksAfterDisconnect = 2;
 
@@ -71,8 +71,8 @@ public sealed class RaftCore
     public LogIndex FirstIndex => Log.FirstIndex;
 
     /// <summary>
-    /// The first entry that any member may still need, or zero. Set it on a leader; its heartbeats set it on the
-    /// others, which may lead next.
+    /// The first log entry that any member may still need, or zero. The caller sets it on the leader; heartbeats copy
+    /// it to the followers, which may lead next.
     /// </summary>
     public LogIndex NeededFrom { get; set; }
 
@@ -86,14 +86,17 @@ public sealed class RaftCore
 
     public Membership Membership { get; private set; }
 
-    /// <summary>This member's own fitness. Set it before <see cref="Tick"/>.</summary>
+    /// <summary>This member's own health. Set it before <see cref="Tick"/>.</summary>
     public MemberHealth Health { get; set; }
 
-    /// <summary>Set it on a learner that has no room for more. It then tells its leader that it is full.</summary>
+    /// <summary>
+    /// Set this on a learner that has no room for more entries. The learner then reports to its leader that it is full.
+    /// </summary>
     public bool TakesNoEntries { get; set; }
 
     /// <summary>
-    /// The fitness of the best other voter, as far as the leader knows. Sick if there is none, or no leader.
+    /// The health of the healthiest other voter, as far as the leader knows. Sick if there is no such voter, or no
+    /// leader.
     /// </summary>
     public MemberHealth HealthOfOthers =>
         Role == RaftRole.Leader ? _leader.BestHealthWithout(Self)
@@ -104,21 +107,20 @@ public sealed class RaftCore
     public bool IsPersisting => Log.Tail.HasOutstanding;
 
     /// <summary>
-    /// On a leader: the number of its latest round of heartbeats, and of the latest one that a quorum has answered.
+    /// On a leader: the latest heartbeat round that was sent, and the latest round that a quorum has answered.
     /// </summary>
     public (ulong Sent, ulong Answered) HeartbeatRounds => _leader.Rounds;
 
     /// <summary>
-    /// On a leader: the best voter to lead next, which answers and is not sick. None if there is no such voter.
+    /// On a leader: the best voter to lead next, among those that answer and are not sick; otherwise none.
     /// </summary>
     public MemberId Successor => Role == RaftRole.Leader && _leader.Successor is { } peer ? peer.Member : MemberId.None;
 
     public bool IsTransferring => !_leader.Transferee.IsNone || (Role == RaftRole.Leader && IsLeaving);
 
     /// <summary>
-    /// True if a change removed this member while it was the leader, and it does not know yet whether the other members
-    /// would remember the change after a restart (RAFT-16). Until then they may need its vote, even if it is no longer
-    /// the leader.
+    /// True if this member was removed while it led, and does not know yet that the other members have persisted the
+    /// removal (RAFT-16). Until then they may need its vote, even if it no longer leads.
     /// </summary>
     public bool IsLeaving => _leader.IsLeaving;
 
@@ -159,7 +161,6 @@ public sealed class RaftCore
         && Quarantine is null
         && Log.LastMembershipWithin(Log.Applied, Log.Committed) is null;
 
-    /// <summary>Call this once per tick.</summary>
     public void Tick()
     {
         if (Quarantine is null)
@@ -194,7 +195,7 @@ public sealed class RaftCore
         Quarantine is null ? _role.Propose(LogEntryKind.Command, command, leaderOnly) : ProposeResult.NoLeader;
 
     /// <summary>
-    /// Forwards a command that only the leader of this term may append (RAFT-21). Only on a follower.
+    /// On a follower: forwards a command that only the leader of the current term may append (RAFT-21).
     /// </summary>
     public ProposeResult ForwardInTerm(ReadOnlyMemory<byte> command) =>
         Quarantine is null && Role == RaftRole.Follower ? _follower.ForwardInTerm(command) : ProposeResult.NoLeader;
@@ -217,8 +218,8 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// Proposes a membership change that another member forwarded. It is checked when it is applied, and that member
-    /// answers the client.
+    /// Proposes a membership change that another member forwarded. The change is validated when it is applied, and the
+    /// forwarding member answers the client.
     /// </summary>
     public ProposeResult ProposeMembershipForPeer(ReadOnlyMemory<byte> data) =>
         Quarantine is null ? _role.Propose(LogEntryKind.Membership, data, leaderOnly: false) : ProposeResult.NoLeader;
@@ -258,7 +259,7 @@ public sealed class RaftCore
             StartElection(force: false);
     }
 
-    /// <summary>Reports that everything up to the mark is on disk.</summary>
+    /// <summary>Reports that all Readies up to <paramref name="mark"/> are on disk.</summary>
     public void Persisted(in PersistMark mark)
     {
         Check.That(mark.Sequence <= _sequence, "a persisted mark was handed out before");
@@ -332,8 +333,8 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// Reports that messages to a peer are being lost. A leader stops sending ahead to that peer until it answers. A
-    /// follower that loses its leader in this way prepares for an election.
+    /// Reports that messages to a peer are being lost. A leader stops pipelining appends to the peer until it answers.
+    /// A follower whose leader is unreachable prepares for an election.
     /// </summary>
     public void PeerUnreachable(MemberId peer)
     {
@@ -349,15 +350,15 @@ public sealed class RaftCore
     public void CompactLog(LogIndex upTo) => Log.Compact(upTo);
 
     /// <summary>
-    /// Frees the data of applied entries. A leader keeps up to <paramref name="bytesMax"/> for peers that it is sending
-    /// to. A peer that needs the others gets them through <see cref="Ready.AppendsFromDisk"/>.
+    /// Frees the memory of applied entries. A leader keeps up to <paramref name="bytesMax"/> for peers that it
+    /// replicates to. Peers get freed entries through <see cref="Ready.AppendsFromDisk"/>.
     /// </summary>
     public void UnloadLog(long bytesMax) =>
         Log.Unload(Role == RaftRole.Leader ? _leader.SentToAll : Log.Applied, bytesMax);
 
     /// <summary>
-    /// Reports the appends that were sent for one of <see cref="Ready.AppendsFromDisk"/>: the last entry and the cost
-    /// of each.
+    /// Reports that a request of <see cref="Ready.AppendsFromDisk"/> is done, with the last index and the size of each
+    /// append sent.
     /// </summary>
     public void SentFromDisk(in RaftMessage append, ReadOnlySpan<(LogIndex Last, long Bytes)> sent)
     {
@@ -369,12 +370,14 @@ public sealed class RaftCore
     public Term? TermAt(LogIndex index) => Log.TermAt(index);
 
     /// <summary>
-    /// Asks every member for an immediate answer. Pass the result to <see cref="HasAnswered"/> in the same term. Null
-    /// if this member does not lead.
+    /// Sends heartbeats to all members now, and returns the round's number for <see cref="HasAnswered"/> in the same
+    /// term. Null if this member does not lead.
     /// </summary>
     public ulong? CallRoll() => Quarantine is null && Role == RaftRole.Leader ? _leader.CallRoll() : null;
 
-    /// <summary>True if a member has answered since <see cref="CallRoll"/> returned the number.</summary>
+    /// <summary>
+    /// True if a member has answered the heartbeat round that <see cref="CallRoll"/> returned, or a later round.
+    /// </summary>
     public bool HasAnswered(MemberId member, ulong roll) =>
         Role == RaftRole.Leader && _leader.HasAnswered(member, roll);
 
@@ -424,9 +427,7 @@ public sealed class RaftCore
 
     internal void Refuse(MemberId from, string fault) => Trace(TraceKind.PeerFrameRefused, from.Value, detail: fault);
 
-    /// <summary>
-    /// Handles a leader's message of this term. False if another leader is already known in this term.
-    /// </summary>
+    /// <summary>Accepts the sender as this term's leader. False if the term already has another leader.</summary>
     internal bool FollowLeader(MemberId from)
     {
         if (!Leader.IsNone && Leader != from)
@@ -441,9 +442,9 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// Advances the election timer, and returns true if it has run out. A slow member waits
-    /// <paramref name="ticksIfSlow"/> longer. The time in which it was sick does not count for these, so it does not
-    /// disturb an election that began meanwhile (RAFT-19).
+    /// Advances the election timer; true if it has expired. A member that is not healthy waits
+    /// <paramref name="ticksIfSlow"/> longer. Those extra ticks do not pass while it is sick, so that on recovery it
+    /// does not disturb a running election (RAFT-19).
     /// </summary>
     internal bool TickElectionTimer(int ticksIfSlow)
     {
@@ -454,8 +455,8 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// Call this when the leader has been silent for too long. True if this member gives way: it grants the request of
-    /// a member that lost the leader earlier, and does not stand for election.
+    /// Call this when the leader has timed out. True if this member, instead of campaigning, grants the vote request of
+    /// a member that lost the leader earlier.
     /// </summary>
     internal bool TryYieldToEarlierRequest()
     {
@@ -539,10 +540,9 @@ public sealed class RaftCore
         ResetElectionTimer();
     }
 
-    // A proposal forwarded to a leader without a connection is lost, and its client waits in vain. So after losing the
-    // connection, proposals wait here for the next leader. The election timeout is also shortened, because a process
-    // that ended closes its connections, while a silent one may still be running. Members that still have contact with
-    // the leader grant no votes (R6), and its next heartbeat restores the normal state.
+    // Forget the leader, so that proposals wait for the next leader instead of being forwarded and lost. Also shorten
+    // the election timeout: closed connections suggest that the process has ended, unlike mere silence. If the leader
+    // still runs, members in contact with it grant no votes (R6), and its next heartbeat restores the normal state.
     private void OnLeaderDisconnected()
     {
         var shortTimeout = (int)_prng.Between(ElectionTicksAfterDisconnect, Options.ElectionTicksMin);
@@ -551,9 +551,9 @@ public sealed class RaftCore
         ElectionElapsed = ElectionTimeout - left;
     }
 
-    // With pre-votes, followers need no random timeout: they may ask at the same time, and Precedence decides which of
-    // them stands. A random delay would only make clients wait longer. Without pre-votes, or after a failed election,
-    // the random timeout keeps two members from standing at the same time.
+    // With pre-votes, followers need no random timeout, which would only delay clients: if several ask at once,
+    // Precedence picks the candidate. Without pre-votes, or after a failed election, the random timeout keeps two
+    // members from standing at the same time.
     private void ResetElectionTimer()
     {
         ElectionElapsed = 0;
@@ -566,7 +566,8 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// Enters a higher term, or answers a message of a lower one. False if the message needs no further handling.
+    /// Moves to the message's term if it is higher, or answers a message from a lower term. False if the message needs
+    /// no further handling.
     /// </summary>
     private bool HandleTerm(in RaftMessage message)
     {
@@ -597,10 +598,10 @@ public sealed class RaftCore
     // §4.2.3).
     private bool LeaderIsAlive() => Options.CheckQuorum && !Leader.IsNone && ElectionElapsed < Options.ElectionTicksMin;
 
-    // A member with a higher term that cannot win an election would otherwise ignore the leader for ever. The answer
-    // carries the higher term, so the leader steps down and the next leader can include the member (R7). A candidate
-    // learns the term, too: the only member that can win might otherwise stay behind a voter that does not know it and
-    // never asks it.
+    // Tells the sender of a stale message the current term. A stale leader then steps down, and the next leader can
+    // include this member, which may be unable to win an election itself (R7). A stale candidate must learn the term
+    // too: it may be the only member that can win, and the voter with the higher term may not know it and so never
+    // contact it.
     private void AnswerEarlierTerm(in RaftMessage message)
     {
         if (message.Kind == RaftMessageKind.PreVote)
@@ -636,10 +637,9 @@ public sealed class RaftCore
         );
     }
 
-    // A committed entry stays committed, so this is safe from any member and in any term. It solves two problems. A
-    // candidate with an old membership could otherwise wait for ever for the vote of a removed member, because it does
-    // not know that the removal in its log is committed. And a learner that does not know of its promotion would not
-    // stand for election, nor vote for members with a shorter log.
+    // Takes the commit index from vote messages, which is safe from any member and term. Without this, a candidate that
+    // does not know that a removal is committed could wait for ever for the removed member's vote. And a learner that
+    // does not know of its promotion would neither campaign nor vote for members with a shorter log.
     private void LearnCommit(in RaftMessage message)
     {
         var (index, term) = MessageRules.CommittedIn(message);
@@ -647,7 +647,10 @@ public sealed class RaftCore
             Log.CommitTo(index);
     }
 
-    /// <summary>True if the log already contains everything in the snapshot. The leader then gets an answer.</summary>
+    /// <summary>
+    /// True if the log already contains everything in the snapshot. In that case it commits those entries and
+    /// acknowledges them to the leader.
+    /// </summary>
     private bool IsInLog(in SnapshotMetadata snapshot)
     {
         if (snapshot.Index > Log.Committed && !Log.Matches(snapshot.Index, snapshot.Term))
@@ -692,8 +695,8 @@ public sealed class RaftCore
         // like lost entries.
         var committedOnDisk = LogIndex.Min(Log.Committed, Log.Tail.Persisted);
         var state = new HardState(Term, _vote, LogIndex.Max(_handedOut.Commit, committedOnDisk));
-        // A member that forgets a committed membership change would count the old majority, and might need the vote of
-        // a removed member (RAFT-16).
+        // Also sync the commit of a membership change. A member that forgot it would count the old majority, and might
+        // need a removed member's vote (RAFT-16).
         var mustSync =
             ready.AppendList.Count > 0
             || state.Term != _handedOut.Term

@@ -42,8 +42,8 @@ public readonly record struct RaftMessage
 
     /// <summary>True if the message may be sent only after the state that it reports is on disk.</summary>
     /// <remarks>
-    /// A rejected pre-vote spreads the sender's term. From a candidate whose disk hangs, it would only end the others'
-    /// election.
+    /// A pre-vote rejection waits too, because it spreads the sender's term. Sent by a candidate whose disk hangs, it
+    /// would only abort the other members' election.
     /// </remarks>
     public bool PromisesDurability =>
         Kind is RaftMessageKind.Vote or RaftMessageKind.VoteResponse or RaftMessageKind.AppendResponse
@@ -102,15 +102,15 @@ public enum RaftMessageKind : byte
     AppendResponse = 6,
 
     /// <summary>
-    /// Commit is never above the index that the peer has acknowledged. Token identifies the round. HintIndex is
-    /// <see cref="RaftCore.NeededFrom"/>, and Health the receiver's <see cref="RaftCore.HealthOfOthers"/>. Older
-    /// releases send zero in both, and ignore them.
+    /// Commit is never above the index that the receiver has acknowledged. Token identifies the round. HintIndex
+    /// carries <see cref="RaftCore.NeededFrom"/>, and Health the receiver's <see cref="RaftCore.HealthOfOthers"/>;
+    /// older releases send zero in both fields, and ignore them.
     /// </summary>
     Heartbeat = 7,
 
     /// <summary>
-    /// Token is copied from the heartbeat; Commit is the sender's commit index, and Health its own. IsFull: it accepts
-    /// no appends now.
+    /// Token is copied from the heartbeat. Commit and Health are the sender's. IsFull: the sender accepts no appends
+    /// now.
     /// </summary>
     HeartbeatResponse = 8,
 
@@ -120,19 +120,18 @@ public enum RaftMessageKind : byte
     TimeoutNow = 9,
 
     /// <summary>
-    /// Entries (kind and data) that a follower forwards to the leader. It has no term, because the follower does not
-    /// insist on a certain leader (R15). If LogTerm is set, it does insist: only the leader of that term may append the
-    /// commands (RAFT-21).
+    /// Entries (kind and data) that a follower forwards to the leader. Term is zero, because any leader may append them
+    /// (R15). If LogTerm is set, only the leader of that term may (RAFT-21).
     /// </summary>
     Propose = 10,
 
     /// <summary>A follower asks for a read index. It has no term.</summary>
     ReadIndex = 11,
 
-    /// <summary>The read index for the question Token.</summary>
+    /// <summary>The read index for the request that Token identifies.</summary>
     ReadIndexResponse = 12,
 
-    /// <summary>A follower was asked to transfer leadership to Target. It has no term.</summary>
+    /// <summary>A follower asks the leader to transfer leadership to Target. It has no term.</summary>
     TransferLeadership = 13,
 
     /// <summary>

@@ -7,23 +7,22 @@ namespace KvStore.Raft;
 /// </summary>
 public sealed record RaftOptions
 {
-    /// <summary>This member.</summary>
     public required MemberId Self { get; init; }
 
     /// <summary>
-    /// The minimum number of ticks without a leader before a member may stand for election. With pre-votes, a follower
-    /// asks after this time; otherwise it waits for a random time in [Min, Max]. Three more limits have this value: how
-    /// long a leader continues without a quorum, how long followers refuse votes to protect their leader, and how long
-    /// a transfer may take. Ten heartbeats, so that a few lost ones do not start an election.
+    /// The minimum election timeout in ticks. A follower asks for pre-votes after this long without a leader; without
+    /// pre-votes, it waits a random time in [Min, Max]. It also limits how long a leader continues without a quorum,
+    /// how long followers refuse votes to protect their leader, and how long a transfer may take. Ten heartbeats, so
+    /// that a few lost ones start no election.
     /// </summary>
     public int ElectionTicksMin { get; init; } = 10;
 
     /// <summary>
-    /// Inclusive. Nearly twice the minimum, so that two members rarely stand for election in the same tick.
+    /// The longest random election timeout, inclusive. Nearly twice the minimum, so that two members rarely campaign in
+    /// the same tick.
     /// </summary>
     public int ElectionTicksMax { get; init; } = 19;
 
-    /// <summary>Ticks between two heartbeats of a leader.</summary>
     public int HeartbeatTicks { get; init; } = 1;
 
     /// <summary>
@@ -33,8 +32,8 @@ public sealed record RaftOptions
     public bool PreVote { get; init; } = true;
 
     /// <summary>
-    /// Ask for votes soon after the start, as after losing the connection to a leader. For a member whose last leader
-    /// is known to be gone.
+    /// Shortens the first election timeout, as after a lost connection to the leader. Use it if the previous leader is
+    /// known to be gone.
     /// </summary>
     public bool ElectsEarly { get; init; }
 
@@ -65,19 +64,19 @@ public sealed record RaftOptions
     public long AppendBytesMax { get; init; } = 1L << 20;
 
     /// <summary>
-    /// Appends in flight to a peer whose entries come from disk. More would delay the syncs of new entries.
+    /// Appends in flight to a peer whose entries are read from disk. More reading would delay the syncs of new entries.
     /// </summary>
     public int AppendsFromDiskMax { get; init; } = 4;
 
     /// <summary>
-    /// Entries that leave memory together. Tests use few, so that short logs are read from disk, too.
+    /// Entries per chunk of the in-memory log; chunks are freed whole. Tests lower it, so that even short logs are read
+    /// from disk.
     /// </summary>
     public int ChunkEntriesMax { get; init; } = LogChunk.EntriesMax;
 
     /// <summary>
-    /// Bytes of uncommitted entries on a leader; further proposals are refused. Limits memory use while there is no
-    /// quorum. Above it, a follower accepts only one append for each heartbeat, because its leader may have more
-    /// memory.
+    /// Bytes of uncommitted entries above which a leader refuses proposals, to bound its memory without a quorum. A
+    /// follower above this limit still accepts one append per heartbeat, because its leader may have more memory.
     /// </summary>
     public long UncommittedBytesMax { get; init; } = 256L << 20;
 
@@ -87,14 +86,14 @@ public sealed record RaftOptions
     public long ApplyBatchBytesMax { get; init; } = 8L << 20;
 
     /// <summary>
-    /// Bytes of committed entries that are not applied. Above it, a follower accepts no entries (RAFT-20), and a sick
-    /// leader no proposals. Eight batches of the state machine, so that a member that keeps up never reaches it.
+    /// Bytes of committed but unapplied entries above which a follower refuses entries (RAFT-20) and a sick leader
+    /// refuses proposals. Eight apply batches, so a member that keeps up never reaches it.
     /// </summary>
     public long BacklogBytesMax { get; init; } = 64L << 20;
 
     /// <summary>
-    /// Readies that wait for the disk. Above it, a follower accepts no appends: even an empty one needs an answer,
-    /// which waits in memory. Eight times <see cref="InflightMessagesMax"/>, so only a disk that hangs reaches it.
+    /// Readies waiting for the disk above which a follower refuses appends, even empty ones, whose answers would wait
+    /// in memory. Eight times <see cref="InflightMessagesMax"/>, so only a hanging disk reaches it.
     /// </summary>
     public int UnpersistedReadiesMax { get; init; } = 4_096;
 
@@ -105,7 +104,8 @@ public sealed record RaftOptions
     public int PendingReadsMax { get; init; } = 1 << 17;
 
     /// <summary>
-    /// Confirmation rounds in flight. Further reads join the next round, which costs them only a part of a round trip.
+    /// Heartbeat rounds in flight that confirm reads. Further reads join the next round, which delays them by less than
+    /// a round trip.
     /// </summary>
     public int ReadRoundsMax { get; init; } = 64;
 

@@ -17,8 +17,8 @@ public sealed record RaftState
     public required SnapshotMetadata Start { get; init; }
 
     /// <summary>
-    /// If entries up to Start are kept on disk: their terms, each with its first index. The first pair is the entry
-    /// before the log.
+    /// The terms of the entries up to Start that are still on disk, each with its first index. The first pair describes
+    /// the entry before the log on disk.
     /// </summary>
     public IReadOnlyList<(LogIndex First, Term Term)> EarlierTerms { get; init; } = [];
 
@@ -34,8 +34,7 @@ public sealed record RaftState
     public required Membership Membership { get; init; }
 
     /// <summary>
-    /// Tells a log with these entries how far they are committed and applied. Returns the last entry that is known to
-    /// be committed.
+    /// Sets the log's commit and applied indexes from this state. Returns the last index known to be committed.
     /// </summary>
     internal LogIndex RestoreProgress(RaftLog log)
     {

@@ -17,12 +17,10 @@ internal sealed class ReadIndexQueue(RaftOptions options)
     private readonly Stack<List<ReadRequest>> _spare = new();
     private List<ReadRequest> _waiting = [];
 
-    /// <summary>The number of unanswered requests.</summary>
     public int Count { get; private set; }
 
     public int RoundCount => _rounds.Count;
 
-    /// <summary>The number of the last heartbeat round of this term.</summary>
     public ulong LatestRound { get; private set; }
 
     public bool TryAdd(in ReadRequest request)
@@ -34,7 +32,7 @@ internal sealed class ReadIndexQueue(RaftOptions options)
         return true;
     }
 
-    /// <summary>Numbers a new heartbeat round; each time heartbeats are sent is one round.</summary>
+    /// <summary>Returns the number for a new round of heartbeats.</summary>
     public ulong NextRound() => ++LatestRound;
 
     /// <summary>True if waiting reads joined the next round: the caller must send heartbeats now.</summary>

@@ -47,7 +47,7 @@ public sealed class Ready
     public IReadOnlyList<RaftMessage> MessagesNow => NowList;
 
     /// <summary>
-    /// Peers that need entries which are only on disk. Read and send them, and report each request once to
+    /// Requests to send entries that are only on disk. Read and send them, and report each request once to
     /// <see cref="RaftCore.SentFromDisk"/>. The peer gets no other appends until then.
     /// </summary>
     public IReadOnlyList<DiskAppends> AppendsFromDisk => FromDiskList;
@@ -123,9 +123,9 @@ public sealed class Ready
 /// <summary>A request to send entries from the log on disk.</summary>
 /// <param name="First">The first append, without its entries.</param>
 /// <param name="Last">The last entry that may be sent.</param>
-/// <param name="AppendBytesMax">The cost of the entries of one append; a larger entry is sent alone.</param>
+/// <param name="AppendBytesMax">The size limit of one append; a larger entry is sent alone.</param>
 /// <param name="AppendsMax">The number of appends for which the peer's window has room.</param>
-/// <param name="BytesMax">No further append is begun after entries of this cost.</param>
+/// <param name="BytesMax">No further append is started after this many bytes.</param>
 public readonly record struct DiskAppends(
     RaftMessage First,
     LogIndex Last,

@@ -9,7 +9,7 @@ namespace KvStore.Raft;
 internal sealed class LogChunk
 {
     // Memory is freed in whole chunks. They are large enough to keep the list of chunks short, and small enough that a
-    // compaction leaves little unfreed (at most this size, or one entry).
+    // compaction leaves little unfreed (at most BytesMax, or one entry).
     public const int EntriesMax = 1024;
     private const long BytesMax = 1 << 20;
 
@@ -52,6 +52,5 @@ internal sealed class LogChunk
     public ReadOnlyMemory<LogEntry> Slice(LogIndex from, int count) =>
         _entries.AsMemory((int)(from.Value - First.Value), count);
 
-    /// <summary>A copy of the chunk with only the entries up to <paramref name="last"/>.</summary>
     public LogChunk CopyUpTo(LogIndex last) => new(First, _entries.AsSpan(0, (int)(last.Value - First.Value) + 1));
 }

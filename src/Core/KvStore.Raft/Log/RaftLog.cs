@@ -15,8 +15,8 @@ internal sealed class RaftLog
     private readonly int _chunkEntriesMax;
 
     /// <summary>
-    /// Begins with the entries after (<paramref name="startIndex"/>, <paramref name="startTerm"/>) in memory, and
-    /// earlier ones on disk.
+    /// Creates a log with the entries after (<paramref name="startIndex"/>, <paramref name="startTerm"/>) in memory.
+    /// Earlier entries are only on disk.
     /// </summary>
     public RaftLog(
         LogIndex startIndex,
@@ -56,25 +56,22 @@ internal sealed class RaftLog
 
     public LogIndex Applied { get; private set; }
 
-    /// <summary>The cost of the entries that were handed out but are not applied yet.</summary>
+    /// <summary>The size of the entries that were handed to the state machine but are not applied yet.</summary>
     public long ApplyingBytes { get; private set; }
 
-    /// <summary>The cost of the entries that are committed but not applied yet.</summary>
+    /// <summary>The size of the entries that are committed but not applied yet.</summary>
     public long BacklogBytes { get; private set; }
 
-    /// <summary>The cost of the entries that are not committed yet.</summary>
     public long UncommittedBytes { get; private set; }
 
-    /// <summary>The cost of the entries in memory.</summary>
+    /// <summary>The size of the entries in memory.</summary>
     public long LoadedBytes { get; private set; }
 
     public UnstableTail Tail { get; }
 
     public bool IsUpToDate(LogIndex index, Term term) => term > LastTerm || (term == LastTerm && index >= LastIndex);
 
-    /// <summary>
-    /// The last entry after the first index, up to the second, that changes the membership. Null if there is none.
-    /// </summary>
+    /// <summary>The index of the last membership change in (after, last], or null.</summary>
     public LogIndex? LastMembershipWithin(LogIndex after, LogIndex last)
     {
         var first = LogIndex.Max(after.Next, FirstLoaded);
@@ -87,10 +84,9 @@ internal sealed class RaftLog
         return null;
     }
 
-    // A leader proposes a membership change only after it has applied the previous one (RAFT-12). So a member whose log
-    // has the later change knows that the earlier one is committed, even if a crash prevented it from recording this.
-    // Otherwise it could stand for election with a membership that is two changes old, whose majorities may not overlap
-    // with the current ones.
+    // Returns the second-to-last membership change, which must be committed: a leader proposes a change only after
+    // applying the previous one (RAFT-12). A crash may have lost that commit index. The member could then campaign with
+    // a membership that is two changes old, whose majorities may not overlap the current ones.
     public LogIndex CommittedByMembership()
     {
         LogIndex last = default;
@@ -191,7 +187,8 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// Frees applied entries, the oldest first: all up to an index, and more while the rest is above a size.
+    /// Frees the memory of applied entries, oldest first: all up to <paramref name="upTo"/>, and more while memory use
+    /// exceeds <paramref name="bytesMax"/>.
     /// </summary>
     public void Unload(LogIndex upTo, long bytesMax)
     {
@@ -272,7 +269,7 @@ internal sealed class RaftLog
         Tail.Restart(index);
     }
 
-    /// <summary>Sets the values that were read from disk at the start.</summary>
+    /// <summary>Sets the commit and applied indexes that were read from disk at startup.</summary>
     public void Restore(LogIndex committed, LogIndex applied)
     {
         Committed = committed;

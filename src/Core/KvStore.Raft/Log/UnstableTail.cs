@@ -54,7 +54,7 @@ internal sealed class UnstableTail(LogIndex last)
             _outstanding[i] = _outstanding[i] with { Last = LogIndex.Zero };
     }
 
-    /// <summary>Everything up to the mark is on disk.</summary>
+    /// <summary>Records that all Readies up to <paramref name="mark"/> are on disk.</summary>
     public void PersistedUpTo(PersistMark mark)
     {
         var count = 0;

@@ -20,7 +20,6 @@ public sealed record MembershipChange
         new() { Steps = [new SingleChange(kind, member)] };
 }
 
-/// <summary>One step of a change.</summary>
 public readonly record struct SingleChange(SingleChangeKind Kind, MemberId Member);
 
 public enum SingleChangeKind : byte
@@ -37,10 +36,12 @@ public enum SingleChangeKind : byte
     Update = 3,
 }
 
-/// <summary>How a change is made.</summary>
+/// <summary>Whether a membership change goes through joint consensus.</summary>
 public enum MembershipTransition : byte
 {
-    /// <summary>Directly if at most one voter changes; otherwise like <see cref="JointAutoLeave"/>.</summary>
+    /// <summary>
+    /// No joint membership if at most one voter changes; otherwise like <see cref="JointAutoLeave"/>.
+    /// </summary>
     Auto = 0,
 
     /// <summary>Through a joint membership, which the leader ends by itself.</summary>

@@ -1,8 +1,8 @@
 namespace KvStore.Raft;
 
 /// <summary>
-/// The decision of a majority in one set of voters. Pure functions. The empty set agrees to everything, because it is
-/// the second set of a membership that is not joint.
+/// Majority decisions within one set of voters. An empty set agrees to everything, because it stands for the outgoing
+/// voters of a membership that is not joint.
 /// </summary>
 internal static class Majority
 {
@@ -37,7 +37,7 @@ internal static class Majority
         return ballots.Length - rejected < quorum ? VoteResult.Lost : VoteResult.Pending;
     }
 
-    // There are few voters (three to nine), and the values are nearly sorted from the last call.
+    // Insertion sort is fast here: there are three to nine voters, and the values are nearly sorted from the last call.
     private static void InsertionSort(Span<ulong> values)
     {
         for (var i = 1; i < values.Length; i++)
@@ -51,7 +51,6 @@ internal static class Majority
     }
 }
 
-/// <summary>One voter's answer.</summary>
 internal enum Ballot : byte
 {
     Missing = 0,

@@ -16,7 +16,9 @@ namespace KvStore.Raft;
 /// </remarks>
 internal sealed class Progress(MemberId member, LogIndex next, Inflights inflights)
 {
-    /// <summary>Heartbeats are answered in every tick. A peer that was silent for longer may be frozen.</summary>
+    /// <summary>
+    /// A peer that is silent for more ticks may be frozen, because it should answer a heartbeat every tick.
+    /// </summary>
     private const int SilentTicksMax = 3;
 
     private bool _probeSent;
@@ -49,17 +51,17 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     public bool IsActive { get; private set; } = true;
 
     /// <summary>
-    /// True if the peer has sent a message since the check before the last one. Right after a check, a healthy peer may
-    /// not have sent one yet.
+    /// True if the peer has sent a message in this or the previous check-quorum interval. Early in an interval, even a
+    /// healthy peer may not have sent anything.
     /// </summary>
     public bool IsAlive => IsActive || _wasActive;
 
-    /// <summary>The fitness that the peer has reported last. Members of older releases always seem fit.</summary>
+    /// <summary>The health that the peer last reported. Members of older releases always seem healthy.</summary>
     public MemberHealth Health { get; private set; }
 
     public bool IsWorking => IsAlive && Health != MemberHealth.Sick;
 
-    /// <summary>True if the peer is working, and has answered within the last few ticks.</summary>
+    /// <summary>True if the peer is not sick and has answered within the last few ticks.</summary>
     public bool IsPrompt => IsWorking && _silentTicks <= SilentTicksMax;
 
     /// <summary>The latest heartbeat round that the peer has answered.</summary>
@@ -96,7 +98,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         _mustSend || Next <= last || CommitSent < LogIndex.Min(committed, Next.Previous);
 
     /// <summary>
-    /// True if no message that needs an answer is due. Then a commit index can be sent without asking for one.
+    /// True if the peer was sent all entries, so that a Commit message, which needs no answer, is enough.
     /// </summary>
     public bool NeedsOnlyCommit(LogIndex last) => State == ReplicationState.Replicate && !_mustSend && Next > last;
 
@@ -154,13 +156,13 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         _awaitsDisk = false;
         foreach (var (last, bytes) in sent)
         {
-            // The peer's answer may have come before this report.
+            // Skip appends that are outdated, or that the peer acknowledged before this report.
             if (!_isDiskOutdated && last >= Next)
                 Sent(last, bytes, committed);
         }
     }
 
-    /// <summary>False if the answer contains no news.</summary>
+    /// <summary>Handles an accepted append. True if <see cref="Match"/> advanced.</summary>
     public bool Accepted(LogIndex index, LogIndex firstIndex)
     {
         var isNews = index > Match;
@@ -183,7 +185,8 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     }
 
     /// <summary>
-    /// An outdated answer changes nothing. <paramref name="agreement"/> is the last index at which the logs may match.
+    /// Handles a rejected append, unless the answer is outdated. <paramref name="agreement"/> is the last index at
+    /// which the logs may match.
     /// </summary>
     public void Rejected(LogIndex index, LogIndex agreement)
     {
@@ -202,7 +205,9 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         _mustSend = true;
     }
 
-    /// <summary>The peer is alive, so a lost message must not stop replication for ever.</summary>
+    /// <summary>
+    /// Handles a heartbeat response. The peer is alive, so replication resumes even if an append was lost.
+    /// </summary>
     public void HeartbeatAnswered(ulong round, LogIndex commit, LogIndex last)
     {
         CommitKnown = LogIndex.Max(CommitKnown, commit);
@@ -227,8 +232,8 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         Become(ReplicationState.Probe);
         if (delivered)
             Next = LogIndex.Max(index.Next, Next);
-        // Delivered: the peer installs the snapshot first and then reports by itself. Failed: wait for a message from
-        // the peer before trying again.
+        // Pause the probe until the peer sends a message: after a delivery, it answers once it has installed the
+        // snapshot; after a failure, this delays the retry.
         _probeSent = true;
         _mustSend = true;
     }
@@ -260,14 +265,13 @@ public readonly record struct PeerStatus(
     long InflightBytes
 )
 {
-    /// <summary>True if the peer is working, and has answered within the last few ticks.</summary>
+    /// <summary>True if the peer is not sick and has answered within the last few ticks.</summary>
     public bool IsPrompt { get; init; }
 
-    /// <summary>As the peer has reported last.</summary>
+    /// <summary>The health that the peer last reported.</summary>
     public MemberHealth Health { get; init; }
 }
 
-/// <summary>How a leader sends to one peer.</summary>
 public enum ReplicationState
 {
     /// <summary>The last matching entry is not known yet: one message at a time.</summary>

@@ -2,10 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft;
 
-/// <summary>The leader's knowledge of all members, and the progress of their quorums.</summary>
+/// <summary>The leader's <see cref="Progress"/> for all members, and how far a quorum of them has got.</summary>
 internal sealed class ProgressTable(RaftOptions options)
 {
-    // More voters in one set are allowed, but each call then allocates an array.
+    // Quorum calculations use the stack for up to this many voters per set. With more, each call allocates an array.
     private const int VotersOnStack = 32;
 
     private Progress[] _all = [];
@@ -68,7 +68,10 @@ internal sealed class ProgressTable(RaftOptions options)
         return Math.Min(latest, Reached(static progress => progress.RoundAnswered));
     }
 
-    /// <summary>True if the prompt peers of at least this fitness are a quorum, with or without this member.</summary>
+    /// <summary>
+    /// True if the responsive peers whose health is <paramref name="worst"/> or better form a quorum, counting this
+    /// member if <paramref name="withOwnVote"/>.
+    /// </summary>
     public bool CanElect(MemberHealth worst, bool withOwnVote)
     {
         var self = options.Self;
@@ -77,12 +80,12 @@ internal sealed class ProgressTable(RaftOptions options)
     }
 
     /// <summary>
-    /// The best of the other working voters: a prompt one, then a fit one, then by priority, then by its log. Null if
-    /// there is none.
+    /// The best other voter that is alive and not sick, or null. It ranks by recent answers, then health, then
+    /// priority, then log length.
     /// </summary>
     public Progress? Successor(LogIndex committed)
     {
-        // Proposals would wait while a preferred member catches up.
+        // A lagging peer gets at most the default priority, because proposals would wait while it catches up.
         int Priority(Progress peer) =>
             Math.Min(
                 options.PriorityOf(peer.Member),

@@ -9,16 +9,16 @@ namespace KvStore.Raft;
 internal sealed class Candidate(RaftCore core) : IRole
 {
     /// <summary>
-    /// How many more election timeouts a slow candidate waits for votes. Disks that need longer than this for a sync
-    /// are of no use.
+    /// The extra election timeouts that a slow candidate waits for votes. A disk that needs longer for a sync is
+    /// unusable.
     /// </summary>
     private const int SlowVoteTimeouts = 5;
 
     private readonly Dictionary<MemberId, Ballot> _ballots = [];
 
     /// <summary>
-    /// Asks about the next term without entering it. This member counts its own approval at once, because nothing needs
-    /// to be on disk.
+    /// Asks for pre-votes for the next term. This member's own pre-vote counts at once, because nothing needs to be on
+    /// disk.
     /// </summary>
     public void AskForPreVotes()
     {
@@ -27,7 +27,9 @@ internal sealed class Candidate(RaftCore core) : IRole
         Count(core.Self, Ballot.Granted);
     }
 
-    /// <summary>This member counts its own vote only when the vote is on disk (RAFT-4).</summary>
+    /// <summary>
+    /// Asks the other voters for their votes. This member's own vote counts only once it is on disk (RAFT-4).
+    /// </summary>
     public void AskForVotes(bool force)
     {
         _ballots.Clear();
@@ -36,8 +38,8 @@ internal sealed class Candidate(RaftCore core) : IRole
 
     public void Tick()
     {
-        // If this disk is slow, those of the voters may be slow, too. A new term would make the votes worthless that
-        // they are writing.
+        // A candidate with a slow disk waits longer, because the voters' disks may be slow too. A new term would void
+        // the votes that they are still writing.
         var ticksIfSlow = core.Role == RaftRole.Candidate ? SlowVoteTimeouts * core.Options.ElectionTicksMin : 0;
         if (core.TickElectionTimer(ticksIfSlow) && core.MayCampaign)
             core.StartElection(force: false);

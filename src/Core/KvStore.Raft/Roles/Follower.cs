@@ -10,17 +10,19 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     private long _proposalBytes;
     private bool _areProposalsOfTerm;
 
-    // True from a heartbeat that committed nothing until entries are stored.
+    // Lets one append exceed UncommittedBytesMax. Set by a heartbeat that committed nothing, cleared when entries are
+    // stored.
     private bool _mayExceedUncommittedMax;
 
     public int PendingReads => _reads.Count;
 
-    /// <summary>As the last heartbeat said.</summary>
+    /// <summary>The health of the healthiest other voter, from the leader's last heartbeat.</summary>
     public MemberHealth HealthOfOthers { get; private set; }
 
     /// <summary>
-    /// RAFT-20. A backlog and a slow disk end without further entries. Too many uncommitted entries may not:
-    /// a new leader commits nothing before its whole log is stored here.
+    /// True if this follower must refuse appends (RAFT-20). An apply backlog and a slow disk clear by themselves.
+    /// Uncommitted entries may not, because a new leader commits nothing until its whole log is stored here, so that
+    /// limit has an exception.
     /// </summary>
     private bool IsFull =>
         core.TakesNoEntries
@@ -30,7 +32,8 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
 
     public void Tick()
     {
-        // Half a timeout is enough for a fit or preferred member to be first.
+        // Slow and last-resort members wait half a timeout longer, so that a healthy or preferred member campaigns
+        // first.
         var delay = core.Options.ElectionTicksMin / 2;
         var isLastResort = core.Options.PriorityOf(core.Self) == LeaderPriority.LastResort;
         var hasRunOut =
@@ -134,8 +137,8 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
 
     private void OnAppend(in RaftMessage message)
     {
-        // A snapshot is about to replace this log, so nothing is appended. The leader gets an answer when the snapshot
-        // is installed. A full member tells the leader so with its answer to the next heartbeat.
+        // Drop the append if a snapshot is about to replace the log, or if this member is full. The leader learns why
+        // from the answer to the snapshot or to its next heartbeat.
         if (core.Installing is not null || IsFull)
             return;
         var committedTerm = message.Index <= core.Log.Committed ? core.Log.TermAt(message.Index) : null;
@@ -186,7 +189,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     private void Acknowledge(LogIndex index) =>
         core.Send(core.To(core.Leader, RaftMessageKind.AppendResponse) with { Index = index });
 
-    // With the hint, the leader skips all entries whose term cannot be in both logs in one step (raft paper §5.3).
+    // The rejection carries a hint, with which the leader skips whole terms that cannot match (raft paper §5.3).
     private void RejectAppend(in RaftMessage message)
     {
         var hint = core.Log.LastWithTermAtMost(LogIndex.Min(message.Index, core.Log.LastIndex), message.LogTerm);

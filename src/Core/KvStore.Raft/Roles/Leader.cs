@@ -10,13 +10,13 @@ namespace KvStore.Raft;
 internal sealed class Leader(RaftCore core) : IRole
 {
     /// <summary>
-    /// A leader that works accepts this many times the backlog of a follower, so that a burst of large values is not
-    /// refused.
+    /// A leader that is not sick accepts this many times a follower's apply backlog, so that a burst of large values is
+    /// not refused.
     /// </summary>
     private const int BacklogFactor = 4;
 
     /// <summary>
-    /// After so many election timeouts without a break, this member is worse than one that is only slow.
+    /// After being sick for this many election timeouts in a row, a leader hands over even to a slow member.
     /// </summary>
     private const int SickTimeoutsMax = 5;
 
@@ -24,8 +24,8 @@ internal sealed class Leader(RaftCore core) : IRole
     private readonly ReadIndexQueue _reads = new(core.Options);
     private int _heartbeatElapsed;
 
-    // Ticks until a sick leader tries to hand over again. Proposals wait during a transfer, so they need a turn between
-    // two that fail.
+    // Ticks until a sick leader retries a hand-over. A transfer blocks proposals, so they need time between failed
+    // transfers.
     private int _handOverBackoffTicks;
     private long _sickTicks;
 
@@ -36,10 +36,12 @@ internal sealed class Leader(RaftCore core) : IRole
     // change is committed.
     private LogIndex? _leavesAfter;
 
-    /// <summary>The cost of the uncommitted entries.</summary>
     public long UncommittedBytes => core.Role == RaftRole.Leader ? core.Log.UncommittedBytes : 0;
 
-    /// <summary>The last entry that was sent to all peers that follow. The others may be away for long.</summary>
+    /// <summary>
+    /// The last entry that was sent to every peer in state Replicate. Other peers do not count, because they may be
+    /// down for long.
+    /// </summary>
     public LogIndex SentToAll
     {
         get
@@ -148,7 +150,7 @@ internal sealed class Leader(RaftCore core) : IRole
             return ProposeResult.MembershipChangePending;
         if (kind == LogEntryKind.Membership && data.IsEmpty != core.Membership.IsJoint)
             return ProposeResult.InvalidMembershipChange;
-        // One proposal is always accepted, whatever its size; otherwise it could never be made.
+        // With nothing uncommitted, a proposal of any size is accepted; otherwise a large one could never succeed.
         var cost = data.Length + LogEntry.OverheadBytes;
         if (UncommittedBytes > 0 && UncommittedBytes + cost > core.Options.UncommittedBytesMax)
             return ProposeResult.Overloaded;
@@ -227,7 +229,7 @@ internal sealed class Leader(RaftCore core) : IRole
     }
 
     /// <summary>
-    /// A change is applied. If it removes this leader, the leader continues, without its own vote, until a quorum of
+    /// Called when a membership change is applied. A removed leader continues, without its own vote, until a quorum of
     /// the other members knows that the change is committed (R20). Otherwise they might need its vote to elect another
     /// leader.
     /// </summary>
@@ -261,8 +263,8 @@ internal sealed class Leader(RaftCore core) : IRole
     public void OnSnapshotSent(MemberId member, LogIndex index, bool delivered) =>
         _peers.Find(member)?.SnapshotSent(LogIndex.Min(index, core.Log.LastIndex), delivered);
 
-    // RAFT-19. If the others are slow, too, an election would take long and gain nothing, so this member goes on
-    //   leading.
+    // A sick leader transfers its leadership (RAFT-19). If the other voters are slow too, it keeps leading, because an
+    // election would take long and gain nothing.
     private void HandOverIfSick()
     {
         if (_handOverBackoffTicks > 0)
@@ -332,7 +334,7 @@ internal sealed class Leader(RaftCore core) : IRole
         if (_leavesAfter is not { } index || _peers.QuorumCommit() < index)
             return;
         Flush();
-        // The member with the longest log can win an election at once. Safety does not depend on this message.
+        // Ask the member with the longest log to campaign, because it can win at once. Safety does not depend on this.
         (ulong, int) Rank(Progress peer) => (peer.Match.Value, core.Options.PriorityOf(peer.Member));
         Progress? successor = null;
         foreach (var peer in _peers.All)
@@ -401,7 +403,8 @@ internal sealed class Leader(RaftCore core) : IRole
     }
 
     /// <summary>
-    /// False if the peer must answer first. A probe has no entries, because it may be repeated with every heartbeat.
+    /// Requests appends from the log on disk. False if the peer must answer first. Probes get no entries from disk,
+    /// because they may be repeated with every heartbeat.
     /// </summary>
     private bool TrySendFromDisk(Progress peer, in RaftMessage append)
     {
@@ -417,8 +420,8 @@ internal sealed class Leader(RaftCore core) : IRole
         return true;
     }
 
-    // The answer to an empty append shows whether the earlier ones were lost. More entries would only fill the queue of
-    // a slow link.
+    // Sends an empty append, whose answer shows whether earlier appends were lost. More entries would only fill the
+    // queue of a slow link.
     private void AskForAnswer(Progress peer, in RaftMessage append)
     {
         core.Send(append);
@@ -440,7 +443,7 @@ internal sealed class Leader(RaftCore core) : IRole
 
     private void NeedSnapshot(Progress peer)
     {
-        // A peer that does not answer or is sick would only keep a snapshot open.
+        // Send no snapshot to a peer that is silent or sick: the snapshot would only stay open.
         if (!peer.IsWorking)
             return;
         core.Trace(TraceKind.PeerNeedsSnapshot, peer.Member.Value, peer.Next.Value);
