@@ -27,12 +27,14 @@ public sealed class CompactionSweep
     private readonly ByteWriter _keyKey = new();
 
     /// <summary>
-    /// The entries of tombstones at exactly the compacted revision, in revision order. The next compaction handles
-    /// them.
+    /// Tombstones at exactly the compacted revision, in revision order. This sweep keeps them; the next compaction
+    /// removes them.
     /// </summary>
     private List<SupersededQueue.Entry> _kept = [];
 
-    /// <summary>The entries kept by the previous compaction. This one handles them first.</summary>
+    /// <summary>
+    /// The tombstone entries that the previous compaction kept. The current sweep handles them first.
+    /// </summary>
     private List<SupersededQueue.Entry> _keptBefore = [];
     private int _keptBeforeRead;
     private Revision _target;
@@ -92,7 +94,7 @@ public sealed class CompactionSweep
         _trace.Emit(new TraceEvent(TraceKind.CompactionStarted, (ulong)target.Value));
     }
 
-    /// <summary>True if nothing is left to remove for the target.</summary>
+    /// <summary>True if the sweep has nothing left to remove.</summary>
     private bool RemoveSome(int versionsMax)
     {
         for (var i = 0; i < versionsMax; i++)
@@ -176,10 +178,8 @@ public sealed class CompactionSweep
     }
 }
 
-/// <summary>The result of one step of the compaction sweep.</summary>
 public enum SweepProgress
 {
-    /// <summary>There is no unfinished compaction.</summary>
     Idle = 0,
 
     /// <summary>

@@ -4,22 +4,21 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Keeps small stored pairs that are read again and again, because the search in the store is a tenth of such a call.
-/// The pair of a revision never changes, so nothing here becomes wrong; a newer version of the key has another
-/// revision. Any thread, no locks: entries are immutable.
+/// A cache of small key-value pairs that are read often; the store lookup is a tenth of such a read. It needs no
+/// invalidation, because the pair of a revision never changes. Any thread, no locks: entries are immutable.
 /// </summary>
 /// <remarks>
-/// Each revision has one slot. A pair is kept only after two misses in a row in its slot. So reads that are spread over
-/// millions of keys seldom allocate, and seldom push out a pair that is in use.
+/// Each revision maps to one slot. A pair is cached only after two misses in a row in its slot. So reads that are
+/// spread over millions of keys seldom allocate, and seldom evict a pair that is in use.
 /// </remarks>
 internal sealed class FrequentPairs(int slots)
 {
-    /// <summary>For a larger pair, the search is a small part of the call.</summary>
+    /// <summary>Larger pairs are not cached, because the lookup is only a small part of their read.</summary>
     public const int PairBytesMax = 1024;
 
     private Slot[]? _slots;
 
-    /// <summary>Appends the pair if it is kept.</summary>
+    /// <summary>Appends the pair if it is cached.</summary>
     public bool TryCopy(ItemRevision revision, ByteWriter destination)
     {
         if (Volatile.Read(ref SlotOf(revision).Kept) is not { } kept || kept.Revision != revision)
@@ -39,8 +38,7 @@ internal sealed class FrequentPairs(int slots)
         slot.LastMissed = revision;
     }
 
-    // The table is created by the first read, so that a start does not pay for it. If two threads create it, one table
-    // is lost.
+    // The first read allocates the table, to keep startup fast. If two threads race, one table is discarded.
     private ref Slot SlotOf(ItemRevision revision)
     {
         var table = _slots;
@@ -58,7 +56,7 @@ internal sealed class FrequentPairs(int slots)
     {
         public Entry? Kept;
 
-        /// <summary>Only a hint, so threads may overwrite each other.</summary>
+        /// <summary>The last revision that missed this slot. It is only a hint, so races are harmless.</summary>
         public ItemRevision LastMissed;
     }
 

@@ -4,9 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// One read of past events from the <c>R</c> table, for unsynced watchers. If the index can name the wanted changes
-/// cheaply, only these are fetched. Otherwise the table is scanned. The limits count all that is loaded, wanted or not,
-/// because they bound the time of a read.
+/// One read of past events from the revision table (<c>R</c>), for unsynced watchers. If the index can find the wanted
+/// changes cheaply, only these are fetched; otherwise the table is scanned. The limits count unwanted rows too, because
+/// they bound the time of a read.
 /// </summary>
 internal sealed class HistoryReading(
     IndexSlabs slabs,
@@ -23,7 +23,8 @@ internal sealed class HistoryReading(
     private readonly EventBlocks _blocks = new(BlockBytes);
 
     /// <summary>
-    /// The version of each key's last event in this read. The dictionary key is the number of the key's newest version.
+    /// For each key, the version record of its last event in this read. A key is identified by its newest version
+    /// record.
     /// </summary>
     private readonly Dictionary<uint, uint> _reached = [];
 
@@ -87,8 +88,8 @@ internal sealed class HistoryReading(
     }
 
     /// <summary>
-    /// False if the read must end before this revision. The first is read whatever its size; otherwise the reader would
-    /// make no progress.
+    /// Counts a revision against the limits. False if the read must end before it. The first revision is always read,
+    /// so that the reader makes progress.
     /// </summary>
     private bool TryEnter(Revision revision)
     {
@@ -122,7 +123,8 @@ internal sealed class HistoryReading(
     }
 
     /// <summary>
-    /// The live version before an event. For an event at the compacted revision, it is removed already or will be soon.
+    /// The key's live version before an event. Null for an event at the compacted revision, whose predecessor is or
+    /// will soon be removed.
     /// </summary>
     private ItemRevision? PreviousOf(ReadOnlySpan<byte> key, ItemRevision revision)
     {
@@ -136,8 +138,8 @@ internal sealed class HistoryReading(
     }
 
     /// <summary>
-    /// Finds the version of an event. It starts after the key's last event in this read, or else at the newest version
-    /// and goes back. So a key with many changes is searched only once per read, not once per event.
+    /// Finds the version record of an event. It continues after the key's last event in this read, or else walks back
+    /// from the newest version. So each key's chain is searched once per read, not once per event.
     /// </summary>
     private uint RecordAt(uint newest, ItemRevision revision)
     {

@@ -22,7 +22,7 @@ public readonly record struct KeyEvent(
     ItemRevision? Previous
 );
 
-/// <summary>The numbers of <c>mvccpb.Event.EventType</c>.</summary>
+/// <summary>The values match <c>mvccpb.Event.EventType</c>.</summary>
 public enum KeyEventType : byte
 {
     Put = 0,

@@ -24,7 +24,7 @@ public sealed class KvHash
     private readonly bool _anyKept;
     private ItemRevision _next;
 
-    /// <summary>Zero if there is none, and once it is hashed.</summary>
+    /// <summary>The revision that a restore raised the store to. Zero if there is none, or once it is hashed.</summary>
     private Revision _bump;
 
     internal KvHash(MvccView view, IOrderedStore store, Revision revision, Revision bump)
@@ -40,7 +40,6 @@ public sealed class KvHash
     /// <summary>The hash. It is complete when <see cref="Next(int)"/> has returned true.</summary>
     public uint Value { get; private set; }
 
-    /// <summary>The hashed revision.</summary>
     public Revision Revision { get; }
 
     /// <summary>
@@ -51,9 +50,7 @@ public sealed class KvHash
     /// <summary>Hashes a limited number of stored revisions. True when all are hashed.</summary>
     public bool Next(int revisionsMax) => Next(revisionsMax, long.MaxValue);
 
-    /// <summary>
-    /// As <see cref="Next(int)"/>, but also ends with the revision that reaches <paramref name="bytesMax"/>.
-    /// </summary>
+    /// <summary>Like <see cref="Next(int)"/>, but also stops once <paramref name="bytesMax"/> bytes are read.</summary>
     public bool Next(int revisionsMax, long bytesMax)
     {
         using var scan = ScanFrom(_next);
@@ -78,7 +75,9 @@ public sealed class KvHash
         return false;
     }
 
-    /// <summary>The stored pairs that the hash covers from a revision on, each with a hash of its own.</summary>
+    /// <summary>
+    /// Lists the hashed pairs from revision <paramref name="from"/> onwards, each with its own checksum.
+    /// </summary>
     public IEnumerable<(Revision Revision, byte[] Key, uint Hash)> Covered(Revision from)
     {
         if (from > Revision)
@@ -106,9 +105,9 @@ public sealed class KvHash
     }
 
     /// <summary>
-    /// True if etcd's index keeps at least one key at a revision. It keeps keys that are live there, except those that
-    /// this revision itself deleted and put again, because it then finds the tombstone (key_index.go, doCompact). All
-    /// keys checked before the first kept one belong to a single transaction.
+    /// True if etcd's index would keep at least one key when compacting at a revision. etcd keeps the live keys, except
+    /// those that this revision deleted and put again, for which it finds the tombstone (key_index.go, doCompact). So
+    /// the loop skips at most the keys of one transaction.
     /// </summary>
     private static bool KeepsAny(MvccView view, Revision at)
     {

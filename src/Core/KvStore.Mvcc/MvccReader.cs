@@ -17,7 +17,6 @@ public abstract class MvccReader
 
     private protected MvccReader(IndexSlabs slabs) => _slabs = slabs;
 
-    /// <summary>The latest revision that this reader sees.</summary>
     public abstract Revision Current { get; }
 
     /// <summary>The revision of the last compaction; zero if there was none. Lower revisions cannot be read.</summary>
@@ -43,8 +42,8 @@ public abstract class MvccReader
     }
 
     /// <summary>
-    /// The live key at a position among all live keys of the latest revision. The position counts keys, or bytes as
-    /// <see cref="Measure"/> does, from 0 to below their total. The cost is O(log n).
+    /// The live key at a position in key order, at the latest revision, in O(log n). The position starts at 0, and
+    /// counts keys, or bytes as <see cref="Measure"/> does. It must be below their total.
     /// </summary>
     public ReadOnlySpan<byte> KeyAt(long position, bool inBytes) => IndexSelect.KeyAt(_slabs, Root, position, inBytes);
 
@@ -102,8 +101,8 @@ public abstract class MvccReader
     public abstract bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
 
     /// <summary>
-    /// Call this before reading a long list: neighbouring pairs are then found by stepping instead of searching,
-    /// starting with the first.
+    /// Call this before reading many keys. Adjacent pairs are then read with a scan instead of lookups, from the first
+    /// pair on.
     /// </summary>
     public virtual void ExpectList() { }
 
@@ -119,8 +118,8 @@ public abstract class MvccReader
     private protected virtual void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) { }
 
     /// <summary>
-    /// Converts a revision for the index. A read below the compacted revision could reach memory that the sweep has
-    /// freed.
+    /// Converts a revision to the number that index searches take, and asserts that it is readable. A read below the
+    /// compacted revision could reach freed memory.
     /// </summary>
     private protected long MainOf(Revision at)
     {

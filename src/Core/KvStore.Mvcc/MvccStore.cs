@@ -28,13 +28,13 @@ public sealed class MvccStore
     /// <summary>The index of the last applied entry when the store was opened; zero in an empty store.</summary>
     public LogIndex ConsistentIndex { get; }
 
-    /// <summary>The term of the last applied entry when the store was opened.</summary>
+    /// <summary>The term of the entry at <see cref="ConsistentIndex"/>.</summary>
     public Term ConsistentTerm { get; }
 
-    /// <summary>Apply lane only.</summary>
+    /// <summary>The store's only writer. Apply lane only.</summary>
     public MvccWriter Writer { get; }
 
-    /// <summary>Apply lane only.</summary>
+    /// <summary>Removes compacted versions. Apply lane only.</summary>
     public CompactionSweep Sweep { get; }
 
     internal StoreState State => _state;
@@ -67,7 +67,6 @@ public sealed class MvccStore
     public MvccView OpenView() => new(_state.Slabs, _store, _frequent, _state.Versions.Hold());
 }
 
-/// <summary>The limits of the key space, with their units and reasons.</summary>
 public sealed record MvccOptions
 {
     /// <summary>
@@ -78,7 +77,7 @@ public sealed record MvccOptions
     public int EventBlockBytes { get; init; } = 64 * 1024;
 
     /// <summary>
-    /// How many small pairs are kept in memory for repeated reads. Each has at most 1 KiB, so all take up to 18 MiB.
+    /// The size of the cache for often-read pairs. Each pair has at most 1 KiB, so the cache takes up to 18 MiB.
     /// </summary>
     public int FrequentPairsMax { get; init; } = 16_384;
 

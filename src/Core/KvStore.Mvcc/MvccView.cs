@@ -51,8 +51,8 @@ public sealed class MvccView : MvccReader, IDisposable
     }
 
     /// <summary>
-    /// Only the first pair of a view may be a frequent one, so that a list cannot push out many keys that clients read
-    /// one by one.
+    /// Only a view's first read uses the cache of frequent pairs, so that a large range cannot evict keys that clients
+    /// read singly.
     /// </summary>
     public override void CopyKeyValue(in KeyVersion version, ByteWriter destination)
     {
@@ -75,14 +75,13 @@ public sealed class MvccView : MvccReader, IDisposable
     public override void ExpectList() => _reads.ExpectList();
 
     /// <summary>
-    /// Call this before a list waits for its client. The view then holds no buffers, memory tables or files of the
-    /// store.
+    /// Call this before a range waits for its client. The view then pins no buffers, memtables or files of the store.
     /// </summary>
     public void PauseList() => _reads.Pause();
 
     /// <summary>
-    /// From now on, copying a pair that is only on disk fails with <see cref="StorageFailure.NotInMemory"/>, and does
-    /// not wait.
+    /// From now on, reading a pair that is only on disk fails with <see cref="StorageFailure.NotInMemory"/> instead of
+    /// blocking.
     /// </summary>
     public void StayInMemory() => _reads.StayInMemory();
 
@@ -110,12 +109,10 @@ public sealed class MvccView : MvccReader, IDisposable
         return reading.Read(keys, from, to, events);
     }
 
-    /// <summary>
-    /// Starts etcd's hash of the key space at a revision in [Compacted, Current]; zero means the current revision.
-    /// </summary>
-    /// <param name="at">The revision.</param>
+    /// <summary>Starts etcd's hash of the key space.</summary>
+    /// <param name="at">A revision in [Compacted, Current]; zero means the current revision.</param>
     /// <param name="isForMembers">
-    /// Leaves out the record of a bump, which members of earlier releases do not have.
+    /// Leaves out the record of a restore's revision bump, which members of earlier releases lack.
     /// </param>
     public KvHash BeginHash(Revision at, bool isForMembers = false)
     {

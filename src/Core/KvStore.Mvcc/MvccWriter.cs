@@ -13,14 +13,17 @@ namespace KvStore.Mvcc;
 /// </remarks>
 public sealed class MvccWriter : MvccReader
 {
-    /// <summary>The maximum size of a put's two rows without key and value: names, numbers and lengths.</summary>
+    /// <summary>
+    /// The most bytes that a put's two store rows take besides key and value: prefixes, numbers and lengths.
+    /// </summary>
     private const int PutBytesMax = 160;
 
-    /// <summary>The maximum size of a deletion's two rows without the key. They have few numbers.</summary>
+    /// <summary>The most bytes that a deletion's two store rows take besides the key.</summary>
     private const int DeleteBytesMax = 64;
 
     /// <summary>
-    /// The lists of a batch are kept up to this length, about 1 MiB each. Only a large deletion needs more.
+    /// The lists of events and deleted keys are reused up to this capacity, about 1 MiB each. Only a large deletion
+    /// needs more.
     /// </summary>
     private const int KeptEventsMax = 16_384;
 
@@ -82,12 +85,11 @@ public sealed class MvccWriter : MvccReader
         }
     }
 
-    /// <summary>The number of operations since the store was opened.</summary>
     public WriteCounts Counts => _counts;
 
     /// <summary>
-    /// Counts each key that is read or changed, so that a command with a million keys does not look like a store that
-    /// hangs.
+    /// Counts each key that is read or changed as progress, so that a command with a million keys is not mistaken for a
+    /// hang.
     /// </summary>
     public WorkMeter Meter { get; set; } = new();
 
@@ -132,7 +134,9 @@ public sealed class MvccWriter : MvccReader
         _inTxn = true;
     }
 
-    /// <summary>Call this before many changes. A list that doubles would need three times its memory.</summary>
+    /// <summary>
+    /// Reserves room for the events of many changes. Growing the list by doubling would need three times its memory.
+    /// </summary>
     public void ExpectChanges(int count) => _events.EnsureCapacity(_events.Count + count);
 
     public PutOutcome Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, LeaseId lease)
@@ -351,17 +355,16 @@ public sealed record CommittedBatch(Revision Before, Revision After, ReadOnlyMem
 /// <param name="UsedBytes">For all keys and versions that are not compacted.</param>
 /// <param name="AllocatedBytes">Also the space that compactions have freed for later keys.</param>
 /// <param name="LiveKeys">The number of keys that are not deleted.</param>
-/// <param name="KeyBytes">The part of <paramref name="UsedBytes"/> for the bytes of the keys themselves.</param>
+/// <param name="KeyBytes">The part of <paramref name="UsedBytes"/> that holds the keys themselves.</param>
 public readonly record struct IndexMemory(long UsedBytes, long AllocatedBytes, long LiveKeys, long KeyBytes)
 {
-    /// <summary>About the number of versions that a compaction could remove.</summary>
+    /// <summary>Roughly the number of versions that a compaction could remove.</summary>
     public long OldVersions { get; init; }
 }
 
 /// <summary>The result of a put. <see cref="Previous"/> is null if the key did not exist.</summary>
 public readonly record struct PutOutcome(ItemRevision Modified, KeyVersion? Previous);
 
-/// <summary>The result of a transaction: the store's revision after it, and whether it changed something.</summary>
 public readonly record struct TxnResult(Revision Revision, bool Changed);
 
 /// <summary>The number of operations since the store was opened, including replayed entries; for metrics.</summary>

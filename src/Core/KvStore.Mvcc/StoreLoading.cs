@@ -5,12 +5,12 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Reads the <c>k</c> table once at the start and builds the index from it. Old versions that an interrupted sweep did
-/// not remove are added to the queue of superseded versions again, so the sweep continues (M10).
+/// Builds the index from the key table (<c>k</c>) at startup. Old versions that an interrupted sweep did not remove are
+/// queued again, so the sweep continues (M10).
 /// </summary>
 /// <remarks>
-/// AggressiveOptimization compiles the code for each row fully at its first call. The precompiled code (ReadyToRun)
-/// calls the base library for every span and list. .NET would replace it only after half of a million rows are read.
+/// AggressiveOptimization compiles the per-row code fully at its first call. The precompiled code (ReadyToRun) calls
+/// the base library for every span and list, and .NET would replace it only after half of a million rows.
 /// </remarks>
 internal sealed class StoreLoading
 {
@@ -39,7 +39,7 @@ internal sealed class StoreLoading
         Check.That(finished <= scheduled, "the finished compaction is not above the scheduled one");
         ReadKeyTable();
         var root = AddStragglers(_loader.Finish());
-        // The compacted revision existed, even if no version of it is left (M8).
+        // The current revision is at least the compacted one, even if the compaction left no version of it (M8).
         var current = scheduled > _last ? scheduled : _last;
         return new LoadedStore(root, current, scheduled, finished, _retainedBytes, SortSuperseded());
     }
@@ -105,8 +105,8 @@ internal sealed class StoreLoading
     }
 
     /// <summary>
-    /// Adds the rows that came after a longer key of which their key is a prefix (see <see cref="StoreKeys"/>). They
-    /// are rare and are added one by one.
+    /// Inserts the rows that were read out of key order, because their key is a prefix of another key (see
+    /// <see cref="StoreKeys"/>). Such rows are rare.
     /// </summary>
     private IndexRoot AddStragglers(IndexRoot root)
     {
@@ -159,7 +159,7 @@ internal sealed class StoreLoading
     private readonly record struct Straggler(byte[] Key, VersionRecord Record);
 }
 
-/// <summary>The data that the start reads from the store.</summary>
+/// <summary>The state that is read from the store at startup.</summary>
 internal sealed record LoadedStore(
     IndexRoot Root,
     Revision Current,

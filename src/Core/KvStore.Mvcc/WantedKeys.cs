@@ -8,7 +8,7 @@ public sealed class WantedKeys
     private readonly List<(byte[] From, byte[]? To)> _ranges = [];
 
     /// <param name="ranges">
-    /// Each is [From, To), and not empty. A null for To means no upper bound. They may overlap. The list gets sorted.
+    /// Non-empty ranges [From, To), which may overlap; a null To means no upper bound. The list is sorted in place.
     /// </param>
     public WantedKeys(List<(byte[] From, byte[]? To)> ranges)
     {

@@ -3,22 +3,28 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Finds the changes of some keys between two revisions in the index, so that the values of other keys need not be
-/// read. It visits every wanted key, and gives up if they are many or busy: a scan of the history is then cheaper.
-/// Allowed on any thread that holds the version of the root.
+/// Uses the index to find the changes of some keys from a revision on, so that other keys' values need not be read. It
+/// gives up if there are too many keys or changes, because scanning the history is then cheaper. Any thread that holds
+/// the index version.
 /// </summary>
 internal sealed class ChangeSearch
 {
-    /// <summary>A visit of a key costs less than a tenth of reading a revision from the store.</summary>
+    /// <summary>
+    /// Keys to visit per revision that a scan would read. A visit costs less than a tenth of such a read.
+    /// </summary>
     private const int KeysPerRevision = 16;
 
-    /// <summary>A revision may have many changes, so a search of a few keys is worth trying for any history.</summary>
+    /// <summary>
+    /// This many keys may always be visited, however few the revisions, because one revision may have many changes.
+    /// </summary>
     private const int KeysMin = 1 << 10;
 
-    /// <summary>A few milliseconds, for which live events wait.</summary>
+    /// <summary>Visiting this many keys takes a few milliseconds, during which live events wait.</summary>
     private const int KeysMax = 1 << 16;
 
-    /// <summary>Each read searches again, and returns at most a few hundred changes.</summary>
+    /// <summary>
+    /// Collecting more changes is wasteful: each read repeats the search, and returns at most a few hundred.
+    /// </summary>
     private const int ChangesMax = 1 << 12;
 
     private readonly IndexSlabs _slabs;
@@ -37,7 +43,7 @@ internal sealed class ChangeSearch
         Revision from
     )
     {
-        // Which changes of the compacted revision are left depends on the sweep, and only the store knows.
+        // The index cannot tell which changes of the compacted revision the sweep has left; only the store can.
         if (from <= version.Compacted)
             return null;
         var keysMax = Math.Clamp(
@@ -77,7 +83,9 @@ internal sealed class ChangeSearch
         return true;
     }
 
-    /// <summary>Deleted keys count too, until a sweep has removed them.</summary>
+    /// <summary>
+    /// Collects the changes of a leaf's keys, including deleted keys that no sweep has removed yet. False at a limit.
+    /// </summary>
     private bool TryVisit(in Slots leaf, in KeyBounds range)
     {
         var end = range.IsUnbounded ? leaf.Count : leaf.LowerBound(range.End, _slabs.Keys, out _);

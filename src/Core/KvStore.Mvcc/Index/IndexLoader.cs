@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Builds a tree from keys in ascending order, from the leaves up. Leaves are filled once and never split.
-/// <see cref="StoreLoading"/> explains the compiler option.
+/// Bulk-loads a tree from keys in ascending order, from the leaves up, without splits. <see cref="StoreLoading"/>
+/// explains AggressiveOptimization.
 /// </summary>
 internal sealed class IndexLoader
 {
@@ -19,7 +19,6 @@ internal sealed class IndexLoader
 
     public IndexLoader(IndexSlabs slabs) => _slabs = slabs;
 
-    /// <summary>Creates an empty tree: one empty leaf.</summary>
     public static IndexRoot MakeEmpty(IndexSlabs slabs, long batch)
     {
         var node = slabs.Leaves.Take();
@@ -28,8 +27,8 @@ internal sealed class IndexLoader
     }
 
     /// <summary>
-    /// Adds the shortest key that is above <paramref name="below"/> and not above <paramref name="above"/>. Inner nodes
-    /// have their own copies of keys.
+    /// Stores and returns the shortest separator key in (<paramref name="below"/>, <paramref name="above"/>]. Inner
+    /// nodes have their own copies of keys.
     /// </summary>
     public static uint AddSeparator(KeyBytes keys, uint below, uint above)
     {

@@ -56,8 +56,8 @@ internal struct Inner
     }
 
     /// <summary>
-    /// Appends the statistics of the children from a slot on to another node. Call this before copying the slots
-    /// themselves.
+    /// Appends the statistics of the children from slot <paramref name="from"/> onwards to another node. Call this
+    /// before copying the slots.
     /// </summary>
     public readonly void CopyTail(int from, ref Inner destination)
     {

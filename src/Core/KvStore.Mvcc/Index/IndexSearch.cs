@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Searches in a tree. Allowed on any thread that holds the version of the root, and on the Apply lane for its working
-/// tree.
+/// Searches in the index tree. Allowed on any thread that holds the tree's <see cref="IndexVersion"/>, and on the Apply
+/// lane for its unpublished tree.
 /// </summary>
 internal static class IndexSearch
 {
@@ -129,8 +129,8 @@ internal static class IndexSearch
     }
 
     /// <summary>
-    /// Like <see cref="TryResolve"/>, but usually one step is enough: a live version shows that the key has existed
-    /// since its creation.
+    /// True if the key is live at a revision. Unlike <see cref="TryResolve"/>, this usually takes one step: a live
+    /// version shows that the key has existed since its creation.
     /// </summary>
     private static bool IsLiveAt(IndexSlabs slabs, uint newest, long at)
     {

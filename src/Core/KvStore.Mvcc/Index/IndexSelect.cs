@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Finds a live key by its position among all live keys, along one path. Threads: as for <see cref="IndexSearch"/>.
+/// Finds a live key by its position among all live keys, in one descent of the tree. The thread rules of
+/// <see cref="IndexSearch"/> apply.
 /// </summary>
 internal static class IndexSelect
 {

@@ -1,8 +1,8 @@
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Adds up the live keys of a range and their bytes, along the two paths to its bounds. Threads: as for
-/// <see cref="IndexSearch"/>.
+/// Counts the live keys of a range and their bytes, descending only to its two bounds. The thread rules of
+/// <see cref="IndexSearch"/> apply.
 /// </summary>
 internal static class IndexSizes
 {

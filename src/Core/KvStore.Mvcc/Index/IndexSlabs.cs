@@ -15,7 +15,7 @@ internal sealed class IndexSlabs
 
     public long UsedBytes => BytesOf(Leaves.Used, Inners.Used, Records.Used) + Keys.UsedBytes;
 
-    /// <summary>Chunks are never freed, but their space is reused.</summary>
+    /// <summary>The size of all chunks. They are never freed, but their space is reused.</summary>
     public long AllocatedBytes => BytesOf(Leaves.Capacity, Inners.Capacity, Records.Capacity) + Keys.CapacityBytes;
 
     private static long BytesOf(long leaves, long inners, long records) =>
@@ -113,7 +113,7 @@ internal struct VersionRecord
     public long Lease;
     public int Sub;
 
-    /// <summary>The length of the stored pair.</summary>
+    /// <summary>The length of the stored <c>mvccpb.KeyValue</c>.</summary>
     public int StoredBytes;
 
     /// <summary>The previous version of the key; 0 if there is none or it was removed.</summary>

@@ -9,8 +9,8 @@ namespace KvStore.Mvcc;
 /// </summary>
 internal sealed class IndexVersions
 {
-    // Without views, two lists are enough; more are needed only when many views close at once. Large lists come from
-    // large batches and are not kept.
+    // Limits for the pool of empty RetiredLists. Two lists are enough unless many views close at once. Lists that a
+    // large batch has grown are not pooled.
     private const int SpareMax = 8;
     private const int SpareCapacityMax = 4096;
 
@@ -32,7 +32,7 @@ internal sealed class IndexVersions
         _held.Add(_published);
     }
 
-    /// <summary>Apply lane only.</summary>
+    /// <summary>The newest published version. Apply lane only.</summary>
     public IndexVersion Published => _published;
 
     /// <summary>The oldest version that a view may still read, according to the last <see cref="Reclaim"/>.</summary>
@@ -68,7 +68,6 @@ internal sealed class IndexVersions
         Reclaim();
     }
 
-    /// <summary>Frees the memory of versions that are no longer held.</summary>
     public void Reclaim()
     {
         IndexVersion? older = null;
@@ -123,7 +122,9 @@ internal sealed class IndexVersion
 
     public Revision Compacted { get; }
 
-    /// <summary>Items that newer versions no longer use, but this or an older version may. Apply lane only.</summary>
+    /// <summary>
+    /// Nodes, records and keys that newer versions no longer use, but this or an older version may. Apply lane only.
+    /// </summary>
     public RetiredList Retired { get; }
 
     /// <summary>For the published version: true if a view holds it.</summary>
@@ -151,7 +152,7 @@ internal sealed class IndexVersion
         return false;
     }
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Gives up one hold on this version. Any thread.</summary>
     public void Release() =>
         Check.That(Interlocked.Decrement(ref _holders) >= 0, "a version is released as often as it is held");
 }

@@ -25,8 +25,8 @@ internal sealed class KeyBytes
     private const int ExactUnitsMax = 64;
 
     /// <summary>
-    /// A quarter of a chunk. A larger limit would waste space at the ends of chunks; a smaller one would need too many
-    /// arrays for large keys.
+    /// A key larger than this, a quarter of a chunk, gets its own array. A higher limit would waste space at the ends
+    /// of chunks; a lower one would need too many arrays.
     /// </summary>
     private const int SharedUnitsMax = ChunkUnits / 4;
 
@@ -132,13 +132,13 @@ internal sealed class KeyBytes
         }
 
         _open = AddChunk(ChunkUnits);
-        // Reference 0 means "no key".
+        // Skip the first unit of chunk 0, because reference 0 means "no key".
         _openUnit = _open == 0 ? 1 : 0;
     }
 
     private uint AddChunk(int units)
     {
-        // A key with its own array starts at unit 0. In chunk 0 this would be reference 0.
+        // A key with its own array must not get chunk 0: its reference would be 0, which means "no key".
         if (_chunkCount == 0 && units != ChunkUnits)
             OpenChunk();
         if (!_freeChunks.TryPop(out var chunk))

@@ -1,8 +1,8 @@
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Items that a tree no longer uses, each with the first batch in which a reader may have seen it (0: unknown, so any
-/// batch).
+/// Nodes, records and keys that the tree no longer uses, and that wait to be freed. Each has the first batch whose
+/// readers may see it (0: any batch).
 /// </summary>
 internal sealed class RetiredList
 {
@@ -28,7 +28,6 @@ internal sealed class RetiredList
 
     public void AddKey(uint reference) => Add(new Retired(Kind.Key, reference, 0));
 
-    /// <summary>Moves all items to another list.</summary>
     public void MoveTo(RetiredList destination)
     {
         if (destination.Count == 0)

@@ -17,7 +17,8 @@ namespace KvStore.Mvcc;
 internal struct Slots
 {
     /// <summary>
-    /// Found by measuring: 16 makes the tree deeper, and 64 doubles the size of every copied node without faster reads.
+    /// Slots per node, found by measuring: 16 makes the tree deeper, and 64 doubles the size of every copied node
+    /// without faster reads.
     /// </summary>
     public const int Capacity = 32;
 
@@ -127,8 +128,8 @@ internal struct Slots
     }
 
     /// <summary>
-    /// Appends the slots from <paramref name="from"/> on to another node. The caller must call <see cref="Refresh"/> on
-    /// that node.
+    /// Appends the slots from <paramref name="from"/> onwards to another node. The caller must then call
+    /// <see cref="Refresh"/> on that node.
     /// </summary>
     public readonly void CopyTail(int from, ref Slots destination)
     {
@@ -141,7 +142,7 @@ internal struct Slots
         destination.Count += (short)copied;
     }
 
-    /// <summary>Recomputes the common prefix of the keys and their numbers.</summary>
+    /// <summary>Recomputes <see cref="Skip"/> and <see cref="Prefixes"/> from the keys.</summary>
     public void Refresh(KeyBytes bytes) => SetPrefixes(SharedLength(bytes), bytes);
 
     public static ulong PrefixOf(ReadOnlySpan<byte> key, int skip)

@@ -45,8 +45,8 @@ public static class KeyValueWire
         + SizeOfNumber(record.Lease);
 
     /// <summary>
-    /// The length of a version's key plus that of its value; zero for a tombstone. It is the reverse of
-    /// <see cref="SizeOf"/>, so no value is read. Unlike the stored size, it does not grow with the revision.
+    /// The length of a version's key plus its value; zero for a tombstone. It is derived from the stored size by
+    /// inverting <see cref="SizeOf"/>, so no value is read. Unlike the stored size, it does not grow with the revision.
     /// </summary>
     internal static int LiveBytes(int keyBytes, in VersionRecord record)
     {

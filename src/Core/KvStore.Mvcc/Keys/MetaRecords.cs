@@ -5,9 +5,9 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The records of the <c>m</c> table that this project reads at the start. Numbers are 8 bytes big-endian.
-/// <c>m</c>consistent: index and term of the last applied entry · <c>m</c>scheduled, <c>m</c>finished: revisions of
-/// compactions · <c>m</c>bump: the revision that a restore raised the store to.
+/// The records of the meta table (prefix <c>m</c>) that Mvcc reads at startup. Numbers are 8 bytes big-endian.
+/// <c>mconsistent</c>: index and term of the last applied entry. <c>mscheduled</c>, <c>mfinished</c>: revisions of
+/// compactions. <c>mbump</c>: the revision that a restore raised the store to.
 /// </summary>
 public static class MetaRecords
 {

@@ -15,12 +15,13 @@ namespace KvStore.Mvcc;
 internal struct RevisionReads(IOrderedStore store) : IDisposable
 {
     /// <summary>
-    /// Number of reads in a row, each close to the previous one, before a scan is opened. Opening one costs as much as
-    /// about ten searches.
+    /// A scan is opened after this many reads in a row of adjacent revisions. Opening it costs about ten lookups.
     /// </summary>
     private const int NearBeforeScan = 8;
 
-    /// <summary>Maximum number of steps, each a tenth of a search, before a new search is cheaper.</summary>
+    /// <summary>
+    /// A scan advances at most this many rows to reach a pair. Beyond that a lookup, which costs ten steps, is cheaper.
+    /// </summary>
     private const int StepsMax = 8;
 
     private static readonly byte[] _afterRevisions = [StoreKeys.RevisionTable + 1];
@@ -67,7 +68,9 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
         return store.TryGet(key, destination);
     }
 
-    /// <summary>Closes the scan. If the next pair is close to the last one, another is opened at once.</summary>
+    /// <summary>
+    /// Closes the store scan. The next read reopens it at once if its revision is adjacent to the last one read.
+    /// </summary>
     public void Pause()
     {
         _scan?.Dispose();

@@ -4,8 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The keys of this project's two tables. <c>R</c> main(8) sub(8) → the pair in its wire form. <c>k</c> key main(8)
-/// sub(8) → <see cref="KeyTableRow"/>. Numbers are big-endian, so that the bytes sort in revision order.
+/// Encodes the keys of Mvcc's two tables. Revision table: <c>R</c> main(8) sub(8) → the encoded pair. Key table:
+/// <c>k</c> key main(8) sub(8) → <see cref="KeyTableRow"/>. Numbers are big-endian, so that they sort in revision
+/// order.
 /// </summary>
 /// <remarks>
 /// The <c>k</c> table is almost in key order. Rows of two keys may be mixed if one key is a prefix of the other;
@@ -14,9 +15,9 @@ namespace KvStore.Mvcc;
 internal static class StoreKeys
 {
     /// <summary>
-    /// This table comes before all other tables. New revisions are the highest ones, and each batch also writes rows
-    /// after this table. So the key range of new files never covers old values, and the store can merge them without
-    /// rewriting old values (ADR 0002).
+    /// The revision table sorts before all other tables. Each batch writes the highest revisions and rows of later
+    /// tables. So the key range of a new store file never covers old values, and merging files does not rewrite them
+    /// (ADR 0002).
     /// </summary>
     public const byte RevisionTable = (byte)'R';
 
@@ -67,8 +68,8 @@ internal static class StoreKeys
 }
 
 /// <summary>
-/// A row of the <c>k</c> table: all data of a version that the start needs. Four varints: created revision, version (0
-/// = tombstone), lease, length of the stored pair.
+/// A row of the key table (<c>k</c>): what startup needs to index one version. Four varints: created revision, version
+/// (0 = tombstone), lease, length of the stored pair.
 /// </summary>
 internal static class KeyTableRow
 {

@@ -15,7 +15,7 @@ public static class StoredRevisions
     /// </summary>
     public static readonly Revision RevisionMax = new(long.MaxValue / 2);
 
-    /// <summary>The start of the keys of all revisions.</summary>
+    /// <summary>The prefix of the revision table's keys.</summary>
     public static ReadOnlySpan<byte> Prefix => [StoreKeys.RevisionTable];
 
     /// <exception cref="StorageException">
@@ -39,7 +39,7 @@ public static class StoredRevisions
 
     public static bool IsPair(ReadOnlySpan<byte> storeKey) => storeKey[0] == StoreKeys.RevisionTable;
 
-    /// <summary>The revision, if this is the row that a compaction writes.</summary>
+    /// <summary>The compacted revision, if this row is the record of a scheduled compaction; otherwise null.</summary>
     public static Revision? CompactionOf(ReadOnlySpan<byte> storeKey, ReadOnlySpan<byte> value) =>
         storeKey.SequenceEqual(MetaRecords.ScheduledKey)
             ? new Revision(System.Buffers.Binary.BinaryPrimitives.ReadInt64BigEndian(value))
@@ -71,19 +71,19 @@ public static class StoredRevisions
             MetaRecords.PutRevision(batch, MetaRecords.FinishedKey, finished);
     }
 
-    /// <summary>The revision of <see cref="PutBump"/>; zero if there is none.</summary>
+    /// <summary>The revision that a restore raised the store to (<see cref="PutBump"/>), or zero.</summary>
     public static Revision ReadBump(IOrderedStore store) => MetaRecords.ReadRevision(store, MetaRecords.BumpKey);
 
     /// <summary>
-    /// Notes the revision that a restore has raised the store to. etcd's file has an empty record there, which only the
-    /// next bump removes. It means nothing, but it is part of etcd's hash.
+    /// Records the revision that a restore has raised the store to. etcd's file has an empty record at that revision
+    /// until the next bump. That record holds no data, but is part of etcd's hash.
     /// </summary>
     public static void PutBump(StoreBatch batch, Revision raisedTo) =>
         MetaRecords.PutRevision(batch, MetaRecords.BumpKey, raisedTo);
 
     /// <summary>
-    /// Adds a revision from another source. The pair is stored unchanged, so that hashes stay equal. Returns the reason
-    /// if the revision is invalid; otherwise null and the lease of the pair.
+    /// Imports a revision from another store. The pair is stored unchanged, so that hashes stay equal. Returns the
+    /// reason if the revision is invalid; otherwise null and the lease of the pair.
     /// </summary>
     public static string? TryPut(
         StoreBatch batch,
@@ -108,9 +108,9 @@ public static class StoredRevisions
     }
 
     /// <summary>
-    /// Compares the pairs of a store with the rows of its keys, in any order. Each pair gives a number, and its
-    /// matching row gives the same number with the opposite sign. So the sum over the whole store is zero. Other
-    /// records give zero and no revision. False if a pair or a row cannot be read.
+    /// Checks that the revision table and the key table agree, one row at a time in any order. A pair and its key row
+    /// give the same checksum with opposite signs, so a consistent store sums to zero. Other records give zero and no
+    /// revision. False if the row cannot be read.
     /// </summary>
     public static bool TryBalance(
         ReadOnlySpan<byte> storeKey,
