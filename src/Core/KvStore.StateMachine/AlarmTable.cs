@@ -33,7 +33,7 @@ public sealed class AlarmTable
 
     public bool HasCorrupt { get; }
 
-    /// <summary>True if a CORRUPT alarm names the member.</summary>
+    /// <summary>True if a CORRUPT alarm was raised for this member.</summary>
     public static bool Names(IReadOnlyList<Alarm> alarms, MemberId member)
     {
         for (var i = 0; i < alarms.Count; i++)
@@ -46,8 +46,8 @@ public sealed class AlarmTable
     }
 
     /// <summary>
-    /// True if the member's data may be wrong. Either a CORRUPT alarm names it, or the only such alarm names no member,
-    /// because members differed and no majority agreed.
+    /// True if the member's data may be wrong: it has a CORRUPT alarm, or the only CORRUPT alarm has no member, because
+    /// members differed and no majority agreed.
     /// </summary>
     public static bool Suspects(IReadOnlyList<Alarm> alarms, MemberId member) =>
         Names(alarms, member)

@@ -75,10 +75,11 @@ public sealed class Applier
     /// <summary>Users and roles, including changes in the current batch.</summary>
     public AuthTable Auth => _auth.Table;
 
-    /// <summary>The last marks since the store was opened, the oldest first.</summary>
+    /// <summary>
+    /// The latest states captured for comparing members, oldest first. Empty after the store is opened.
+    /// </summary>
     public ImmutableArray<StateMark> Marks { get; private set; } = [];
 
-    /// <summary>The number of operations since the store was opened.</summary>
     public ApplyCounts Counts => new(_writer.Counts, _txns.Reads, _txns.Compound, _leasesGranted, _leasesRevoked);
 
     /// <summary>The size of the current batch in bytes. The caller must commit before it grows too large.</summary>
@@ -88,7 +89,8 @@ public sealed class Applier
     public CommandKind LastCommand { get; private set; }
 
     /// <summary>
-    /// Whether the last transaction that ran, and each nested one, succeeded; depth first. Valid until the next entry.
+    /// Whether the comparisons succeeded, for the last transaction and each nested one, depth first. Valid until the
+    /// next entry.
     /// </summary>
     public ReadOnlySpan<bool> LastBranches => _txns.LastBranches;
 
@@ -136,7 +138,7 @@ public sealed class Applier
 
         _response.Begin(command.Request);
         var sweep = Revision.Zero;
-        // Alarms apply to every caller. While an alarm is active, the caller's permissions are still checked (#22386).
+        // Alarms refuse every caller. A command that no alarm refuses still gets its permission check (etcd #22386).
         var error = Alarms.Refusal(command)
             ?? _auth.Refusal(command, Leases)
             ?? Dispatch(command, entry.Index, now, ref sweep);
@@ -249,8 +251,8 @@ public sealed class Applier
             return new Reply { Error = EtcdErrors.MalformedRequest };
         _response.Body.Clear();
         var error = _cluster.ApplyMembership(change, _response.Body);
-        // With --force-new-cluster, the operator has chosen whose data is right. The alarm would keep new members from
-        // getting it (C15).
+        // With --force-new-cluster, the operator has chosen whose data is right. Clear the CORRUPT alarm that has no
+        // member; it would keep new members from getting that data (C15).
         if (error is null && change.Forced)
             _alarms.Clear(new Alarm(AlarmKind.Corrupt, MemberId.None));
         // The Cluster service has revision 0 in its response headers.
@@ -273,13 +275,12 @@ public readonly record struct AppliedState(LogIndex Index, Term Term);
 public sealed record ApplierOptions
 {
     /// <summary>
-    /// True if this member proposed the request and its caller still waits. Otherwise the results of reads within
-    /// transactions and <c>prev_kv</c> are not collected. Collecting them is two thirds of the work for a transaction
-    /// that reads.
+    /// True if this member proposed the request and its caller still waits. Otherwise range results in transactions and
+    /// <c>prev_kv</c> are skipped, which saves two thirds of the work of a transaction that reads.
     /// </summary>
     public Func<RequestId, bool> IsAwaitedHere { get; init; } = request => !request.IsNone;
 
-    /// <summary>The limit for all responses, from applied commands and from reads.</summary>
+    /// <summary>The default size limit in bytes for responses to applied commands and to reads.</summary>
     public const int ResponseBytesDefault = RequestSizes.AnswerBytesMax;
 
     /// <summary>
@@ -289,13 +290,14 @@ public sealed record ApplierOptions
     /// </summary>
     public int ResponseBytesMax { get; init; } = ResponseBytesDefault;
 
-    /// <summary>The number of bytes that the member has memory for now, for the response to a waiting call.</summary>
+    /// <summary>Returns how many bytes of memory the member can spare now for the response to a request.</summary>
     public Func<RequestId, long> ResponseBytesFree { get; init; } = static _ => long.MaxValue;
 
     public LessorOptions Leases { get; init; } = new();
 
     /// <summary>
-    /// Receives the tokens that the log assigns. All state machines of a member share it, one after the other.
+    /// Receives the auth tokens that applied Authenticate commands assign. It outlives this applier when the store is
+    /// replaced.
     /// </summary>
     public ITokenAssignments Tokens { get; init; } = NoTokens.Instance;
 }

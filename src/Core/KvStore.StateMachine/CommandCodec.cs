@@ -16,18 +16,15 @@ public readonly ref struct CommandFields
     public ReadOnlySpan<byte> Caller { get; init; }
 
     /// <summary>
-    /// When the leader put it into its log, in microseconds since 1970; zero if it did not say. Applying never depends
-    /// on it.
+    /// When the leader appended the command, in microseconds since 1970; zero if unknown. Applying never depends on it.
     /// </summary>
     public long Micros { get; init; }
 
     /// <summary>The field number of the operation. A number that this version does not know is kept.</summary>
     public CommandKind Kind { get; init; }
 
-    /// <summary>The encoded request.</summary>
     public ReadOnlySpan<byte> Operation { get; init; }
 
-    /// <summary>True if this version can apply a command of this kind.</summary>
     public bool IsKnown => Enum.IsDefined(Kind) && Kind != CommandKind.None;
 
     public static bool TryRead(ReadOnlySpan<byte> encoded, out CommandFields command)

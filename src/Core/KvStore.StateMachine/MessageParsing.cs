@@ -4,7 +4,6 @@ namespace KvStore.StateMachine;
 
 internal static class MessageParsing
 {
-    /// <summary>False if the bytes are not a valid message of this type.</summary>
     public static bool TryParse<T>(this MessageParser<T> parser, ReadOnlySpan<byte> encoded, out T message)
         where T : class, IMessage<T>
     {

@@ -10,7 +10,6 @@ public readonly record struct Quota
     /// <summary>2 GiB: etcd's default.</summary>
     public const long DefaultBytes = 2L * 1024 * 1024 * 1024;
 
-    /// <summary>The space that a LeaseGrant needs.</summary>
     public const long LeaseGrantCostBytes = 64;
 
     private const long PutOverheadBytes = 256;
@@ -20,7 +19,7 @@ public readonly record struct Quota
     private Quota(long limitBytes) => _limitBytes = limitBytes;
 
     /// <summary>
-    /// Reads --quota-backend-bytes. Zero means the default. A negative number disables the quota and is published
+    /// Reads --quota-backend-bytes. Zero means the default. A negative number disables the quota and is reported
     /// unchanged.
     /// </summary>
     public static Quota Of(long configuredBytes) => new(configuredBytes == 0 ? DefaultBytes : configuredBytes);
@@ -30,8 +29,8 @@ public readonly record struct Quota
     public long LimitBytes => _limitBytes;
 
     /// <summary>
-    /// True if a request with this cost still fits; a request without cost always does. <paramref name="usedBytes"/> is
-    /// the published size of the database.
+    /// True if a request of this cost still fits the quota; a cost of zero always does. <paramref name="usedBytes"/> is
+    /// the reported database size.
     /// </summary>
     public bool Allows(long usedBytes, long costBytes) =>
         IsOff || costBytes == 0 || usedBytes + costBytes < _limitBytes;

@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The state beside the keys at an entry that asked for it. All members mark the same entry, so they can be compared
-/// under load. Marks are only in memory. Immutable.
+/// The state other than the keys, captured at a log entry that asks for it. All members capture it at the same entry,
+/// so they can be compared under load. Only in memory. Immutable.
 /// </summary>
 public sealed record StateMark(
     ulong Id,
@@ -18,13 +18,15 @@ public sealed record StateMark(
     IReadOnlyList<(LeaseId Id, long TtlSeconds)> Leases
 )
 {
-    /// <summary>Each member of a large cluster may ask at the same time.</summary>
+    /// <summary>
+    /// This many marks are kept, because each member of a large cluster may request a comparison at the same time.
+    /// </summary>
     private const int KeptMax = 8;
 
-    /// <summary>Only the leases are copied. The earlier marks together may take 8 MB for them.</summary>
+    /// <summary>Limits the leases in all earlier marks to 8 MB. Leases are the only state that a mark copies.</summary>
     private const int EarlierLeasesMax = 500_000;
 
-    /// <summary>The marks to keep: the last of the earlier ones, and then this one.</summary>
+    /// <summary>Appends this mark to the earlier marks, dropping the oldest ones to stay within the limits.</summary>
     internal ImmutableArray<StateMark> After(ImmutableArray<StateMark> earlier)
     {
         while (earlier.Length >= KeptMax || earlier.Sum(static mark => mark.Leases.Count) > EarlierLeasesMax)

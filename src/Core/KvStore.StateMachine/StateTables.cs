@@ -5,46 +5,48 @@ using KvStore.Protocol.Auth;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Records that have the same bytes in the store and in etcd's file, so snapshots copy them. In the store, their keys
-/// have an additional prefix.
+/// The key prefixes of records whose bytes are the same in the store and in etcd's file, so that snapshots can copy
+/// them. etcd's keys lack these prefixes.
 /// </summary>
 public static class StateTables
 {
-    /// <summary>Followed by the lease (8 bytes big-endian). The value is a <c>leasepb.Lease</c>.</summary>
+    /// <summary>
+    /// The key continues with the lease id (8 bytes big-endian). The value is a <c>leasepb.Lease</c>.
+    /// </summary>
     public static ReadOnlySpan<byte> Leases => "l"u8;
 
-    /// <summary>Followed by the user's name. The value is an <c>authpb.User</c>.</summary>
+    /// <summary>The key continues with the user's name. The value is an <c>authpb.User</c>.</summary>
     public static ReadOnlySpan<byte> Users => "au"u8;
 
-    /// <summary>Followed by the role's name. The value is an <c>authpb.Role</c>.</summary>
+    /// <summary>The key continues with the role's name. The value is an <c>authpb.Role</c>.</summary>
     public static ReadOnlySpan<byte> Roles => "ar"u8;
 
     /// <summary>The complete key. The value is: enabled (one byte), revision (8 bytes big-endian).</summary>
     public static ReadOnlySpan<byte> AuthState => "as"u8;
 
     /// <summary>
-    /// Followed by the prefix. The value is a <c>kvstore.limits.Limit</c>. These records are in the auth table on
-    /// purpose: releases without limits refuse a store with unknown records there. They would ignore a new table, and
-    /// accept writes that others refuse.
+    /// The key continues with the limited prefix. The value is a <c>kvstore.limits.Limit</c>. These records are in the
+    /// auth table so that releases without limits refuse the store. They would ignore a new table, and accept writes
+    /// that other members refuse.
     /// </summary>
     public static ReadOnlySpan<byte> Limits => "aq"u8;
 
     /// <summary>
-    /// Followed by the lease, without a value: see <see cref="PutOrphan"/>. etcd's file has no such records.
+    /// The key continues with the id of a missing lease (<see cref="PutOrphan"/>), and has no value. etcd's file has no
+    /// such records.
     /// </summary>
     public static ReadOnlySpan<byte> Orphans => "o"u8;
 
     /// <summary>
-    /// Records a lease that is set in imported keys but was not imported itself. If it is granted later, it gets these
+    /// Records a lease that imported keys refer to, but that was not imported. If it is granted later, it gets these
     /// keys.
     /// </summary>
     public static void PutOrphan(StoreBatch batch, LeaseId lease) => LeaseRecords.PutOrphan(batch, lease);
 
-    /// <summary>The target version of a downgrade; empty if there is none.</summary>
     public static string DowngradeTarget(IOrderedStore store) => ClusterRecords.LoadDowngrade(store);
 
     /// <summary>
-    /// Reads leases, users, roles, alarms and the cluster's records like a start. Returns false or throws if a start
+    /// Reads leases, users, roles, alarms and the cluster's records as startup does. Returns false or throws if startup
     /// would fail.
     /// </summary>
     public static bool AreReadable(IOrderedStore store)

@@ -6,7 +6,6 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine;
 
-/// <summary>Raises, clears and lists alarms.</summary>
 internal sealed class AlarmApplier
 {
     private readonly MvccWriter _writer;
@@ -20,7 +19,7 @@ internal sealed class AlarmApplier
     public AlarmTable Table { get; private set; }
 
     /// <summary>
-    /// The members whose last alarm was raised because of their memory. Only for the log, and not stored.
+    /// The members whose last alarm was raised for lack of memory. Used only for logging, and not stored.
     /// </summary>
     public ImmutableHashSet<MemberId> OutOfMemory { get; private set; } = [];
 
@@ -47,7 +46,7 @@ internal sealed class AlarmApplier
         }
     }
 
-    /// <summary>False if the alarm was not active.</summary>
+    /// <summary>Clears an alarm. False if it was not active.</summary>
     public bool Clear(Alarm alarm)
     {
         if (!Table.Contains(alarm))

@@ -39,8 +39,8 @@ internal sealed class AuthApplier
         kind is >= CommandKind.AuthEnable and <= CommandKind.RoleRevokePermission;
 
     /// <summary>
-    /// The reason why the caller must not run this command, or null if it may. Also null for commands that are checked
-    /// elsewhere (CommandKind.LeaseGrant).
+    /// Checks the caller's permission for a command; null if it may run. Commands that are checked elsewhere, such as
+    /// LeaseGrant, also give null.
     /// </summary>
     public EtcdError? Refusal(in CommandFields command, Lessor leases)
     {
@@ -107,8 +107,8 @@ internal sealed class AuthApplier
     }
 
     /// <summary>
-    /// A later revision means that the users have changed since the comparison. An old password must not come back
-    /// then.
+    /// Sets the auth revision and password hashes that members are to share. Skipped if the revision is already higher:
+    /// users changed after the members were compared, and an old password must not return.
     /// </summary>
     public void Align(AuthAlignment alignment)
     {
@@ -146,8 +146,8 @@ internal sealed class AuthApplier
     }
 
     /// <summary>
-    /// The password was checked before the proposal, and the state may have changed since then. So the member that
-    /// proposed the command checks again when it is applied. The log index makes the token unique.
+    /// Assigns a token, made unique by the log index. The password was checked before the proposal. The auth state may
+    /// have changed since, so the proposing member checks again after the apply.
     /// </summary>
     private EtcdError? Authenticate(TokenGrant grant, LogIndex index, ByteWriter body)
     {
@@ -200,7 +200,8 @@ internal sealed class AuthApplier
     }
 
     /// <summary>
-    /// The root role needs no record. Granting a role that the user already has changes nothing, not even the revision.
+    /// The root role can be granted without being created first. Granting a role that the user already has changes
+    /// nothing, not even the revision.
     /// </summary>
     private EtcdError? GrantRole(AuthUserGrantRoleRequest request)
     {

@@ -41,7 +41,7 @@ internal sealed class ClusterApplier
             return error;
         ClusterRecords.PutChanges(_writer.Batch, State.Members, changed);
         State = State with { Members = changed };
-        // --force-new-cluster begins another history.
+        // --force-new-cluster starts a new history, so clear the history ID. The next leader proposes a new one.
         if (change.Forced)
             SetHistory(0);
 
@@ -69,7 +69,6 @@ internal sealed class ClusterApplier
         State = State with { Members = settled };
     }
 
-    /// <summary>Applies commands about the cluster version and downgrades.</summary>
     public EtcdError? Apply(in CommandFields command)
     {
         switch (command.Kind)

@@ -5,25 +5,26 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The response to the command that is being applied. It may contain any number of stored pairs, but the command is in
-/// the log and must not fail. So a response that exceeds its limit or the member's memory is dropped, and the command
-/// goes on without it. Writing a response only reads the state, so it can be given up at any point. Apply lane
-/// only.
+/// The response to the command that is being applied. It may be of any size, but a command in the log must not fail. So
+/// a response that exceeds its limit or the member's memory is dropped, and the command still takes effect. This
+/// is safe at any point, because writing a response changes no state. Apply lane only.
 /// </summary>
 internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
 {
     private const int InitialBytes = 4096;
 
     /// <summary>
-    /// A buffer is reused up to this size. A larger one goes to its reply, because a copy would double the memory.
+    /// The buffer is reused up to this size. A larger buffer is handed to the reply, because a copy would double the
+    /// memory.
     /// </summary>
     private const int KeptBytesMax = 1024 * 1024;
 
-    /// <summary>More than the tags, lengths and numbers around the response of one operation.</summary>
+    /// <summary>An upper bound for the tags, lengths and numbers around one operation's response.</summary>
     private const int FrameBytesMax = 64;
 
     /// <summary>
-    /// A response of this size needs no free memory: like a small read, it fits into the buffer of its connection.
+    /// A response up to this size is allowed even without free memory: like a small read, it fits its connection's
+    /// buffer.
     /// </summary>
     private const int SmallBytes = 32 * 1024;
 
@@ -31,10 +32,12 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
     private bool _isWanted;
     private int? _bytesMax;
 
-    // The replies of the current batch, which the member does not count before the commit.
+    // The size of the current batch's replies. The member's memory accounting sees them only after the commit.
     private long _batchBytes;
 
-    /// <summary>For responses without stored pairs, which are never dropped.</summary>
+    /// <summary>
+    /// The response buffer. Write to it directly only for responses without key-value pairs, which are never dropped.
+    /// </summary>
     public ByteWriter Body { get; private set; } = new(InitialBytes);
 
     public bool IsDropped { get; private set; }
@@ -53,7 +56,8 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
     }
 
     /// <summary>
-    /// The body, with room for a few small fields. Null if no call waits, or if the response was dropped.
+    /// Returns the response buffer, with room for a few small fields. Null if no caller waits, or if the response was
+    /// dropped.
     /// </summary>
     public ByteWriter? Next()
     {
@@ -93,7 +97,7 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
     }
 
     /// <summary>
-    /// Null unless the response was dropped. Only a command that changed nothing may be reported as refused (R16).
+    /// The error for a dropped response, or null. Only a command that changed nothing may be reported as refused (R16).
     /// </summary>
     public EtcdError? ErrorAfter(in TxnResult applied)
     {

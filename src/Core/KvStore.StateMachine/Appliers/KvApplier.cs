@@ -5,8 +5,8 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Checks, applies and answers puts and deletes. Checks come first (M4). Only this class updates the keys that are
-/// attached to a lease.
+/// Validates and applies puts and deletes, and writes their responses. All checks precede the first write (M4). Only
+/// this class updates the keys that are attached to a lease.
 /// </summary>
 internal sealed class KvApplier
 {
@@ -28,7 +28,6 @@ internal sealed class KvApplier
         _response = response;
     }
 
-    /// <summary>Applies a Put outside of a transaction.</summary>
     public EtcdError? ApplyPut(in PutFields put)
     {
         if ((CheckPut(put) ?? _limits.Refusal(put)) is { } error)
@@ -40,7 +39,6 @@ internal sealed class KvApplier
         return _response.ErrorAfter(applied);
     }
 
-    /// <summary>Applies a DeleteRange outside of a transaction.</summary>
     public EtcdError? ApplyDeleteRange(in DeleteRangeFields delete)
     {
         if (RequestValidator.Check(delete) is { } error)
@@ -82,7 +80,6 @@ internal sealed class KvApplier
         return MvccWriter.BytesOfPut(put.Key.Length, valueBytes);
     }
 
-    /// <summary>Applies a checked put in the current transaction.</summary>
     public PutOutcome Put(in PutFields put)
     {
         var value = put.Value;

@@ -11,7 +11,7 @@ namespace KvStore.StateMachine;
 /// </summary>
 internal sealed class LeaseApplier
 {
-    /// <summary>The list of a lease's keys is kept up to this length, which is 256 KiB.</summary>
+    /// <summary>The list for a revoked lease's keys is reused up to this capacity, which is 256 KiB.</summary>
     private const int KeptKeysMax = 16_384;
 
     private readonly MvccWriter _writer;
@@ -87,7 +87,7 @@ internal sealed class LeaseApplier
         return bytes;
     }
 
-    /// <summary>Skips leases that no longer exist.</summary>
+    /// <summary>Records the remaining TTLs of a checkpoint. Leases that no longer exist are skipped.</summary>
     public EtcdError? ApplyCheckpoint(ReadOnlySpan<byte> request)
     {
         foreach (var encoded in new FieldCursor(request, 1))

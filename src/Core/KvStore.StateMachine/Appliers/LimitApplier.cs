@@ -7,7 +7,6 @@ using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.StateMachine;
 
-/// <summary>Sets and removes limits by prefix, and checks writes against them.</summary>
 internal sealed class LimitApplier(MvccWriter writer, IOrderedStore store)
 {
     private readonly TxnGrowth _growth = new(writer);
@@ -23,7 +22,7 @@ internal sealed class LimitApplier(MvccWriter writer, IOrderedStore store)
     {
         if (!LimitSetRequest.Parser.TryParse(encoded, out var request))
             return EtcdErrors.MalformedRequest;
-        // Members of a release without byte rates apply this kind too, and all members must decide alike.
+        // Older releases apply LimitSet but ignore its byte rate. Ignore it here too, so that all members decide alike.
         if (kind == CommandKind.LimitSet)
             request.ClearBytesPerSecond();
         if (Table.CheckSet(request, out var record) is { } refused)

@@ -32,19 +32,19 @@ internal sealed class TxnApplier
         _response = response;
     }
 
-    /// <summary>The comparisons and ranges of all applied transactions.</summary>
+    /// <summary>The number of comparisons and ranges in all applied transactions.</summary>
     public long Reads { get; private set; }
 
     /// <summary>
-    /// The applied transactions with more than one operation. As in etcd, comparisons do not count here.
+    /// The number of applied transactions with more than one operation. As in etcd, comparisons do not count.
     /// </summary>
     public long Compound { get; private set; }
 
     public ReadOnlySpan<bool> LastBranches => _path.Branches;
 
     /// <summary>
-    /// If no call waits for the response, ranges are only checked, because they can refuse the transaction, but not
-    /// read.
+    /// Applies a transaction. If no caller waits for the response, its ranges are not read, but still checked, because
+    /// they can refuse it.
     /// </summary>
     public EtcdError? Apply(in TxnFields txn)
     {
@@ -113,8 +113,8 @@ internal sealed class TxnApplier
     }
 
     /// <summary>
-    /// A put with ignore_value or ignore_lease needs its key when it runs, not only before the transaction. The overlap
-    /// check (<see cref="TxnOverlaps"/>) misses a few earlier deletes; in etcd, such a transaction stops all members.
+    /// Refuses a put with ignore_value or ignore_lease whose key the transaction deletes earlier. The overlap check
+    /// (<see cref="TxnOverlaps"/>) misses a few such deletes; in etcd, the transaction then stops all members.
     /// </summary>
     private EtcdError? CheckNotDeletedBefore(in PutFields put)
     {
@@ -161,7 +161,7 @@ internal sealed class TxnApplier
             if (IsUnbounded(end))
                 return bytes + _writer.BytesOfDelete(from, end);
             if (from.SequenceCompareTo(end) >= 0)
-                continue; // also for a single key, which has no end
+                continue; // already counted, or a single key
             bytes += _writer.BytesOfDelete(from, end);
             counted = end;
         }

@@ -94,7 +94,9 @@ public sealed class AuthTable
             _noRoles.AddRange(roles.Select(static role => KeyValuePair.Create(role.Name, role.Permissions)))
         );
 
-    /// <summary>Enabling authentication does not change users or roles, so the revision stays.</summary>
+    /// <summary>
+    /// Returns the table with authentication enabled. The revision stays, because users and roles do not change.
+    /// </summary>
     internal AuthTable Enabled() => new(isEnabled: true, Revision, _users, _roles);
 
     internal AuthTable Disabled() => new(isEnabled: false, Revision.Next, _users, _roles);
@@ -197,7 +199,7 @@ public sealed class AuthUser
     internal bool MayWrite(AuthTable table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
         GrantsIn(table).Write.Cover(key, end);
 
-    // Two threads may compute this at the same time; they get the same result.
+    // The merged permissions are cached without a lock: racing threads compute the same result.
     private Grants GrantsIn(AuthTable table)
     {
         if (Volatile.Read(ref _grants) is { } known)

@@ -32,7 +32,6 @@ public readonly record struct Caller(string User, AuthRevision Revision)
         destination.WriteInt64Field(RevisionField, (long)Revision.Value);
     }
 
-    /// <summary>False if the bytes are not a valid message.</summary>
     public static bool TryRead(ReadOnlySpan<byte> encoded, out Caller caller)
     {
         ReadOnlySpan<byte> user = default;

@@ -9,10 +9,10 @@ public interface ITokenAssignments
 {
     void Assign(string user, string token);
 
-    /// <summary>The user was deleted or has a new password.</summary>
+    /// <summary>Called when the user is deleted or gets a new password.</summary>
     void RevokeUser(string user);
 
-    /// <summary>Authentication was disabled, or a snapshot replaced the state.</summary>
+    /// <summary>Called when authentication is disabled, or a snapshot replaces the state.</summary>
     void RevokeAll();
 }
 

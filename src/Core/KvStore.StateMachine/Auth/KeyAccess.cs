@@ -89,7 +89,7 @@ public readonly struct KeyAccess
         return null;
     }
 
-    /// <summary>True for the same user in the same auth state: both have the same permissions.</summary>
+    /// <summary>True for the same user in the same auth state, which implies the same permissions.</summary>
     internal bool IsSameAs(in KeyAccess other) =>
         ReferenceEquals(_table, other._table) && ReferenceEquals(_user, other._user) && _refusal == other._refusal;
 
@@ -106,7 +106,10 @@ public readonly struct KeyAccess
         return new KeyAccess(table, user, refusal);
     }
 
-    /// <summary>As in etcd, root may do everything with leases, whatever the auth revision of its identity.</summary>
+    /// <summary>
+    /// True if lease checks can be skipped: auth is off, or the caller is root. As in etcd, root's auth revision does
+    /// not matter here.
+    /// </summary>
     private bool MayAll => _table is null || _user is { IsRoot: true };
 
     private EtcdError? Check(in TxnFields txn, Lessor? leases, int depth)

@@ -6,9 +6,9 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Makes text of a name that is not UTF-8. etcd accepted any bytes in a string until 3.7, but most clients cannot read
-/// an answer that has them. Each invalid byte is spelled like <c>\xfc</c>, so different names stay different. Valid
-/// text is unchanged.
+/// Converts a name that may not be valid UTF-8 to text. etcd accepted any bytes in strings until 3.7, but most clients
+/// cannot parse them. Each invalid byte is escaped like <c>\xfc</c>, so different names stay different. Valid text is
+/// unchanged.
 /// </summary>
 public static class NameText
 {
@@ -31,7 +31,8 @@ public static class NameText
     }
 
     /// <summary>
-    /// A copy of an encoded message with text in these fields. What cannot be read is copied as it is.
+    /// Copies an encoded message, escaping invalid UTF-8 in the given fields. A malformed remainder is copied
+    /// unchanged.
     /// </summary>
     public static byte[] In(ReadOnlySpan<byte> message, params ReadOnlySpan<int> fields)
     {

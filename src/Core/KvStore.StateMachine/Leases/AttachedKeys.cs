@@ -10,8 +10,8 @@ namespace KvStore.StateMachine;
 internal sealed class AttachedKeys
 {
     /// <summary>
-    /// Maximum number of new keys that are remembered for a caller with permission for all earlier keys. After more,
-    /// all keys are checked again.
+    /// How many newly attached keys are tracked for the incremental permission check. Beyond that, all keys are checked
+    /// again.
     /// </summary>
     private const int UncheckedMax = 64;
 

@@ -6,9 +6,9 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The table of leases: <c>l</c> + id (8 bytes big-endian) → <c>kvstore.snapshot.LeaseRecord</c>. The attached keys are
-/// not stored here, because each key's metadata contains its lease. <c>o</c> + id, with no value: a lease that is set
-/// in keys but did not exist when the data was imported.
+/// The table of leases: <c>l</c> + id (8 bytes big-endian) → <c>kvstore.snapshot.LeaseRecord</c>. Attached keys are not
+/// stored here, because each key's metadata has its lease. <c>o</c> + id, with no value: an orphan, which is a lease
+/// that imported keys refer to but that did not exist.
 /// </summary>
 internal static class LeaseRecords
 {
@@ -16,7 +16,7 @@ internal static class LeaseRecords
     private const byte OrphanTable = (byte)'o';
     private const int KeyBytes = 9;
 
-    /// <summary>Records a lease that is set in keys but does not exist.</summary>
+    /// <summary>Records a lease that imported keys refer to, but that does not exist.</summary>
     public static void PutOrphan(StoreBatch batch, LeaseId lease)
     {
         Span<byte> key = stackalloc byte[KeyBytes];
@@ -42,7 +42,6 @@ internal static class LeaseRecords
         batch.Delete(key);
     }
 
-    /// <summary>Reads the leases, then attaches the live keys to them.</summary>
     public static void Load(IOrderedStore store, MvccReader reader, Lessor leases)
     {
         using (var scan = store.Scan([Table], [Table + 1]))
@@ -51,7 +50,8 @@ internal static class LeaseRecords
                 LoadOne(scan.Value, leases);
         }
 
-        // Usually there are no such records. If there are no leases either, the keys need not be read.
+        // Orphans are leases that imported keys refer to but that do not exist; they are rare. Without leases and
+        // orphans, the keys need not be read.
         var orphans = LoadOrphans(store);
         if (leases.Count == 0 && orphans.Count == 0)
             return;

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The proposer of a LeaseGrant decides the id and the TTL and puts them in the command, so that the state machine need
-/// not.
+/// Rules for the id and TTL of a new lease. The proposer of a LeaseGrant puts both in the command, so the state machine
+/// need not choose them.
 /// </summary>
 public static class LeaseRules
 {
@@ -36,7 +36,6 @@ public static class LeaseRules
     }
 }
 
-/// <summary>The limits of the lessor, with their units and reasons.</summary>
 public sealed record LessorOptions
 {
     /// <summary>

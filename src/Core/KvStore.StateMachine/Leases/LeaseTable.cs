@@ -17,7 +17,7 @@ internal sealed class LeaseTable
 
     public int Count => _indexes.Count;
 
-    /// <summary>The number of places that were ever used. A free place has no id.</summary>
+    /// <summary>The number of slots that were ever used. A free slot has no lease id.</summary>
     public int SlotsUsed => _used;
 
     public bool Contains(LeaseId lease) => _indexes.ContainsKey(lease);
@@ -73,11 +73,11 @@ internal struct LeaseSlot
     public long ExpiryTicks;
 
     /// <summary>
-    /// The time of this lease's valid item in the expiry queue. Items with another time are outdated.
+    /// The time of this lease's current item in the expiry queue. Its items with other times are stale.
     /// </summary>
     public long QueuedTicks;
 
-    /// <summary>The time of this lease's valid item in the checkpoint queue; zero if there is none.</summary>
+    /// <summary>The time of this lease's current item in the checkpoint queue; zero if there is none.</summary>
     public long CheckpointTicks;
 
     /// <summary>True if a checkpoint was proposed but is not applied yet.</summary>
@@ -85,13 +85,13 @@ internal struct LeaseSlot
 }
 
 /// <summary>
-/// Leases ordered by time. Items are never moved. Each lease remembers the time of its valid item, and an item with
-/// another time is dropped when it reaches the front. So a renewal costs nothing here. The queue is rebuilt before it
-/// has too many outdated items.
+/// A priority queue of leases by time, with lazy deletion, so a renewal costs nothing here. Each lease remembers the
+/// time of its current item; stale items are dropped when they reach the front. The queue is rebuilt before too many
+/// items are stale.
 /// </summary>
 internal sealed class LeaseQueue
 {
-    // With fewer items, a rebuild costs more than it saves.
+    // A queue with fewer items is never rebuilt, because that would cost more than it saves.
     private const int RebuildFloor = 1024;
 
     private readonly PriorityQueue<LeaseId, long> _items = new();

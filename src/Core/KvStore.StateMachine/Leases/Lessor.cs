@@ -25,8 +25,8 @@ namespace KvStore.StateMachine;
 public sealed class Lessor
 {
     /// <summary>
-    /// The end of a lease with fewer bytes of keys fits into any member. Few leases can have more, so they are quickly
-    /// searched.
+    /// Leases with at least this many bytes of keys are tracked; they are few, so searching them is fast. Any member
+    /// has the memory to revoke a smaller lease.
     /// </summary>
     private const long LargeKeyBytesMin = 1 << 20;
 
@@ -52,7 +52,6 @@ public sealed class Lessor
 
     public bool Contains(LeaseId lease) => _leases.Contains(lease);
 
-    /// <summary>The granted TTL in seconds. False if the lease does not exist.</summary>
     public bool TryGetTtl(LeaseId lease, out long ttlSeconds)
     {
         ttlSeconds = 0;
@@ -100,7 +99,7 @@ public sealed class Lessor
         );
     }
 
-    // The primary's clock.
+    // The following methods run the lease clock, which only the primary (the leader) has.
 
     /// <summary>
     /// Call this when this member is the leader and has applied every entry of earlier terms. Every lease starts again
@@ -153,7 +152,7 @@ public sealed class Lessor
         ref var slot = ref _leases[index];
         if (slot.ExpiryTicks <= now.Ticks)
             return RenewOutcome.Expired;
-        // Even if the answer must wait, so that the lease does not end while it does.
+        // Extend the lease even if the answer must wait for a checkpoint, so that it does not expire meanwhile.
         slot.ExpiryTicks = Math.Max(slot.ExpiryTicks, (now + TimeSpan.FromSeconds(slot.TtlSeconds)).Ticks);
         // A proposed checkpoint could be applied after this renewal and undo it. So the renewal needs a later
         // checkpoint of 0 first.
@@ -164,7 +163,9 @@ public sealed class Lessor
         return RenewOutcome.Renewed;
     }
 
-    /// <summary>The remaining time. False if the lease does not exist. Only the primary knows it (L6).</summary>
+    /// <summary>
+    /// A lease's remaining time, which only the primary knows (L6). False if the lease does not exist.
+    /// </summary>
     public bool TryGetExpiry(LeaseId lease, Instant now, out LeaseExpiry expiry)
     {
         Check.That(IsPrimary, "the remaining time of a lease is read only on the primary");
@@ -176,13 +177,12 @@ public sealed class Lessor
         return true;
     }
 
-    /// <summary>No lease expires before this time. Null if no lease expires.</summary>
+    /// <summary>A lower bound for the time of the next expiry. Null if no lease expires.</summary>
     public Instant? NextExpiry => _expiries.TryPeek(out var ticks) ? new Instant(ticks) : null;
 
     /// <summary>
-    /// Returns expired leases in the order of their expiry, as many as fit in the span, and their number. A lease that
-    /// still exists after <see cref="LessorOptions.RevokeRetry"/> is returned again. The cost is O(log n) for each
-    /// returned lease (L10).
+    /// Fills the span with expired leases, earliest first, and returns their number. A lease that still exists after
+    /// <see cref="LessorOptions.RevokeRetry"/> is returned again. The cost is O(log n) for each returned lease (L10).
     /// </summary>
     public int Expired(Instant now, Span<LeaseId> destination)
     {
@@ -204,7 +204,7 @@ public sealed class Lessor
         return found;
     }
 
-    /// <summary>Returns the checkpoints to propose, as many as fit in the span, and their number.</summary>
+    /// <summary>Fills the span with the checkpoints to propose, and returns their number.</summary>
     public int CheckpointsDue(Instant now, Span<LeaseCheckpointDue> destination)
     {
         if (!IsPrimary)
@@ -236,9 +236,7 @@ public sealed class Lessor
     /// </summary>
     public long MemoryBytes => (200L * _leases.Count) + _keyBytes;
 
-    /// <summary>
-    /// The largest part of <see cref="MemoryBytes"/> that the keys of one lease take; zero if that is less than 1 MiB.
-    /// </summary>
+    /// <summary>The memory that the keys of the largest lease take; zero if that is less than 1 MiB.</summary>
     public long LargestKeyBytes
     {
         get
@@ -250,7 +248,7 @@ public sealed class Lessor
         }
     }
 
-    /// <summary>In no order.</summary>
+    /// <summary>The id and TTL of every lease, unsorted.</summary>
     internal List<(LeaseId Id, long TtlSeconds)> CopyTtls()
     {
         var leases = new List<(LeaseId, long)>(Count);
@@ -263,7 +261,7 @@ public sealed class Lessor
         return leases;
     }
 
-    // Changes by applied entries.
+    // The following methods change the replicated state, when entries are applied.
 
     internal void Grant(LeaseId lease, long ttlSeconds, Instant now)
     {
@@ -370,7 +368,8 @@ public sealed class Lessor
             var slot = _leases[index];
             if (slot.Id.IsNone)
                 continue;
-            // Keep the time of an item that waits for a retry, so that the lease is not returned earlier.
+            // An expired lease that waits for a retry of its revocation keeps the retry time, so that it is not
+            // returned earlier.
             var ticks = Math.Max(slot.QueuedTicks, slot.ExpiryTicks);
             _leases[index].QueuedTicks = ticks;
             yield return (slot.Id, ticks);
@@ -412,16 +411,13 @@ public sealed class Lessor
     private static long CeilingSeconds(long ticks) => (ticks + TimeSpan.TicksPerSecond - 1) / TimeSpan.TicksPerSecond;
 }
 
-/// <summary>A checkpoint that the primary must propose.</summary>
 public readonly record struct LeaseCheckpointDue(LeaseId Lease, long RemainingTtlSeconds);
 
 /// <summary>The time of a lease on the primary. <see cref="Remaining"/> is negative after it has expired.</summary>
 public readonly record struct LeaseExpiry(LeaseId Lease, long GrantedTtlSeconds, TimeSpan Remaining);
 
-/// <summary>The result of a keep-alive.</summary>
 public enum RenewOutcome
 {
-    /// <summary>The lease was renewed for its full TTL.</summary>
     Renewed = 0,
 
     /// <summary>The lease does not exist: answer with TTL 0.</summary>

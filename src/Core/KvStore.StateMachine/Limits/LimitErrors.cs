@@ -6,8 +6,8 @@ using static System.FormattableString;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The errors of limits. A refused write has the code of etcd's own quota, ResourceExhausted: etcd's client neither
-/// repeats such a write nor takes its member for lost.
+/// The errors of per-prefix limits. A refused write has the code of etcd's own quota, ResourceExhausted, so etcd's
+/// client neither retries it nor considers the member down.
 /// </summary>
 public static class LimitErrors
 {
@@ -49,7 +49,9 @@ public static class LimitErrors
             )
         );
 
-    /// <summary>The figure of this limit that caused an error; null if the error has another cause.</summary>
+    /// <summary>
+    /// Which kind of limit (keys, bytes or a rate) of this prefix caused an error; null if the error has another cause.
+    /// </summary>
     public static LimitKind? KindOf(EtcdError error, PrefixLimit limit)
     {
         for (var kind = LimitKind.Keys; error.Code == GrpcCode.ResourceExhausted && kind <= LimitKind.ByteRate; kind++)
@@ -104,7 +106,7 @@ public static class LimitErrors
     }
 }
 
-/// <summary>The figures of a limit.</summary>
+/// <summary>What a prefix limit can restrict.</summary>
 public enum LimitKind
 {
     Keys,

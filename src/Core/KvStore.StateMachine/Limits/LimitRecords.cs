@@ -4,10 +4,10 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The form of a limit in the store and in snapshots: its <see cref="Limit"/> message. If it has a byte rate, a zero
-/// byte comes first. No message begins with that byte, so a release without byte rates refuses the record. Otherwise
-/// that release would skip the figure, and refuse a change that leaves only this figure, while the other members accept
-/// the change (ADR 0036).
+/// Encodes a limit for the store and snapshots, as its <see cref="Limit"/> message. A limit with a byte rate is
+/// preceded by a zero byte, which no message starts with, so that releases without byte rates refuse the record. They
+/// would otherwise ignore the rate, and refuse a change that leaves only a byte rate while other members accept it (ADR
+/// 0036).
 /// </summary>
 internal static class LimitRecords
 {
@@ -16,7 +16,6 @@ internal static class LimitRecords
     public static byte[] Encode(Limit record) =>
         record.BytesPerSecond == 0 ? record.ToByteArray() : [ByteRateMarker, .. record.ToByteArray()];
 
-    /// <summary>Null if the value is malformed.</summary>
     public static Limit? Decode(ReadOnlySpan<byte> value)
     {
         var isMarked = value is [ByteRateMarker, ..];

@@ -7,15 +7,19 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The limits by prefix. Immutable: a change creates a new table, so any thread may read it. The use of a prefix is not
-/// stored, because the index knows it (ADR 0036).
+/// The limits by prefix. Immutable: a change creates a new table, so any thread may read it. Usage is not stored,
+/// because the index knows it (ADR 0036).
 /// </summary>
 public sealed class LimitTable
 {
-    /// <summary>Each limit has ten series of metrics, and each change builds the table again.</summary>
+    /// <summary>
+    /// The number of limits is capped, because each adds ten metric series, and each change rebuilds the table.
+    /// </summary>
     public const int LimitsMax = 1000;
 
-    /// <summary>Errors contain the prefix, and clients accept only 8 KiB of headers.</summary>
+    /// <summary>
+    /// Prefixes are kept short because error messages contain them, and clients accept only 8 KiB of headers.
+    /// </summary>
     public const int PrefixBytesMax = 256;
 
     public static readonly LimitTable Empty = new([]);
@@ -30,7 +34,7 @@ public sealed class LimitTable
             _limits[i] = new PrefixLimit(records[i], Containing(records[i].Prefix.Span, i - 1));
     }
 
-    /// <summary>In the order of their prefixes.</summary>
+    /// <summary>Sorted by prefix.</summary>
     public IReadOnlyList<PrefixLimit> All => _limits;
 
     public bool IsEmpty => _limits.Length == 0;
@@ -58,9 +62,7 @@ public sealed class LimitTable
     public PrefixLimit? Find(ReadOnlySpan<byte> prefix) =>
         Innermost(prefix) is { } limit && limit.Prefix.Length == prefix.Length ? limit : null;
 
-    /// <summary>
-    /// The reason why a request cannot be applied to this table; otherwise null and the limit that it results in.
-    /// </summary>
+    /// <summary>Validates a request to set a limit. Returns the error, or null and the resulting limit.</summary>
     public EtcdError? CheckSet(LimitSetRequest request, out Limit record)
     {
         var before = Find(request.Prefix.Span);
@@ -102,7 +104,10 @@ public sealed class LimitTable
     private IEnumerable<Limit> RecordsExcept(PrefixLimit? removed) =>
         _limits.Where(limit => limit != removed).Select(static limit => limit.Record);
 
-    /// <summary>Every prefix of a key is also a prefix of the last limit that sorts at or before the key.</summary>
+    /// <summary>
+    /// Finds the limit with the longest prefix of the key. It is the last limit that sorts at or before the key, or one
+    /// that encloses that limit.
+    /// </summary>
     private PrefixLimit? Containing(ReadOnlySpan<byte> key, int lastBefore)
     {
         var limit = lastBefore < 0 ? null : _limits[lastBefore];

@@ -6,7 +6,7 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The limit of one prefix in a <see cref="LimitTable"/>. A figure of 0 is unlimited. Immutable; any thread.
+/// The limit of one prefix in a <see cref="LimitTable"/>. A value of 0 means unlimited. Immutable; any thread.
 /// </summary>
 public sealed class PrefixLimit
 {
@@ -36,7 +36,7 @@ public sealed class PrefixLimit
     public long BytesPerSecond => Record.BytesPerSecond;
 
     /// <summary>
-    /// The limit of the longest prefix with which this prefix begins. It also applies to all keys of this one.
+    /// The nearest enclosing limit, whose prefix is a prefix of this limit's. It also applies to this limit's keys.
     /// </summary>
     public PrefixLimit? Outer { get; }
 
@@ -61,7 +61,8 @@ public sealed class PrefixLimit
     internal bool Restricts(RangeSize growth) => (Keys > 0 && growth.Keys > 0) || (Bytes > 0 && growth.Bytes > 0);
 
     /// <summary>
-    /// Only a figure that grows can refuse a write. So a prefix above its limit can still be changed, and can shrink.
+    /// The error if a write would exceed this limit. Only a count or size that grows is checked, so a prefix over its
+    /// limit can still be updated and shrink.
     /// </summary>
     internal EtcdError? Refusal(MvccReader reader, RangeSize growth)
     {

@@ -4,9 +4,9 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Decides whether a write fits into the limits of keys and bytes, before it changes anything. The result depends
-/// only on the live keys and the table, so all members decide alike. A later release must not change it while older
-/// members may run.
+/// Decides whether a write fits the limits on keys and bytes, before it changes anything. The result depends only
+/// on the live keys and the limits, so all members decide alike. A later release must not change these rules while
+/// older members may run.
 /// </summary>
 public static class SizeRules
 {

@@ -16,7 +16,7 @@ internal sealed class TxnGrowth(MvccReader reader)
     private readonly List<Put> _puts = [];
     private readonly List<Delete> _deletes = [];
 
-    // The deletes that begin at or before the current put's key, the last one of the transaction first.
+    // The deletes whose range starts at or before the current put's key, latest in the transaction first.
     private readonly PriorityQueue<Delete, int> _begun = new();
 
     // Inner prefixes first, so that the error names the same limit as for a single put.
@@ -91,14 +91,15 @@ internal sealed class TxnGrowth(MvccReader reader)
         byte[] previous = [];
         foreach (var put in _puts)
         {
-            // Only the last put of a key counts, which sorts first.
+            // Only a key's last put counts. It is sorted first, so skip the key's other puts.
             if (put.Key.AsSpan().SequenceEqual(previous))
                 continue;
             previous = put.Key;
             var growth = LastDeleteOf(put.Key, ref nextDelete) switch
             {
                 null => put.Size.Minus(reader.Measure(put.Key, default)),
-                // DeletedIn counts the old value.
+                // The key is also deleted, and DeletedIn subtracts its old size. The put counts only if it follows the
+                // delete.
                 { } order => order < put.Order ? put.Size : default,
             };
             for (var limit = put.Limit; limit is not null; limit = limit.Outer)
@@ -107,7 +108,7 @@ internal sealed class TxnGrowth(MvccReader reader)
     }
 
     /// <summary>
-    /// The place in the transaction of the last delete that covers a key. Keys must come in ascending order.
+    /// The position in the transaction of the last delete that covers a key. Call this with keys in ascending order.
     /// </summary>
     private int? LastDeleteOf(ReadOnlySpan<byte> key, ref int next)
     {

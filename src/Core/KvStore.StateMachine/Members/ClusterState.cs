@@ -20,7 +20,8 @@ public sealed record ClusterState
     public required ClusterId Id { get; init; }
 
     /// <summary>
-    /// The first ID that a leader has proposed for this history; 0 if there is none, or an older release applied it.
+    /// Identifies the cluster's history of writes, which --force-new-cluster starts anew. The first ID that a leader
+    /// proposes wins. 0 if none was proposed, or if an older release applied the proposal.
     /// </summary>
     public required ulong History { get; init; }
 
@@ -60,7 +61,7 @@ internal static class ClusterRecords
         batch.Put(key, member.ToRecord().ToByteArray());
     }
 
-    /// <summary>Writes the differences between two tables.</summary>
+    /// <summary>Writes the differences between two member tables.</summary>
     public static void PutChanges(StoreBatch batch, MemberTable before, MemberTable after)
     {
         Span<byte> key = stackalloc byte[KeyBytes];

@@ -29,10 +29,9 @@ public sealed record Member
 
     public bool IsLearner { get; init; }
 
-    /// <summary>True for a learner that serves every call, and that is not promoted.</summary>
+    /// <summary>True for a learner that serves all client calls and is not meant to be promoted.</summary>
     public bool IsReadReplica { get; init; }
 
-    /// <summary>The stage of the member in a joint membership.</summary>
     public MemberStage Stage { get; init; }
 
     /// <summary>True for a learner that the leader promotes by itself when it has started and caught up.</summary>
@@ -71,7 +70,6 @@ public sealed record Member
             Replaces = Replaces.Value,
         };
 
-    /// <summary>The member in the form that clients see.</summary>
     public Protocol.Etcd.Member ToMessage() =>
         new()
         {

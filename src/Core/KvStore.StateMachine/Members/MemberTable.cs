@@ -73,8 +73,8 @@ public sealed class MemberTable
     public Member? Find(MemberId member) => _members.GetValueOrDefault(member);
 
     /// <summary>
-    /// Makes all steps of a change, or none, and then returns the error. The function is pure, so all members get the
-    /// same result, and the proposer can check a change before proposing it.
+    /// Applies all steps of a membership change, or none of them and returns the error. The function is pure, so all
+    /// members get the same result, and the proposer can check a change first.
     /// </summary>
     public EtcdError? TryChange(MembershipCommand change, out MemberTable changed)
     {
@@ -130,8 +130,8 @@ public sealed class MemberTable
         switch (step.Kind)
         {
             case MembershipStep.Types.Kind.AddVoter or MembershipStep.Types.Kind.AddLearner:
-                // Check the addresses first. Earlier releases compute an id from the addresses and the time, so an
-                // existing id is only a consequence of equal addresses.
+                // Report duplicate peer URLs before a duplicate id. Earlier releases derive the id from the URLs and
+                // the time, so equal URLs are the real cause.
                 if (HasUrlOf(step.Member))
                     return EtcdErrors.PeerUrlExists;
                 if (known is not null)
@@ -161,7 +161,9 @@ public sealed class MemberTable
         }
     }
 
-    /// <summary>Only one learner at a time can replace a voter.</summary>
+    /// <summary>
+    /// Checks a learner's request to replace a voter. Only one learner at a time may replace each voter.
+    /// </summary>
     private EtcdError? RefusalToReplace(MemberRecord record, MemberId by)
     {
         if (record.Replaces == 0)
@@ -180,8 +182,7 @@ public sealed class MemberTable
     }
 
     /// <summary>
-    /// Makes one step. In a joint change, an added or removed voter only changes its stage, so that both sets of voters
-    /// stay known.
+    /// In a joint change, an added or removed voter only changes its stage, so that both sets of voters stay known.
     /// </summary>
     private void ApplyStep(MembershipStep step, bool joint)
     {

@@ -19,7 +19,7 @@ public static class RangeEvaluator
     private const int MoreField = 3;
     private const int CountField = 4;
 
-    /// <summary>The maximum size of a field after the pairs.</summary>
+    /// <summary>The maximum size of the <c>more</c> or <c>count</c> field, which follow the pairs.</summary>
     private const int FieldBytesMax = 16;
 
     /// <summary>
@@ -32,7 +32,9 @@ public static class RangeEvaluator
     public static EtcdError? Evaluate(MvccReader reader, in RangeFields range, ByteWriter body, int bytesMax) =>
         CheckRevision(reader, range.Revision) ?? Write(reader, range, body, bytesMax);
 
-    /// <summary>Zero and negative numbers mean the latest revision.</summary>
+    /// <summary>
+    /// Checks that a range's revision can be read. Zero and negative numbers mean the latest revision.
+    /// </summary>
     internal static EtcdError? CheckRevision(MvccReader reader, Revision revision)
     {
         if (revision > reader.Current)
@@ -59,11 +61,16 @@ public static class RangeEvaluator
         range.SortOrder == SortOrders.None
         || (range.SortOrder == SortOrders.Ascend && range.SortTarget == SortTargets.Key);
 
-    /// <summary>Unlike <see cref="IsKeyOrder"/>, this is also true for a sort target without an order.</summary>
+    /// <summary>
+    /// True if the result needs sorting. A sort target without a sort order counts here, although
+    /// <see cref="IsKeyOrder"/> is true for it.
+    /// </summary>
     internal static bool IsSorted(in RangeFields range) =>
         range.SortTarget != SortTargets.Key || range.SortOrder == SortOrders.Descend;
 
-    /// <summary>The revision of a checked range, as a reader takes it.</summary>
+    /// <summary>
+    /// The range's revision as an argument for <see cref="MvccReader"/>: zero for the latest revision.
+    /// </summary>
     internal static Revision At(MvccReader reader, in RangeFields range) =>
         range.Revision > Revision.Zero && range.Revision != reader.Current ? range.Revision : Revision.Zero;
 
@@ -125,7 +132,8 @@ public static class RangeEvaluator
     }
 
     /// <summary>
-    /// Measures first, so the buffer grows once, and no value is read for a response that is too large.
+    /// Measures the response before writing it, so the buffer grows once, and no value is read if the response is too
+    /// large.
     /// </summary>
     private static EtcdError? WriteInKeyOrder(
         MvccReader reader,

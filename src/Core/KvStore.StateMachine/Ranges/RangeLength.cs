@@ -4,16 +4,16 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The encoded pairs of a response, measured from the index alone: no value is read. Pure; any thread that may use the
-/// reader.
+/// The size of the pairs in a Range response, measured from the index alone: no value is read. Pure; any thread that
+/// may use the reader.
 /// </summary>
 /// <param name="Pairs">The number of pairs.</param>
-/// <param name="Bytes">Their length, with tags and lengths.</param>
-/// <param name="PairBytesMax">The length of the largest one.</param>
+/// <param name="Bytes">Their encoded size, with tags and lengths.</param>
+/// <param name="PairBytesMax">The size of the largest pair.</param>
 /// <param name="HasMore">True if the limit leaves pairs out.</param>
 public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesMax, bool HasMore)
 {
-    /// <summary>The pairs that the range has in key order. Empty if its revision cannot be read.</summary>
+    /// <summary>Measures the range as if read in key order. Zero if its revision cannot be read.</summary>
     public static RangeLength Of(MvccReader reader, in RangeFields range)
     {
         if (range.CountOnly || RangeEvaluator.CheckRevision(reader, range.Revision) is not null)
@@ -22,16 +22,18 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
         return cursor.MoveNext() ? From(cursor, range, long.MaxValue) : default;
     }
 
-    /// <summary>A limit with which <see cref="RangeEvaluator.Evaluate"/> does not find the range too large.</summary>
+    /// <summary>A byte limit that is enough for <see cref="RangeEvaluator.Evaluate"/> to answer the range.</summary>
     public static long BytesToBuild(MvccReader reader, in RangeFields range) =>
         RangeEvaluator.IsSorted(range) ? RangeSort.BytesAtMost(reader, range) : Of(reader, range).Bytes;
 
-    /// <summary>With a smaller limit, <see cref="RangeEvaluator.Evaluate"/> finds the range too large.</summary>
+    /// <summary>
+    /// A lower bound for the byte limit that <see cref="RangeEvaluator.Evaluate"/> needs to answer the range.
+    /// </summary>
     public static long BytesAtLeast(MvccReader reader, in RangeFields range) =>
         RangeEvaluator.IsSorted(range) && range.Limit > 0 ? 0 : Of(reader, range).Bytes;
 
     /// <summary>
-    /// Begins with the cursor's current key, and ends early above <paramref name="bytesMax"/>. The caller's cursor does
+    /// Measures from the cursor's current key, and stops above <paramref name="bytesMax"/>. The caller's cursor does
     /// not move.
     /// </summary>
     internal static RangeLength From(KeyCursor cursor, in RangeFields range, long bytesMax)
@@ -55,7 +57,7 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
     }
 
     /// <summary>
-    /// What <see cref="RangeEvaluator.WritePair"/> appends. The key is needed only for a pair without its value.
+    /// The number of bytes that <see cref="RangeEvaluator.WritePair"/> appends. The key is needed only for keys_only.
     /// </summary>
     internal static int OfPair(in RangeFields range, ReadOnlySpan<byte> key, in KeyVersion version)
     {

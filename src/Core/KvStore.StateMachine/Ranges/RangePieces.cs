@@ -11,7 +11,7 @@ namespace KvStore.StateMachine;
 /// </summary>
 public sealed class RangePieces
 {
-    /// <summary>The fields after the pairs: more and count.</summary>
+    /// <summary>The maximum size of the <c>more</c> and <c>count</c> fields, which follow the pairs.</summary>
     private const int EndBytesMax = 16;
 
     private readonly ReadOnlyMemory<byte> _request;
@@ -36,7 +36,6 @@ public sealed class RangePieces
     /// <summary>The store's revision when the range was measured.</summary>
     public Revision HeaderRevision { get; }
 
-    /// <summary>The revision that is read.</summary>
     public Revision Revision { get; }
 
     /// <summary>The length of all pieces that are not written yet.</summary>
@@ -44,12 +43,13 @@ public sealed class RangePieces
 
     public int PairBytesMax { get; }
 
-    /// <summary>True if the response has pairs in key order.</summary>
+    /// <summary>True if the request can be answered in pieces: it needs no sorting and is not count_only.</summary>
     public static bool CanAnswer(ReadOnlySpan<byte> request) =>
         RangeFields.TryRead(request, out var range) && !range.CountOnly && !RangeEvaluator.IsSorted(range);
 
     /// <summary>
-    /// Measures a request for which <see cref="CanAnswer"/> is true. Its memory must not change until the last piece.
+    /// Measures a request for which <see cref="CanAnswer"/> is true. The request's bytes must not change until the last
+    /// piece.
     /// </summary>
     public static EtcdError? Measure(MvccReader reader, ReadOnlyMemory<byte> request, out RangePieces? pieces)
     {
@@ -61,8 +61,8 @@ public sealed class RangePieces
 
     /// <summary>
     /// Appends as many whole pairs as fit into <paramref name="bytesMax"/>, and at least one. Each call may use another
-    /// reader that has <see cref="Revision"/>. If that has other pairs than were measured, the store was repaired
-    /// meanwhile. The result is then an error, and the piece must not be sent.
+    /// reader that can read <see cref="Revision"/>. If the pairs differ from those measured, the store was repaired
+    /// meanwhile: the result is an error, and the piece must not be sent.
     /// </summary>
     public EtcdError? Next(MvccReader reader, ByteWriter body, int bytesMax)
     {

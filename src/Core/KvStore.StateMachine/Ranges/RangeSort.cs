@@ -12,7 +12,9 @@ namespace KvStore.StateMachine;
 /// </summary>
 internal static class RangeSort
 {
-    /// <summary>So many pairs beyond the limit are collected at least before they are sorted out.</summary>
+    /// <summary>
+    /// At least this many pairs beyond the limit are collected before the list is sorted and trimmed.
+    /// </summary>
     private const int SurplusMin = 64;
 
     public static EtcdError? Write(MvccReader reader, in RangeFields range, Revision at, ByteWriter body, int bytesMax)
@@ -40,7 +42,7 @@ internal static class RangeSort
     }
 
     /// <summary>
-    /// A limit that <see cref="Write"/> does not exceed, with the response or with what it collects. No value is read.
+    /// An upper bound for the bytes that <see cref="Write"/> needs, for the response or for sorting. No value is read.
     /// </summary>
     public static long BytesAtMost(MvccReader reader, in RangeFields range)
     {
@@ -68,7 +70,7 @@ internal static class RangeSort
     {
         var byValue = range.SortTarget == SortTargets.Value;
         var left = FetchLimit(range);
-        // One more than the limit shows that there are more.
+        // Keep one pair beyond the limit, to know whether to set `more`.
         var kept = range.Limit is > 0 and < int.MaxValue ? (int)range.Limit + 1 : int.MaxValue;
         var keyOrder = 0;
         var stored = new ByteWriter();
@@ -108,7 +110,9 @@ internal static class RangeSort
         return null;
     }
 
-    /// <summary>Returns the keys and values of the pairs that are left.</summary>
+    /// <summary>
+    /// Sorts the pairs and keeps the first <paramref name="count"/>. Returns a buffer with only their keys and values.
+    /// </summary>
     private static ByteWriter KeepFirst(in RangeFields range, List<Pair> pairs, ByteWriter bytes, int count)
     {
         Sort(range, pairs, bytes);

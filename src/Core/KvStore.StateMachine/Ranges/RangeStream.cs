@@ -20,7 +20,9 @@ public sealed class RangeStream
 {
     private const long FirstChunkKeys = 10;
 
-    /// <summary>With at least this many keys, opening a scan is worth its cost, which is about ten searches.</summary>
+    /// <summary>
+    /// A chunk with at least this many keys is read with a store scan, which costs about ten lookups to open.
+    /// </summary>
     private const long KeysOfAList = 64;
 
     private readonly byte[] _end;
@@ -54,7 +56,6 @@ public sealed class RangeStream
     /// <summary>The store's revision when the first chunk was read, for the header in the last chunk.</summary>
     public Revision HeaderRevision { get; private set; }
 
-    /// <summary>True if the last chunk has been written.</summary>
     public bool IsFinished { get; private set; }
 
     /// <summary>

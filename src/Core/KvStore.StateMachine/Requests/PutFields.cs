@@ -21,7 +21,6 @@ public readonly ref struct PutFields
 
     public bool IgnoreLease { get; init; }
 
-    /// <summary>False if the bytes are not a valid message.</summary>
     public static bool TryRead(ReadOnlySpan<byte> encoded, out PutFields put)
     {
         ReadOnlySpan<byte> key = default,

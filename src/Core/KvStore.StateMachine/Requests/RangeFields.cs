@@ -28,7 +28,7 @@ public readonly ref struct RangeFields
 
     public bool CountOnly { get; init; }
 
-    /// <summary>A filter by revision, like the next three. The bounds are inclusive; zero disables a filter.</summary>
+    /// <summary>The revision filters are inclusive; zero disables a filter.</summary>
     public long MinModRevision { get; init; }
 
     public long MaxModRevision { get; init; }
@@ -43,7 +43,7 @@ public readonly ref struct RangeFields
     {
         ReadOnlySpan<byte> key = default,
             end = default;
-        // The eleven numbers are stored by their field number.
+        // Holds the varint fields 3 to 13, indexed by field number.
         Span<ulong> numbers = stackalloc ulong[14];
         numbers.Clear();
         range = default;

@@ -21,7 +21,7 @@ internal static class TxnOverlaps
         return Collect(txn.Success, out _) ?? Collect(txn.Failure, out _);
     }
 
-    // Nearly every transaction writes only one key, so nothing has to be collected.
+    // A fast path: nearly every transaction has at most one write per branch, which cannot overlap.
     private static bool CannotOverlap(FieldCursor ops, int count)
     {
         if (count == 0)
@@ -103,7 +103,7 @@ internal sealed class WrittenKeys
             Merge(key.ToArray(), to);
     }
 
-    /// <summary>False if the key is already written.</summary>
+    /// <summary>Adds a put. False if the transaction already puts or deletes the key.</summary>
     public bool TryAddPut(ReadOnlySpan<byte> key)
     {
         var copy = key.ToArray();

@@ -9,7 +9,7 @@ namespace KvStore.StateMachine;
 /// </summary>
 public static class ReadOnlyTxn
 {
-    /// <summary>More than the header, the count and the lengths around one range.</summary>
+    /// <summary>An upper bound for the header, the count and the lengths around one range's pairs.</summary>
     private const int AroundRangeBytesMax = 64;
 
     /// <summary>
@@ -43,8 +43,7 @@ public static class ReadOnlyTxn
     }
 
     /// <summary>
-    /// A limit with which <see cref="Evaluate"/> does not find the response too large, whichever branch runs. No value
-    /// is read.
+    /// A byte limit that is enough for <see cref="Evaluate"/>, whichever branch runs. No value is read.
     /// </summary>
     public static long BytesToBuild(MvccReader reader, in TxnFields txn) =>
         Math.Max(BytesToBuild(reader, txn.Success), BytesToBuild(reader, txn.Failure));

@@ -16,13 +16,13 @@ internal sealed class TxnPath
 
     public ReadOnlySpan<bool> Branches => System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_branches);
 
-    /// <summary>The comparisons that were evaluated. Each reads the key space.</summary>
+    /// <summary>The number of evaluated comparisons. Each reads the key space.</summary>
     public int Compares { get; private set; }
 
-    /// <summary>The ranges in the chosen branches.</summary>
+    /// <summary>The number of ranges in the chosen branches.</summary>
     public int Ranges { get; private set; }
 
-    /// <summary>The puts and deletes in the chosen branches.</summary>
+    /// <summary>The number of puts and deletes in the chosen branches.</summary>
     public int Writes { get; private set; }
 
     /// <summary>False if a message in a chosen branch is invalid, or if there are too many levels.</summary>
@@ -79,9 +79,7 @@ internal sealed class TxnPath
 /// </summary>
 internal static class CompareEvaluator
 {
-    /// <param name="reader">The state before the transaction.</param>
-    /// <param name="compare">The comparison.</param>
-    /// <param name="scratch">A buffer for stored pairs; its contents are overwritten.</param>
+    /// <summary>True if the comparison holds. <paramref name="scratch"/> is overwritten.</summary>
     public static bool Holds(MvccReader reader, in CompareFields compare, ByteWriter scratch)
     {
         if (compare.End.IsEmpty)

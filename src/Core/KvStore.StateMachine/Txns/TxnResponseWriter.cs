@@ -2,7 +2,6 @@ using KvStore.Primitives;
 
 namespace KvStore.StateMachine;
 
-/// <summary>Writes the parts of a <c>TxnResponse</c> around the responses of its operations.</summary>
 internal static class TxnResponseWriter
 {
     private const int SucceededField = 2;

@@ -4,21 +4,25 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// What a transaction writes beyond the bytes of its request. All of it is in memory at once, because it is one write
-/// to the store. Nested transactions can have a hundred thousand operations, and a put with ignore_value writes the
-/// stored value again.
+/// Estimates how many bytes a transaction writes beyond the size of its request. All are in memory at once, as one
+/// store write. Nested transactions can have a hundred thousand operations, and a put with ignore_value rewrites the
+/// stored value.
 /// </summary>
 public static class TxnWrites
 {
     /// <summary>
-    /// The rows of one put or delete. Its event and its version take about as much as the further copies of a value.
+    /// The size of one put's or delete's store rows. Its event and index record are left out, like the extra copies of
+    /// a value, which take about as much.
     /// </summary>
     private const int OperationBytes = 160;
 
-    /// <summary>The larger of the branches, if each stored value has <paramref name="valueBytes"/>.</summary>
+    /// <summary>
+    /// The bytes of the larger branch, assuming that each value rewritten by ignore_value has
+    /// <paramref name="valueBytes"/>.
+    /// </summary>
     public static long BytesAtMost(in TxnFields txn, long valueBytes) => BytesOf(txn, view: null, valueBytes);
 
-    /// <summary>The larger of the branches, with the values of a view.</summary>
+    /// <summary>The bytes of the larger branch, with the sizes of rewritten values taken from a view.</summary>
     public static long BytesIn(MvccView view, in TxnFields txn) => BytesOf(txn, view, valueBytes: 0);
 
     private static long BytesOf(in TxnFields txn, MvccView? view, long valueBytes) =>
