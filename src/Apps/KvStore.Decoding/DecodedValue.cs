@@ -24,13 +24,15 @@ public enum ValueKind
 }
 
 /// <summary>
-/// A stored value, ready to be shown. Any bytes can be decoded: those that are not understood have the kind
-/// <see cref="ValueKind.Bytes"/>. No string from it has a bidirectional mark, or a control character but line breaks
-/// and tabs. It is immutable, so any thread may use it.
+/// A stored value, ready to be shown. Decoding never fails: unknown bytes get the kind <see cref="ValueKind.Bytes"/>.
+/// Its strings contain no bidirectional marks, and no control characters except line breaks and tabs. Immutable; any
+/// thread.
 /// </summary>
 public sealed class DecodedValue
 {
-    /// <summary>A group's name has up to 253 characters, and a version or a kind up to 63.</summary>
+    /// <summary>
+    /// The longest accepted apiVersion or kind. An API group has up to 253 characters, and a version or kind up to 63.
+    /// </summary>
     private const int NameLengthMax = 320;
 
     private readonly byte[] _bytes;
@@ -39,22 +41,22 @@ public sealed class DecodedValue
 
     public ValueKind Kind { get; }
 
-    /// <summary>Of a Kubernetes object, such as <c>apps/v1</c>.</summary>
+    /// <summary>A Kubernetes object's API version, such as <c>apps/v1</c>.</summary>
     public string? ApiVersion { get; private init; }
 
-    /// <summary>Of a Kubernetes object, such as <c>Deployment</c>.</summary>
+    /// <summary>A Kubernetes object's kind, such as <c>Deployment</c>.</summary>
     public string? ObjectKind { get; private init; }
 
-    /// <summary>Of an encrypted value, such as <c>aescbc</c> or <c>kms v2</c>.</summary>
+    /// <summary>An encrypted value's provider, such as <c>aescbc</c> or <c>kms v2</c>.</summary>
     public string? Provider { get; private init; }
 
-    /// <summary>Of an encrypted value: the name of the key or of the KMS plugin.</summary>
+    /// <summary>The name of an encrypted value's key or KMS plugin.</summary>
     public string? KeyName { get; private init; }
 
     /// <summary>Why a value that begins like a known format is shown as bytes or text.</summary>
     public string? Problem { get; private init; }
 
-    /// <summary>If true, the caller must not show the stored bytes either.</summary>
+    /// <summary>True if Secret data was hidden. The caller must then not show the stored bytes either.</summary>
     public bool SecretsHidden { get; private init; }
 
     /// <summary>One line that says what the value is, without its content.</summary>
@@ -68,7 +70,7 @@ public sealed class DecodedValue
             _ => Size + Reason + (SecretsHidden ? ", hidden: it may be a Secret" : ""),
         };
 
-    /// <summary>All fields, also the managed ones. Null unless the kind is Kubernetes or JSON.</summary>
+    /// <summary>All fields, including <c>managedFields</c>. Null unless the kind is Kubernetes or JSON.</summary>
     internal Tree? Fields { get; private init; }
 
     internal bool ShowsManagedFields { get; private set; }
@@ -79,7 +81,9 @@ public sealed class DecodedValue
 
     private string Reason => Problem is null ? "" : $" ({Problem})";
 
-    /// <param name="key">Tells that a damaged value is a Secret. It may be empty.</param>
+    /// <param name="key">
+    /// The value's key, which identifies a Secret even if the value is damaged. It may be empty.
+    /// </param>
     /// <param name="value">The whole value.</param>
     /// <param name="showSecrets">Whether the user has asked for the data of Secrets.</param>
     public static DecodedValue Of(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool showSecrets)
@@ -102,7 +106,7 @@ public sealed class DecodedValue
         if (!showSecrets && bytes.Length > 0 && (hasSecretKey || SecretData.IsNamedIn(bytes)))
             return new DecodedValue(bytes, ValueKind.Bytes) { Problem = problem, SecretsHidden = true };
         var isText = bytes.Length <= DecodingLimits.ValueBytesMax && Utf8.IsValid(bytes) && !value.Contains((byte)0);
-        // Much text begins with a bracket, and was never meant to be JSON.
+        // Report damaged JSON only for text that starts like a JSON object: much plain text also begins with a bracket.
         return isText
             ? new DecodedValue(bytes, ValueKind.Text)
             {
@@ -111,7 +115,9 @@ public sealed class DecodedValue
             : new DecodedValue(bytes, ValueKind.Bytes) { Problem = problem };
     }
 
-    /// <summary>As kubectl does, the decoder prints <c>metadata.managedFields</c> only when asked for.</summary>
+    /// <summary>
+    /// A copy that also prints <c>metadata.managedFields</c>, which is omitted by default, as in kubectl.
+    /// </summary>
     public DecodedValue WithManagedFields()
     {
         var copy = (DecodedValue)MemberwiseClone();
@@ -126,8 +132,8 @@ public sealed class DecodedValue
     public string? ToJson() => Shown() is { } tree ? JsonText.Indented(tree) : null;
 
     /// <summary>
-    /// For a larger JSON document: the object, the text, or the bytes in base64. Null if it is encrypted, or hidden as
-    /// a whole.
+    /// The value for embedding in a JSON document: the object, the text, or the bytes in base64. Null if it is
+    /// encrypted, or hidden as a whole.
     /// </summary>
     public JsonNode? ToJsonNode() =>
         Kind switch
@@ -142,7 +148,7 @@ public sealed class DecodedValue
         };
 
     /// <summary>
-    /// Whole lines for a terminal, for every kind: YAML, JSON, text, or the summary and a dump of the bytes.
+    /// Writes the value for a terminal, in whole lines: YAML, JSON, text, or the summary and a hex dump.
     /// </summary>
     public void WriteTo(TextWriter output)
     {
@@ -180,7 +186,9 @@ public sealed class DecodedValue
     internal Tree? ManagedFields() =>
         Kind == ValueKind.Kubernetes ? (((TreeMap)Fields!)["metadata"] as TreeMap)?["managedFields"] : null;
 
-    /// <summary>The form is <c>k8s:enc:PROVIDER:VERSION:NAME:</c> and the ciphertext.</summary>
+    /// <summary>
+    /// Parses an encrypted value: <c>k8s:enc:PROVIDER:VERSION:NAME:</c> and the ciphertext. Null for other values.
+    /// </summary>
     private static DecodedValue? Encrypted(byte[] bytes)
     {
         if (!bytes.AsSpan().StartsWith("k8s:enc:"u8))
@@ -199,9 +207,9 @@ public sealed class DecodedValue
     }
 
     /// <summary>
-    /// Only the name of a KMS v2 cannot have colons, and nothing marks the end of another. So it goes on while the
-    /// parts look like those of a time, as k3s has them, of a name or of a number. Random ciphertext does that once in
-    /// 5,000 values. That of a KMS v1 begins with a length, and never does.
+    /// Guesses where a key name ends; except with KMS v2, it may contain colons. The name continues while the next part
+    /// looks like a time (as in k3s), a name or a number. Random ciphertext looks so once in 5,000 values; KMS v1
+    /// ciphertext starts with a length, and never does.
     /// </summary>
     private static string WholeName(string name, string rest, bool isCertain)
     {
@@ -235,7 +243,7 @@ public sealed class DecodedValue
             : null;
     }
 
-    /// <summary>Null if the value must be hidden as a whole.</summary>
+    /// <summary>Wraps a parsed tree and hides its Secret data. Null if the value must be hidden as a whole.</summary>
     private static DecodedValue? Structured(byte[] bytes, Tree tree, bool showSecrets, bool hasSecretKey)
     {
         DecodingLimits.CheckIndentation(tree);

@@ -13,11 +13,14 @@ internal sealed class DecodingLimits
     public const int DepthMax = 100;
 
     /// <summary>
-    /// Fields and items of lists. Two bytes of input can make one, and each takes about 100 bytes of memory.
+    /// The most fields and list items in one value. Two bytes of input can make one, which takes about 100 bytes of
+    /// memory.
     /// </summary>
     public const int PartsMax = 500_000;
 
-    /// <summary>Indentation makes the text of a deep value up to 200 times as large as the value.</summary>
+    /// <summary>
+    /// The most bytes of indentation in the output, which can be 200 times as large as a deeply nested value.
+    /// </summary>
     public const int IndentationMax = 64 << 20;
 
     private int _parts;
@@ -38,7 +41,8 @@ internal sealed class DecodingLimits
     }
 
     /// <summary>
-    /// An upper bound: each part may begin two lines of JSON, and each space or line break a line of YAML.
+    /// An upper bound for the output's indentation in bytes: each field or item may begin two lines of JSON, and each
+    /// space or line break a line of YAML.
     /// </summary>
     private static long Indentation(Tree tree, long depth) =>
         (8 * depth)

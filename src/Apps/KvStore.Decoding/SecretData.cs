@@ -5,15 +5,16 @@ using System.Text;
 namespace KvStore.Decoding;
 
 /// <summary>
-/// Replaces the data of Secrets by their sizes. Damage can move data into any field, so this lists what may be shown,
-/// and hides the rest. Each method that hides changes the tree, and returns whether it hid anything.
+/// Replaces the data of Secrets by their sizes. It allows known fields and hides all others, because damage can move
+/// data into any field. The Hide methods change the tree, and return whether they hid anything.
 /// </summary>
 internal static class SecretData
 {
     private const string LastApplied = "kubectl.kubernetes.io/last-applied-configuration";
 
     /// <summary>
-    /// Some tools keep a token, or a compressed copy of the object, in an annotation. Names and IDs are shorter.
+    /// A Secret's longer annotations are hidden: some tools keep a token or a compressed copy of the object there.
+    /// Names and IDs are shorter.
     /// </summary>
     private const int AnnotationLengthMax = 100;
 
@@ -21,7 +22,9 @@ internal static class SecretData
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._/"
     );
 
-    /// <summary>The API server's keys end with <c>/secrets/NAMESPACE/NAME</c>, whatever its prefix is.</summary>
+    /// <summary>
+    /// True if a key ends with <c>/secrets/NAMESPACE/NAME</c>, as the API server's keys do under any prefix.
+    /// </summary>
     public static bool IsKeyOfSecret(ReadOnlySpan<byte> key)
     {
         for (var i = 0; i < 2; i++)
@@ -53,8 +56,8 @@ internal static class SecretData
             });
 
     /// <summary>
-    /// An object of an unknown kind has numbers for names. If it holds the copy of a Secret, it may be that Secret with
-    /// a damaged kind.
+    /// Hides Secrets embedded in another kind of object. If the kind is unknown (its fields are numbered), the object
+    /// may be that Secret with a damaged kind, so all of it is treated as a Secret.
     /// </summary>
     public static bool HideInOther(TreeMap other)
     {
@@ -96,7 +99,7 @@ internal static class SecretData
         return hasHidden;
     }
 
-    /// <summary>Whether YAML or JSON, however often it was quoted, names the kind Secret and has data.</summary>
+    /// <summary>True if YAML or JSON text, at any level of quoting, has the kind Secret and data.</summary>
     private static bool IsManifestOfSecret(string text)
     {
         if (!text.Contains("Secret", StringComparison.Ordinal))
@@ -137,7 +140,7 @@ internal static class SecretData
     private static bool IsShort(Tree note) =>
         note is TreeText { Text.Length: <= AnnotationLengthMax } && !HasCopy(note);
 
-    /// <summary>Whether a text within it may be a copy of the object in JSON.</summary>
+    /// <summary>True if any string in the tree may be a JSON copy of the object.</summary>
     private static bool HasCopy(Tree tree) =>
         tree switch
         {
@@ -147,9 +150,9 @@ internal static class SecretData
             _ => false,
         };
 
-    /// <param name="map">Its fields are replaced.</param>
+    /// <param name="map">The map whose fields are hidden.</param>
     /// <param name="hideWithin">
-    /// Returns whether it hid something within a field, or null if the whole field is to be hidden.
+    /// Returns whether it hid something within a field, or null to hide the whole field.
     /// </param>
     private static bool Replace(TreeMap map, Func<string, Tree, bool?> hideWithin)
     {
@@ -166,7 +169,9 @@ internal static class SecretData
         return hasHidden;
     }
 
-    /// <summary>With a damaged length, a name takes in the data that follows it.</summary>
+    /// <summary>
+    /// Refuses invalid field names: if a name's length is damaged, the name may include the secret data after it.
+    /// </summary>
     private static void CheckNames(TreeMap map)
     {
         if (map.Fields.Keys.Any(static name => name.AsSpan().ContainsAnyExcept(_nameCharacters)))

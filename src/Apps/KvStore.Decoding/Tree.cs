@@ -39,7 +39,7 @@ internal sealed record TreeMap(Dictionary<string, Tree> Fields) : Tree
 
     public string? TextOf(string name) => (this[name] as TreeText)?.Text;
 
-    /// <summary>Refuses a repeated name: one of its two values could not be shown.</summary>
+    /// <summary>Adds a field. Throws for a repeated name, because only one of the two values could be shown.</summary>
     public void Add(string name, Tree value)
     {
         if (!Fields.TryAdd(name, value))

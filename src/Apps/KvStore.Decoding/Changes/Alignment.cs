@@ -3,18 +3,18 @@ namespace KvStore.Decoding;
 /// <summary>
 /// Finds the items that differ between two lists, so that one inserted item does not make all later ones look changed.
 /// </summary>
-/// <remarks>One serves a whole comparison, and bounds its work.</remarks>
+/// <remarks>Use one instance per comparison of two values: it bounds the total work.</remarks>
 internal sealed class Alignment
 {
     /// <summary>
-    /// The table of common items takes 4 MB at this size. In longer stretches, items are paired by their position.
+    /// The largest table for the longest common subsequence: 4 MB. Longer lists are paired by position instead.
     /// </summary>
     private const long CellsMax = 1 << 20;
 
     private long _cellsLeft = 4 * CellsMax;
 
     /// <summary>
-    /// The positions of each changed item. A removed item has none after the change, and an added one none before it.
+    /// The old and new index of each changed item. After is null for a removed item, and Before for an added item.
     /// </summary>
     public IEnumerable<(int? Before, int? After)> Differences(string[] before, string[] after)
     {
@@ -52,7 +52,7 @@ internal sealed class Alignment
         if (cells > Math.Min(CellsMax, _cellsLeft))
             yield break;
         _cellsLeft -= cells;
-        // Numbers in place of the items keep long items from being compared a million times.
+        // Replace each item by a number, so that long strings are not compared a million times.
         var numbers = new Dictionary<string, int>(StringComparer.Ordinal);
         var one = Array.ConvertAll(before, Number);
         var other = Array.ConvertAll(after, Number);

@@ -8,14 +8,14 @@ public enum ChangeKind
 }
 
 /// <summary>One difference between two values. Each text is one line that is safe on a terminal.</summary>
-/// <param name="Kind">Says which of the two sides are there.</param>
+/// <param name="Kind">Whether the field was added, removed or changed.</param>
 /// <param name="Path">
-/// Such as <c>spec.containers[name=web].image</c> or <c>line 3</c>; <c>value</c> stands for all of it.
+/// Such as <c>spec.containers[name=web].image</c> or <c>line 3</c>; <c>value</c> means the whole value.
 /// </param>
 /// <param name="Before">
-/// JSON, a line of text, or a summary. Null if it was added, and for managed fields that are not shown.
+/// JSON, a line of text, or a summary. Null for an added field, and for managed fields that are not shown.
 /// </param>
-/// <param name="After">The same after the change.</param>
+/// <param name="After">Like Before, after the change.</param>
 public sealed record FieldChange(ChangeKind Kind, string Path, string? Before, string? After)
 {
     internal static FieldChange Of(string path, string? before, string? after)

@@ -5,19 +5,22 @@ namespace KvStore.Decoding;
 /// <summary>Compares two values: objects by their fields, text by its lines, and all others as a whole.</summary>
 public static class ValueChanges
 {
-    /// <summary>Nobody reads more. With more changes, the value is reported as changed as a whole.</summary>
+    /// <summary>With more changes than this, too many to read, the value is reported as changed as a whole.</summary>
     internal const int ChangesMax = 10_000;
 
-    /// <summary>A longer path is cut, because each change below it repeats it.</summary>
+    /// <summary>Longer field paths are truncated, because every change below a path repeats it.</summary>
     private const int PathLengthMax = 1000;
 
-    /// <summary>`kubectl apply` keeps the whole object in it once more, on one line.</summary>
+    /// <summary>The annotation in which `kubectl apply` keeps a one-line copy of the whole object.</summary>
     private const string LastApplied = "metadata.annotations[\"kubectl.kubernetes.io/last-applied-configuration\"]";
 
-    /// <summary>Fields that tell the items of Kubernetes' lists apart.</summary>
+    /// <summary>Fields that identify an item in Kubernetes' lists.</summary>
     private static readonly string[] _itemNames = ["name", "type", "manager", "ip", "key"];
 
-    /// <summary>Empty only if the bytes are equal. A change of hidden data is reported without the data.</summary>
+    /// <summary>
+    /// The differences between two values; empty only if the bytes are equal. Changes of hidden data are reported
+    /// without the data.
+    /// </summary>
     public static IReadOnlyList<FieldChange> Between(DecodedValue before, DecodedValue after)
     {
         if (before.Stored.SequenceEqual(after.Stored))
@@ -35,8 +38,8 @@ public static class ValueChanges
     }
 
     /// <summary>
-    /// One line, such as <c>spec.replicas, metadata.generation and 3 more</c>. Metadata comes last, because it changes
-    /// with all else.
+    /// The changed paths on one line, such as <c>spec.replicas, metadata.generation and 3 more</c>. Metadata comes
+    /// last, because it changes with every update.
     /// </summary>
     public static string Summarize(IReadOnlyList<FieldChange> changes, int pathsMax)
     {
@@ -66,7 +69,7 @@ public static class ValueChanges
         return change with { Before = Fold(change.Before), After = Fold(change.After) };
     }
 
-    /// <summary>For a change of the whole value, whose two summaries may be equal.</summary>
+    /// <summary>Explains a change of the whole value, because its old and new summaries may look equal.</summary>
     private static string Hint(DecodedValue before, DecodedValue after, int changes) =>
         (before.Kind, after.Kind) switch
         {
@@ -80,7 +83,7 @@ public static class ValueChanges
 
     private static IEnumerable<FieldChange> Details(DecodedValue before, DecodedValue after)
     {
-        // Where only one side is known to be a Secret, the other may hold the same data.
+        // Show no details if only one side is known to be a Secret: the other side may hold the same data.
         if (before.SecretsHidden != after.SecretsHidden && before.ObjectKind != after.ObjectKind)
             return [];
         var alignment = new Alignment();
@@ -165,7 +168,7 @@ public static class ValueChanges
             );
     }
 
-    /// <summary>Null unless each item has the field, with a text of its own.</summary>
+    /// <summary>Indexes list items by a field. Null unless each item has a unique string in that field.</summary>
     private static OrderedDictionary<string, Tree>? Named(List<Tree> items, string field)
     {
         var named = new OrderedDictionary<string, Tree>(StringComparer.Ordinal);
@@ -174,7 +177,7 @@ public static class ValueChanges
             : null;
     }
 
-    /// <summary>A text that only equal trees share. It has the hidden data, so it is never shown.</summary>
+    /// <summary>A string that is equal only for equal trees. It contains the hidden data, so never show it.</summary>
     private static string Identity(Tree tree)
     {
         return JsonText.Compact(Revealed(tree));

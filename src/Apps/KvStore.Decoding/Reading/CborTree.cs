@@ -9,7 +9,7 @@ namespace KvStore.Decoding;
 /// </summary>
 internal static class CborTree
 {
-    /// <summary>CborReader refuses more, unless a switch for the whole process is set.</summary>
+    /// <summary>CborReader refuses deeper nesting, unless a process-wide switch is set.</summary>
     private const int DepthMax = 64;
 
     /// <summary>The tag 55799, "self-described CBOR".</summary>

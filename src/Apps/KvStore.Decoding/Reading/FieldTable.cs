@@ -12,7 +12,7 @@ internal static class FieldTable
     private static readonly Dictionary<string, Lazy<MessageField[]>> _messages = Load();
 
     /// <summary>
-    /// Null if the table has no such message. The name is that of <see cref="MessageField.Type"/>, such as
+    /// A message's fields, or null if it is unknown. Names are as in <see cref="MessageField.Type"/>, such as
     /// <c>apps/v1.Deployment</c>.
     /// </summary>
     public static MessageField[]? Find(string message) => _messages.GetValueOrDefault(message)?.Value;
@@ -79,7 +79,9 @@ internal enum FieldShape
     Map,
 }
 
-/// <summary>A field without a name is inline: JSON has its fields in the message that contains it.</summary>
+/// <summary>
+/// A field of a Kubernetes message. If it has no name, it is inline: JSON puts its fields into the enclosing object.
+/// </summary>
 internal sealed record MessageField(
     int Number,
     string Name,

@@ -3,14 +3,13 @@ using System.Text.Json;
 
 namespace KvStore.Decoding;
 
-/// <summary>Reads JSON, the usual form of custom resources.</summary>
 internal static class JsonTree
 {
     public const string Damaged = "damaged JSON";
 
     public static Tree Read(ReadOnlySpan<byte> json, DecodingLimits limits, int depth)
     {
-        // One more level than the limit, so that the limit's own message is the one reported.
+        // Allow one extra level, so that DecodingLimits reports deep nesting before the JSON reader does.
         var reader = new Utf8JsonReader(json, new JsonReaderOptions { MaxDepth = DecodingLimits.DepthMax + 1 });
         try
         {

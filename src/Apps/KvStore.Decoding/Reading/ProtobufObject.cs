@@ -33,7 +33,10 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         return map;
     }
 
-    /// <summary>The prefix tells unknown fields of an inline message from those of the message around it.</summary>
+    /// <summary>
+    /// Adds a message's fields to the map. <paramref name="unknownPrefix"/> distinguishes unknown fields of an inline
+    /// message from those of the enclosing message.
+    /// </summary>
     private void AddFields(
         TreeMap map,
         MessageField[] known,
@@ -67,7 +70,7 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         }
     }
 
-    /// <summary>Null if JSON omits the field.</summary>
+    /// <summary>A field's JSON value, or null if JSON omits the field.</summary>
     private Tree? Field(MessageField field, WireFields fields, int depth)
     {
         var absent = field.IsOmittedIfEmpty ? null : TreeLiteral.Null;
@@ -81,8 +84,8 @@ internal sealed class ProtobufObject(DecodingLimits limits)
                 : Map(field.Type, values, depth + 1);
         }
 
-        // Go writes even the zero of a plain field. So if that is missing, the release that wrote the object did not
-        // have the field.
+        // Go encodes a non-pointer field even if it is zero. So a missing field did not exist in the release that wrote
+        // the object.
         if (fields.Take(field.Number) is not { } stored)
             return field.Shape == FieldShape.Pointer || field.Type == "bytes" ? absent : null;
         var value = Value(field.Type, stored, depth);
@@ -167,7 +170,10 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         return map;
     }
 
-    /// <summary>Messages that JSON has as one value. Null if the fields do not fit that form.</summary>
+    /// <summary>
+    /// Converts messages that have a special JSON form, such as times and quantities. Null if the fields do not fit
+    /// that form.
+    /// </summary>
     private Tree? OwnForm(string type, WireFields fields, int depth) =>
         type switch
         {
@@ -202,9 +208,7 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         return JsonTree.Read(raw.Span, limits, depth);
     }
 
-    /// <summary>
-    /// In the schema of a custom resource, JSON has one field of these messages in place of the message.
-    /// </summary>
+    /// <summary>Unwraps the union messages of custom resource schemas: JSON shows only the field that is set.</summary>
     private static Tree Alternative(string type, TreeMap map) =>
         type.AsSpan(type.LastIndexOf('.') + 1) switch
         {
@@ -214,7 +218,9 @@ internal sealed class ProtobufObject(DecodingLimits limits)
             _ => map,
         };
 
-    /// <summary>Protobuf does not say whether bytes are text or a message, so this is a guess.</summary>
+    /// <summary>
+    /// Decodes an unknown field. Protobuf does not say whether bytes are text or a message, so this guesses.
+    /// </summary>
     private Tree Unknown(WireValue value, int depth)
     {
         if (!value.HasBytes)
@@ -224,7 +230,7 @@ internal sealed class ProtobufObject(DecodingLimits limits)
             Utf8.IsValid(bytes)
             && !bytes.ContainsAnyInRange((byte)0, (byte)8)
             && !bytes.ContainsAnyInRange((byte)0x0E, (byte)0x1F);
-        // The tag of field 1, which begins most messages, is a line break.
+        // Text that starts with a line break may be a message, because the tag of field 1 is the same byte.
         if ((isText && bytes is not [(byte)'\n', ..]) || !WireFields.IsMessage(bytes))
             return new TreeText(isText ? value.Text : "base64:" + Convert.ToBase64String(bytes));
         var map = TreeMap.Empty();

@@ -25,7 +25,9 @@ internal sealed class WireFields
         return true;
     }
 
-    /// <summary>The depth is that of the fields.</summary>
+    /// <summary>
+    /// Splits a message into its fields. <paramref name="depth"/> is the nesting level of these fields.
+    /// </summary>
     public static WireFields Of(ReadOnlyMemory<byte> message, DecodingLimits limits, int depth)
     {
         var fields = new WireFields();
@@ -52,7 +54,8 @@ internal sealed class WireFields
     public List<WireValue> TakeAll(int field) => _fields.Remove(field, out var values) ? values : [];
 
     /// <summary>
-    /// Protobuf lets a later value replace an earlier one. Kubernetes never writes two, so here they mean damage.
+    /// Removes and returns a field's only value. Protobuf allows repeats, but Kubernetes never writes them, so they
+    /// count as damage.
     /// </summary>
     public WireValue? Take(int field) =>
         TakeAll(field) switch
@@ -66,7 +69,7 @@ internal sealed class WireFields
 
     public long TakeInteger(int field) => Take(field)?.Integer ?? 0;
 
-    /// <summary>For messages whose JSON has no place for an unknown field.</summary>
+    /// <summary>Throws if unknown fields remain. For messages whose JSON cannot show them.</summary>
     public void CheckAllTaken()
     {
         if (_fields.Count > 0)

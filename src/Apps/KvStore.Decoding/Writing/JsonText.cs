@@ -8,10 +8,10 @@ internal static class JsonText
 {
     public static string Indented(Tree tree) => Append(new StringBuilder(), tree, depth: 0).Append('\n').ToString();
 
-    /// <summary>One line for people: it does not escape the characters of HTML.</summary>
+    /// <summary>Single-line JSON for people, without Go's escapes for HTML characters.</summary>
     public static string Compact(Tree tree) => Append(new StringBuilder(), tree, depth: null).ToString();
 
-    /// <summary>UTF-16 puts surrogates before U+E000, and UTF-8 after it.</summary>
+    /// <summary>Compares names in UTF-8 order. Ordinal order differs: UTF-16 puts surrogates before U+E000.</summary>
     public static int CompareNames(string one, string other)
     {
         var same = one.AsSpan().CommonPrefixLength(other);
@@ -31,7 +31,7 @@ internal static class JsonText
             json.Append(CultureInfo.InvariantCulture, $"\\u{(int)character:x4}");
     }
 
-    /// <summary>Without a depth, all is on one line.</summary>
+    /// <summary>Appends a tree as JSON; on one line if <paramref name="depth"/> is null.</summary>
     private static StringBuilder Append(StringBuilder json, Tree tree, int? depth)
     {
         switch (tree)

@@ -10,7 +10,7 @@ public static class TerminalText
 {
     private const int DumpWidth = 16;
 
-    /// <summary>Escapes line breaks and tabs too.</summary>
+    /// <summary>Escapes unsafe characters, including line breaks and tabs.</summary>
     public static string Line(string text) => Escaped(text, keepsLines: false);
 
     internal static string Lines(string text) => Escaped(text, keepsLines: true);
@@ -29,7 +29,9 @@ public static class TerminalText
                 or (>= 0x2066 and <= 0x2069)
                 or 0xFEFF;
 
-    /// <summary>Lines with an offset, 16 bytes in hexadecimal, and those of them that are printable ASCII.</summary>
+    /// <summary>
+    /// Writes a hex dump: each line has an offset, 16 bytes in hexadecimal, and their printable ASCII.
+    /// </summary>
     internal static void Dump(ReadOnlySpan<byte> bytes, TextWriter output)
     {
         for (var offset = 0; offset < bytes.Length; offset += DumpWidth)

@@ -28,13 +28,15 @@ internal static partial class YamlRules
     }
 
     /// <summary>
-    /// kubectl escapes all characters above U+FFFF. It prints bidirectional marks as they are; this writer does not.
+    /// True for characters that YAML output escapes. As in kubectl, these include all above U+FFFF; unlike in kubectl,
+    /// also bidirectional marks.
     /// </summary>
     public static bool NeedsEscape(char character) =>
         (character != '\n' && TerminalText.IsUnsafe(character)) || char.IsSurrogate(character) || character >= 0xFFFE;
 
     /// <summary>
-    /// A merge sort. The order is not transitive (2, 12, 1b, 2), and .NET's sorts may throw on such an order.
+    /// Sorts keys as kubectl does. It uses its own merge sort, because the order is not transitive (2, 12, 1b, 2), so
+    /// .NET's sorts may throw.
     /// </summary>
     public static List<string> InOrder(List<string> keys)
     {
@@ -60,7 +62,7 @@ internal static partial class YamlRules
         var b = other[same];
         if (char.IsLetter(a) != char.IsLetter(b))
             return char.IsLetter(a) ? 1 : -1;
-        // After a digit other than zero, a zero is not a leading one.
+        // A zero that follows a non-zero digit is part of that number, not a leading zero.
         var isWithinNumber = (a == '0' || b == '0') && one.AsSpan(0, same).TrimEnd('0') is [.., >= '1' and <= '9'];
         var order = NumberAt(one).CompareTo(NumberAt(other));
         return order != 0 ? order : JsonText.CompareNames(one, other);

@@ -11,7 +11,7 @@ internal sealed class YamlText
 {
     private const int Width = 80;
 
-    /// <summary>A longer key stands after <c>?</c>, on a line of its own.</summary>
+    /// <summary>A longer key is written in YAML's explicit form: after <c>?</c>, on its own line.</summary>
     private const int KeyBytesMax = 128;
 
     private readonly StringBuilder _yaml = new();
@@ -27,7 +27,7 @@ internal sealed class YamlText
         return writer._yaml.ToString();
     }
 
-    /// <summary>Begins at the current column. Further lines begin at the indent.</summary>
+    /// <summary>Writes a tree from the current column; further lines begin at <paramref name="indent"/>.</summary>
     private void Write(Tree tree, int indent)
     {
         switch (tree)
@@ -160,8 +160,8 @@ internal sealed class YamlText
     }
 
     /// <summary>
-    /// The head says how far the text is indented if its first line cannot, and how many line breaks end it: none, one
-    /// or more.
+    /// Writes a literal block. Its header gives the indentation if the first line cannot show it, and whether the text
+    /// ends with no, one or more line breaks.
     /// </summary>
     private void WriteBlock(string text, int indent)
     {
