@@ -12,9 +12,7 @@ public interface IWorkload
     /// <summary>Creates what the load needs, such as leases or keys. Not measured.</summary>
     Task PrepareAsync(LoadPlan plan, CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <param name="number">From 0 to the number of clients - 1.</param>
-    /// <param name="plan">The plan of the run. The clients share its connections.</param>
-    /// <param name="random">The random numbers of this client.</param>
+    /// <summary>Creates the client with this index, from 0. All clients share the plan's connections.</summary>
     ILoadClient ClientOf(int number, LoadPlan plan, Prng random);
 
     /// <summary>The reason under which a failed call is counted.</summary>

@@ -15,7 +15,6 @@ public sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptio
     private const string KeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
     private const string GrantPath = "/etcdserverpb.Lease/LeaseGrant";
 
-    /// <summary>How many leases are granted at the same time.</summary>
     private const int GrantsAtOnce = 128;
 
     private long[] _granted = [];

@@ -19,13 +19,10 @@ public sealed record KeySpace
     /// </summary>
     public int KeyBytes { get; init; } = 16;
 
-    /// <summary>The number of keys.</summary>
     public long Count { get; init; } = 10_000;
 
-    /// <summary>The size of a value.</summary>
     public int ValueBytes { get; init; } = 256;
 
-    /// <summary>The number of digits in each key.</summary>
     public int Digits => Math.Min(Math.Max(KeyBytes, Count.ToString(CultureInfo.InvariantCulture).Length), DigitsMax);
 
     public ByteString Key(long number) =>
@@ -79,12 +76,10 @@ internal sealed class RequestTemplate
     private readonly byte[] _encoded;
     private readonly List<int> _digitsAt = [];
 
-    /// <param name="keys">The keys.</param>
-    /// <param name="make">Creates the request for a key.</param>
     public RequestTemplate(KeySpace keys, Func<ByteString, IMessage> make)
     {
         _keys = keys;
-        // This is not a possible key, so it occurs in the message only where the key is.
+        // No real key looks like this, so searching the encoded message for it finds exactly the key's positions.
         var placeholder = ByteString.CopyFromUtf8(keys.Prefix + new string('?', keys.Digits));
         _encoded = make(placeholder).ToByteArray();
         for (var at = 0; ; )

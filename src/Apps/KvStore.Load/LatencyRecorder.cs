@@ -7,7 +7,7 @@ namespace KvStore.Load;
 /// </summary>
 public sealed class LatencyRecorder
 {
-    /// <summary>The maximum of the histogram. Longer latencies count as this one.</summary>
+    /// <summary>The maximum of the histogram. Longer latencies are recorded as this value.</summary>
     public static readonly TimeSpan Longest = TimeSpan.FromSeconds(60);
 
     private const int SignificantDigits = 3;

@@ -2,7 +2,6 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Load;
 
-/// <summary>The number of clients, the rate and the duration of a run.</summary>
 public sealed record LoadPlan
 {
     /// <summary>
@@ -27,7 +26,6 @@ public sealed record LoadPlan
     /// <summary>Calls per second of all clients together. Null: as fast as possible.</summary>
     public double? RatePerSecond { get; init; }
 
-    /// <summary>How the calls of a rate are spread over the clients.</summary>
     public Pace Pace { get; init; } = Pace.OwnTurns;
 
     /// <summary>

@@ -1,6 +1,5 @@
 namespace KvStore.Load;
 
-/// <summary>The result of one run.</summary>
 public sealed record LoadResult
 {
     public required string Workload { get; init; }
@@ -19,8 +18,8 @@ public sealed record LoadResult
     public required LatencySummary Latency { get; init; }
 
     /// <summary>
-    /// The longest waiting time of a call without an answer at the end. Such calls are not in <see cref="Latency"/>. 0:
-    /// none.
+    /// The longest wait among the calls still unanswered at the end; 0 if there are none. Such calls are not in
+    /// <see cref="Latency"/>.
     /// </summary>
     public double UnansweredMicros { get; init; }
 

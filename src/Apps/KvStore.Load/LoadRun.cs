@@ -7,7 +7,7 @@ namespace KvStore.Load;
 public sealed class LoadRun(IWorkload workload, LoadPlan plan)
 {
     /// <summary>
-    /// The pause of a client after a failed call, so that it does not flood a server that refuses everything.
+    /// A client waits this long after a failed call, so that it does not flood a server that refuses everything.
     /// </summary>
     private static readonly TimeSpan _failureBackoff = TimeSpan.FromMilliseconds(10);
 
@@ -24,7 +24,7 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
         await workload.PrepareAsync(plan, cancellationToken);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         _nextTurn = _started = plan.Time.GetTimestamp();
-        // Without a warm-up, the first call counts, too, so the count begins before any client runs.
+        // Without a warm-up, start measuring before any client runs, so that the first call counts.
         var warmsUp = plan.Total is null && plan.WarmUp > TimeSpan.Zero;
         if (!warmsUp)
             Begin();
@@ -83,10 +83,10 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
         }
     }
 
-    /// <param name="number">The number of the client.</param>
+    /// <param name="number">The client's index.</param>
     /// <param name="caller">The client.</param>
-    /// <param name="ending">After its cancellation, no new call begins.</param>
-    /// <param name="calls">Its cancellation ends running calls.</param>
+    /// <param name="ending">Once cancelled, no new call begins.</param>
+    /// <param name="calls">Cancels running calls.</param>
     private async Task ClientAsync(int number, ILoadClient caller, CancellationToken ending, CancellationToken calls)
     {
         using var disposed = caller;
@@ -142,7 +142,9 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
     private long OwnTurn(int number, long call, double rate) =>
         _started + Ticks(((call * plan.Clients) + number) / rate);
 
-    /// <summary>The time of the next call of all clients: now, or one interval after the last one.</summary>
+    /// <summary>
+    /// Reserves the next send time in the shared schedule: now, or one interval after the previous call.
+    /// </summary>
     private long TakeTurn(double rate)
     {
         while (true)

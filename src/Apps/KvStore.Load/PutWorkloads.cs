@@ -4,7 +4,6 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
 
-/// <summary>Puts values of one size.</summary>
 public sealed class PutWorkload(KeySpace keys, CallOptions options, bool isSequential = false) : IWorkload
 {
     internal const string Path = "/etcdserverpb.KV/Put";

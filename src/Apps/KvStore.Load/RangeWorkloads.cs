@@ -5,7 +5,6 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
 
-/// <summary>Reads single keys.</summary>
 public sealed class RangeWorkload(KeySpace keys, CallOptions options, bool isSerializable) : IWorkload
 {
     internal const string Path = "/etcdserverpb.KV/Range";
@@ -21,10 +20,9 @@ public sealed class RangeWorkload(KeySpace keys, CallOptions options, bool isSer
     }
 }
 
-/// <summary>Reads a range: all keys with a prefix, a page of them, or only their number.</summary>
-/// <param name="name">The name of the workload.</param>
-/// <param name="request">The request, which is the same for every call.</param>
-/// <param name="options">The options of the calls.</param>
+/// <summary>
+/// Reads a range with the same request each time: all keys with a prefix, a page of them, or only their number.
+/// </summary>
 public sealed class ListWorkload(string name, RangeRequest request, CallOptions options) : IWorkload
 {
     private readonly byte[] _encoded = request.ToByteArray();

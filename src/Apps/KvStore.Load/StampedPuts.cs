@@ -12,7 +12,7 @@ internal sealed class StampedPuts(KeySpace keys, CallOptions options, TimeProvid
 
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random)
     {
-        // The stamp in the template marks the place for the stamp of each call.
+        // The template gets a placeholder stamp, which each call overwrites with its own time.
         var value = (keys with { ValueBytes = Math.Max(keys.ValueBytes, EventStamp.Length) })
             .Value(random)
             .ToByteArray();
@@ -33,9 +33,9 @@ internal sealed class StampedPuts(KeySpace keys, CallOptions options, TimeProvid
 }
 
 /// <summary>
-/// The events of one stream that are not counted yet. One put causes many events, one for each watcher of the stream.
-/// They are counted together. Otherwise, reading the clock and updating the histogram would cost more than reading the
-/// event, and the server may run on the same machine.
+/// Batches one stream's events before counting them; a put causes one event per watcher of the stream. Reading the
+/// clock and updating the histogram for each would cost more than reading the event, and the server may share the
+/// machine.
 /// </summary>
 internal sealed class ArrivedEvents(Tally events)
 {
@@ -82,7 +82,7 @@ internal static class EventStamp
     /// <summary>The size of a stamp, and the minimum size of a value.</summary>
     public const int Length = 24;
 
-    // Random bytes, which do not occur in keys, ids or other values.
+    // Marks the start of a stamp. These random bytes do not occur in keys, ids or other values.
     private static ReadOnlySpan<byte> Marker =>
         [0xF7, 0x1D, 0xC3, 0x5E, 0x88, 0xA9, 0x42, 0xB1, 0x6F, 0xE4, 0x90, 0x3B, 0xD2, 0x07, 0xAC, 0x59];
 

@@ -32,7 +32,6 @@ public sealed class Tally(TimeProvider time)
     /// <summary>Starts measuring calls that end from now on.</summary>
     public void Begin() => Volatile.Write(ref _begin, time.GetTimestamp());
 
-    /// <summary>Stops measuring.</summary>
     public void End() => Volatile.Write(ref _end, time.GetTimestamp());
 
     /// <param name="intended">When the call should have begun (<see cref="TimeProvider.GetTimestamp"/>).</param>
@@ -82,7 +81,8 @@ public sealed class Tally(TimeProvider time)
             BytesReceived = Interlocked.Read(ref _bytes),
             Latency = _latencies.Summarize(),
             UnansweredMicros = _oldestGivenUp < end ? time.GetElapsedTime(_oldestGivenUp, end).TotalMicroseconds : 0,
-            // A run is always a little longer than planned. This does not add a second to the timeline.
+            // A run is always a little longer than planned. Ignore up to 0.1 s, so that the timeline gets no extra
+            // second.
             Timeline = _timeline[..Math.Clamp((int)Math.Ceiling(seconds - 0.1), 1, SecondsMax)],
             Failures = new SortedDictionary<string, long>(_failures, StringComparer.Ordinal),
         };

@@ -71,7 +71,9 @@ public sealed class WatchRun
         }
     }
 
-    /// <summary>Events are measured from the same time as the writers, until the last event has arrived.</summary>
+    /// <summary>
+    /// Starts measuring events when the writers start measuring. Events are measured until the last one has arrived.
+    /// </summary>
     private void OnWriting(bool begins)
     {
         if (!begins)
@@ -132,7 +134,7 @@ public sealed class WatchRun
         {
             while (true)
             {
-                // The stream ends with the run. A token for each read would cost more than the read itself.
+                // The stream is cancelled when the run ends. A token per read would cost more than the read itself.
                 var next = stream.MoveNextAsync(CancellationToken.None);
                 if (!next.IsCompleted)
                     arrived.Flush();
@@ -176,19 +178,16 @@ public sealed class WatchRun
     }
 }
 
-/// <summary>The watchers of a run.</summary>
 public sealed record WatchPlan
 {
-    /// <summary>The connections of the watch streams. The writers have other ones.</summary>
+    /// <summary>The connections of the watch streams. The writers use separate connections.</summary>
     public required IReadOnlyList<GrpcChannel> Channels { get; init; }
 
-    /// <summary>The total number of watchers.</summary>
     public required int Watchers { get; init; }
 
     /// <summary>The number of streams that the watchers share, spread over the connections.</summary>
     public required int Streams { get; init; }
 
-    /// <summary>The prefix of the watched keys.</summary>
     public required string Prefix { get; init; }
 
     /// <summary>The number of additional streams that never read their events. Each has one watcher.</summary>
@@ -201,7 +200,8 @@ public sealed record WatchPlan
     public IReadOnlyList<GrpcChannel> StuckChannels { get; init; } = [];
 
     /// <summary>
-    /// The default window of HTTP/2 (RFC 9113, section 6.9.2), which is the smallest that the client supports.
+    /// Options with the default flow-control window of HTTP/2 (RFC 9113, section 6.9.2), the smallest that the client
+    /// supports.
     /// </summary>
     public static GrpcChannelOptions StuckOptions { get; } = new() { InitialStreamWindowBytes = 65_535 };
 

@@ -4,13 +4,15 @@ using KvStore.Grpc;
 namespace KvStore.Load;
 
 /// <summary>
-/// Begins each call of a schedule when it is due, whether or not earlier calls have ended. A call waits only for an
-/// earlier write of its key, an earlier list of its resource, or a place among its server's running calls. Its time
-/// includes that wait. Use an instance for one run.
+/// Starts each scheduled call when it is due, even if earlier calls still run. A call waits only for an earlier write
+/// of its key, an earlier list of its resource, or a permit of its API server. Its latency includes that wait. Use an
+/// instance for one run.
 /// </summary>
 internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, KubernetesTally tally) : IDisposable
 {
-    /// <summary>An API server's default limits: 400 reading and 200 writing requests.</summary>
+    /// <summary>
+    /// Concurrent calls per API server, from its default limits: 400 reading and 200 writing requests.
+    /// </summary>
     private const int RunningCallsMax = 600;
 
     /// <summary>
@@ -20,7 +22,8 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Waking up for each call would cost more than the call. Calls that become due meanwhile begin together.
+    /// The scheduler sleeps at least this long, because waking for each call would cost more than the call. Calls that
+    /// become due meanwhile start together.
     /// </summary>
     private static readonly TimeSpan _sleepMin = TimeSpan.FromMilliseconds(2);
 
@@ -29,7 +32,7 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
     private readonly Lock _lock = new();
     private readonly Dictionary<(KubernetesResource Resource, long Queue), Task> _lastInQueue = [];
 
-    // The schedule counts as one call until it has ended.
+    // The number of unfinished calls, plus one until the schedule has ended.
     private int _unfinished = 1;
     private Exception? _bug;
 
@@ -45,8 +48,8 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
         CancellationToken cancellationToken
     )
     {
-        // A thread of its own sleeps more exactly than a timer, and does not wait behind the answers in the pool's
-        // queue.
+        // Use a dedicated thread: it sleeps more exactly than a timer, and does not wait behind responses in the thread
+        // pool's queue.
         var schedule = Task.Factory.StartNew(
             () => Follow(calls, warmUp, onMeasuring, cancellationToken),
             CancellationToken.None,
@@ -111,7 +114,7 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
         catch (Exception ended)
             when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
         {
-            // The run has no result.
+            // The run was cancelled, so nothing is recorded.
         }
         catch (GrpcException failed)
         {
@@ -145,7 +148,10 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
         }
     }
 
-    /// <summary>Calls of one line run one after the other. Lists have negative lines, which no object has.</summary>
+    /// <summary>
+    /// Calls with the same queue run one after the other. Writes queue by object number; lists use negative numbers,
+    /// which no object has.
+    /// </summary>
     private static (KubernetesResource, long)? QueueOf(DueCall call) =>
         call.Kind switch
         {
@@ -154,7 +160,7 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
             _ => null,
         };
 
-    /// <summary>Returns the call before this one.</summary>
+    /// <summary>Joins a queue, and returns the previous call to wait for.</summary>
     private Task Join((KubernetesResource, long) queue, Task done)
     {
         lock (_lock)

@@ -3,15 +3,15 @@ using static System.FormattableString;
 namespace KvStore.Load;
 
 /// <summary>
-/// Checks that the watch of each API server gets every change of one resource once and in order, and measures how late
-/// it comes. An event may come before the answer to its write, so a change is entered before it is sent. It leaves when
+/// Checks that each API server's watch gets every change of one resource once and in order, and measures the delay. A
+/// change is registered before it is sent, because its event may arrive before the write's response. It is removed when
 /// the writer and all watches have reported it. Thread-safe.
 /// </summary>
 internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally tally)
 {
     private const int Watches = KubernetesModel.ApiServers;
 
-    // A change has a bit for each watch that has reported it, and one for its writer.
+    // Bits of OpenChange.Reporters: one for each watch that has reported the change, and one for its writer.
     private const int Writer = 1 << Watches;
     private const int Everyone = (Writer << 1) - 1;
 
@@ -24,7 +24,7 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
     public long Reached(int watch) => Volatile.Read(ref _reached[watch]);
 
     /// <param name="change">The write.</param>
-    /// <param name="due">When it was due. The time of its events counts from then.</param>
+    /// <param name="due">When the write was due. The latency of its events counts from then.</param>
     public void OnSending(ChangeId change, long due)
     {
         lock (_lock)
@@ -80,8 +80,8 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
     }
 
     /// <summary>
-    /// The server has said that the watch cannot get the events before this revision. That is a failed call, but
-    /// nothing is lost unnoticed.
+    /// Records that a watch's events before this revision were compacted. They do not count as missing, because the
+    /// server reported it; the call counts as failed.
     /// </summary>
     public void OnCompacted(int watch, long revision)
     {
@@ -93,13 +93,13 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
     }
 
     /// <summary>
-    /// Call it once, at the end. An event is missing if its watch has passed its revision without it.
+    /// Reports each event whose watch has passed its revision without delivering it. Call this once, at the end.
     /// </summary>
     public void FindMissing()
     {
         lock (_lock)
         {
-            // Nobody has reported a write that failed and took no effect.
+            // Skip changes that neither writer nor watch has reported: those writes failed without effect.
             foreach (var (change, open) in _open.Where(static each => each.Value.Reporters != 0))
             {
                 for (var watch = 0; watch < Watches; watch++)
@@ -151,7 +151,7 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
 /// <summary>Identifies a write by what its event contains: the object, and the stamp of the value.</summary>
 internal readonly record struct ChangeId(long Number, long Stamp)
 {
-    /// <summary>An object is deleted only once.</summary>
+    /// <summary>A delete needs no stamp, because an object is deleted only once.</summary>
     public static ChangeId OfDelete(long number) => new(number, Stamp: -1);
 }
 

@@ -18,7 +18,7 @@ internal ref struct EncodedFields(ReadOnlySpan<byte> message)
 
     public ReadOnlySpan<byte> Bytes { get; private set; }
 
-    /// <summary>A number of a message; 0 if it is absent.</summary>
+    /// <summary>The value of a numeric field; 0 if it is absent.</summary>
     public static long NumberOf(ReadOnlySpan<byte> message, int field)
     {
         for (var fields = new EncodedFields(message); fields.MoveNext(); )
@@ -57,7 +57,7 @@ internal ref struct EncodedFields(ReadOnlySpan<byte> message)
     }
 }
 
-/// <summary>An encoded <see cref="KeyValue"/>. An empty one has the revision 0.</summary>
+/// <summary>An encoded <see cref="KeyValue"/>. An empty message has mod revision 0.</summary>
 internal readonly ref struct EncodedPair(ReadOnlySpan<byte> message)
 {
     private readonly ReadOnlySpan<byte> _message = message;

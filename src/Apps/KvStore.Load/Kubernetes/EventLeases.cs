@@ -13,7 +13,9 @@ internal sealed class EventLeases(ServerLink link)
 
     public const int SharedSeconds = 60;
 
-    /// <summary>The cluster's clocks may run a little faster than this machine's.</summary>
+    /// <summary>
+    /// Leases are assumed to expire this much earlier, because the cluster's clocks may run faster than this machine's.
+    /// </summary>
     private const int ClockMarginSeconds = 2;
 
     private readonly Lock _lock = new();
@@ -57,7 +59,7 @@ internal sealed class EventLeases(ServerLink link)
         return lease;
     }
 
-    /// <summary>One caller at a time. After a failure, the next call continues.</summary>
+    /// <summary>Revokes all granted leases. One caller at a time. After a failure, the next call continues.</summary>
     public async Task RevokeAllAsync()
     {
         for (; _granted.TryPeek(out var id); _granted.TryDequeue(out _))
@@ -73,11 +75,11 @@ internal sealed class EventLeases(ServerLink link)
             }
             catch (GrpcException refused) when (refused.Code == StatusCode.NotFound)
             {
-                // It has expired.
+                // The lease has already expired.
             }
         }
     }
 }
 
-/// <summary>A lease, and its earliest end as a timestamp. The default means no lease.</summary>
+/// <summary>A lease, and the timestamp of its earliest expiry. The default means no lease.</summary>
 internal readonly record struct EventLease(long Id, long Expires);

@@ -4,8 +4,8 @@ using static System.FormattableString;
 namespace KvStore.Load;
 
 /// <summary>
-/// The last acknowledged write of each key of one resource. Everything that is read of a key is checked against it. A
-/// key has one write at a time. Each key that the run has ever written takes 32 bytes. Thread-safe.
+/// The last acknowledged write of each key of one resource, against which every read is checked. A key has one write at
+/// a time. Each key that the run has ever written takes 32 bytes. Thread-safe.
 /// </summary>
 internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, KubernetesTally tally)
 {
@@ -25,14 +25,14 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
 
     /// <param name="number">The object.</param>
     /// <param name="version">What the put has written.</param>
-    /// <param name="expires">The earliest end of its lease, as a timestamp. 0: it has no lease.</param>
+    /// <param name="expires">The timestamp of its lease's earliest expiry; 0 without a lease.</param>
     public void OnPut(long number, ObjectVersion version, long expires)
     {
         lock (_lock)
             _keys[number] = new KnownKey { Version = version, Expires = expires };
     }
 
-    /// <summary>Call it before the delete is sent.</summary>
+    /// <summary>Call this before the delete is sent.</summary>
     public void OnDeleting(long number)
     {
         lock (_lock)
@@ -46,8 +46,8 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
     }
 
     /// <summary>
-    /// A write has failed, and may still take effect. It cannot do so after the next acknowledged write, because it
-    /// compares the revision.
+    /// Records a failed write, which may still take effect until the key's next acknowledged write. After that, its
+    /// revision comparison fails.
     /// </summary>
     public void OnFailed(long number)
     {
@@ -55,7 +55,7 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
             _keys[number] = _keys[number] with { MayBeNewer = true };
     }
 
-    /// <summary>Checks a linearizable read that may have run beside writes.</summary>
+    /// <summary>Checks a linearizable read that may have overlapped with writes.</summary>
     /// <param name="number">The object.</param>
     /// <param name="before">What was known before the read was sent.</param>
     /// <param name="found">The answer.</param>
@@ -63,8 +63,8 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
         Check(number, before with { MayBeNewer = true, MayBeDeleted = this[number].MayBeDeleted }, found);
 
     /// <summary>
-    /// Checks what was read while no write of the key ran. From now on the ledger expects what was found, so that one
-    /// fault counts once.
+    /// Checks a read made while no write of the key ran. The ledger then adopts the found version, so that a fault
+    /// counts once.
     /// </summary>
     public void CheckAndAdopt(long number, ObjectVersion found)
     {
@@ -113,7 +113,7 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
 /// </summary>
 internal readonly record struct ObjectVersion(long Revision, long Stamp);
 
-/// <summary>What the answers to a key's writes have said.</summary>
+/// <summary>The state of a key, according to the responses to its writes.</summary>
 internal readonly record struct KnownKey(
     ObjectVersion Version,
     long Expires,

@@ -1,18 +1,18 @@
 namespace KvStore.Load;
 
 /// <summary>
-/// What a busy Kubernetes cluster stores and asks of its store. The rates of nodes follow from Kubernetes' defaults.
-/// Those of pods, events, other objects and reads are assumptions: they grow with the nodes up to 5,000, and more
+/// The data and request rates of a busy Kubernetes cluster. The rates for nodes follow from Kubernetes' defaults. The
+/// rates for pods, events, other objects and reads are assumptions: they grow in proportion up to 5,000 nodes, and more
 /// slowly beyond.
 /// </summary>
 public sealed record KubernetesModel
 {
     public const int NodesMax = 100_000;
 
-    /// <summary>Each makes a third of the calls, and has a watch for each resource but events.</summary>
+    /// <summary>Each API server makes a third of the calls, and watches every resource except events.</summary>
     public const int ApiServers = 3;
 
-    /// <summary>With node leases, nodes and pods, they make 60 watched resources.</summary>
+    /// <summary>Together with node leases, nodes and pods, these make 60 watched resources.</summary>
     internal const int OtherResources = 57;
 
     internal const int LeaseBytes = 870;
@@ -64,7 +64,7 @@ public sealed record KubernetesModel
 
     internal double StatusesPerSecond => Nodes / 300.0;
 
-    /// <summary>New pods. As many old ones are deleted.</summary>
+    /// <summary>Pods created per second. As many old pods are deleted.</summary>
     internal double PodsPerSecond { get; init; }
 
     internal double EventsPerSecond => EventsPerPod * PodsPerSecond;

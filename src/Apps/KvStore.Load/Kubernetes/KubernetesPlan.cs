@@ -2,12 +2,11 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Load;
 
-/// <summary>The size, the times and the connections of one <see cref="KubernetesRun"/>.</summary>
 public sealed record KubernetesPlan
 {
     /// <summary>
-    /// The usual length of a run, in periods. The second compaction is the first that finds history to delete, and it
-    /// needs time to do that.
+    /// The usual length of a run, in compaction periods. Only the second compaction finds history to delete, and it
+    /// needs time to finish.
     /// </summary>
     public const double UsualPeriods = 2.5;
 
@@ -30,8 +29,7 @@ public sealed record KubernetesPlan
     public required CallOptions Options { get; init; }
 
     /// <summary>
-    /// The time between compactions, which is five minutes in Kubernetes. The times between lists and between counts
-    /// follow it.
+    /// The time between compactions: five minutes in Kubernetes. The intervals of lists and counts scale with it.
     /// </summary>
     public required TimeSpan Period { get; init; }
 
@@ -48,7 +46,7 @@ public sealed record KubernetesPlan
 
     /// <summary>
     /// Called with true when the measured time begins, and with false when its calls have ended. The schedule waits for
-    /// it.
+    /// the callback.
     /// </summary>
     public Action<bool>? OnMeasuring { get; init; }
 }

@@ -22,8 +22,8 @@ internal sealed class KubernetesResource
     /// <param name="valueBytes">The size of each value.</param>
     /// <param name="stored">The number of objects at the start.</param>
     /// <param name="added">The most objects that the run adds.</param>
-    /// <param name="isEvents">True for Kubernetes' events, which have leases and which nobody watches.</param>
-    /// <param name="tally">Gets the faults.</param>
+    /// <param name="isEvents">True for Kubernetes' events, which have leases and are not watched.</param>
+    /// <param name="tally">Collects the faults.</param>
     public KubernetesResource(
         string prefix,
         int valueBytes,
@@ -39,7 +39,8 @@ internal sealed class KubernetesResource
         Stored = stored;
         Keys = new KeyLedger(stored + added, NameOf, tally);
         Changes = isEvents ? null : new ChangeLedger(NameOf, tally);
-        // Equal stamps make equal values, which a store could compress better than real ones.
+        // Each resource starts at its own stamp. Equal stamps give equal values, which would compress better than real
+        // data.
         _lastStamp = (long)Primitives.Crc32C.Of(Prefix.Span) << 30;
     }
 
@@ -61,10 +62,10 @@ internal sealed class KubernetesResource
 
     public ByteString KeyOf(long number) => KeyOf(unchecked((uint)number * 0x9E3779B1), number);
 
-    /// <summary>A key that has about this share of the resource's keys before it.</summary>
+    /// <summary>A key that sorts after roughly this fraction of the resource's keys.</summary>
     public ByteString KeyAfter(double share) => KeyOf((uint)(share * uint.MaxValue), 0);
 
-    /// <summary>False if the run cannot have written this key.</summary>
+    /// <summary>Finds the object number in a key. False if the run cannot have written this key.</summary>
     public bool TryNumberOf(ReadOnlySpan<byte> key, out long number)
     {
         number = 0;

@@ -1,12 +1,8 @@
 namespace KvStore.Load;
 
-/// <summary>All resources of one run.</summary>
 internal sealed class KubernetesResources
 {
-    /// <param name="model">The sizes.</param>
-    /// <param name="prefix">The prefix of all keys.</param>
-    /// <param name="length">The length of the run with its warm-up.</param>
-    /// <param name="tally">Gets the faults.</param>
+    /// <summary><paramref name="length"/> is the length of the run with its warm-up.</summary>
     public KubernetesResources(KubernetesModel model, string prefix, TimeSpan length, KubernetesTally tally)
     {
         KubernetesResource Of(

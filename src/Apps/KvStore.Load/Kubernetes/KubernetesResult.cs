@@ -3,15 +3,16 @@ using static System.FormattableString;
 namespace KvStore.Load;
 
 /// <summary>
-/// The result of a <see cref="KubernetesRun"/>. Every time counts from the moment when the call was due.
+/// The result of a <see cref="KubernetesRun"/>. All latencies count from the moment when the call was due.
 /// </summary>
 public sealed record KubernetesResult
 {
-    /// <summary>The limit for 99 % of the writes, and for 99 % of the events.</summary>
+    /// <summary>The limit for the 99th percentile of write latency, and of event latency.</summary>
     private const double WriteMillisMax = 100;
 
     /// <summary>
-    /// An API server waits this long for its cache to become fresh, and then refuses the client's read.
+    /// The limit for a watch to reach the store's revision. An API server waits this long for a fresh cache, then
+    /// refuses the client's read.
     /// </summary>
     private const double ProgressMillisMax = 3000;
 
@@ -19,7 +20,7 @@ public sealed record KubernetesResult
 
     public bool Passed => Reasons.Count == 0;
 
-    /// <summary>Why the size does not pass.</summary>
+    /// <summary>Why the run failed at this cluster size; empty if it passed.</summary>
     public IReadOnlyList<string> Reasons =>
         [
             .. FaultReasons(),
@@ -42,10 +43,10 @@ public sealed record KubernetesResult
 
     public required LatencySummary Writes { get; init; }
 
-    /// <summary>The events of watches, from the moment when their write was due.</summary>
+    /// <summary>The latency of watch events, from the moment when their write was due.</summary>
     public required LatencySummary Events { get; init; }
 
-    /// <summary>Asking for the revision, and waiting until a watch has reached it.</summary>
+    /// <summary>The latency of reading the store's revision and waiting until a watch has reached it.</summary>
     public required LatencySummary Progress { get; init; }
 
     public required LatencySummary Reads { get; init; }
@@ -57,8 +58,8 @@ public sealed record KubernetesResult
     public required LatencySummary Compactions { get; init; }
 
     /// <summary>
-    /// How late the load itself began its calls. It is part of all other times. If it is long, the load's machine is
-    /// too busy.
+    /// How late the load generator started its calls. All other latencies include this. If it is long, the generator's
+    /// machine is too busy.
     /// </summary>
     public required LatencySummary OwnDelay { get; init; }
 
@@ -111,7 +112,7 @@ public sealed record KubernetesResult
     }
 }
 
-/// <summary>The answers that no correct store gives, however slow it is.</summary>
+/// <summary>Counts of answers that no correct store gives, however slow it is.</summary>
 public sealed record KubernetesFaults
 {
     /// <summary>A key was older than its last acknowledged write.</summary>

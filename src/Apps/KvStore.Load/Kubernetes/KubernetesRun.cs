@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>
-/// Plays the API servers of a Kubernetes cluster, and checks what they see (ADR 0064). It fills the store, follows the
-/// schedule, waits for the last events, and reads all keys once more. Use an instance for one run.
+/// Simulates the API servers of a Kubernetes cluster, and checks what they see (ADR 0064). It fills the store, follows
+/// the schedule, waits for the last events, and rereads all keys. Use an instance for one run.
 /// </summary>
 public sealed class KubernetesRun
 {
@@ -53,8 +53,8 @@ public sealed class KubernetesRun
     private IEnumerable<ResourceWatch> Watches => _servers.SelectMany(static server => server.Watches);
 
     /// <summary>
-    /// The different IDs that the endpoints report. An endpoint that does not answer is left out, because the run
-    /// reports it.
+    /// The distinct cluster IDs that the endpoints report. An endpoint that does not answer is left out; the run
+    /// reports it later.
     /// </summary>
     public async Task<ulong[]> ClusterIdsAsync(CancellationToken cancellationToken)
     {
@@ -79,12 +79,13 @@ public sealed class KubernetesRun
     public Task<bool> PrefixHasKeysAsync(CancellationToken cancellationToken) =>
         HasKeysAsync(ByteString.CopyFromUtf8(_plan.Prefix), KeySpace.EndOf(_plan.Prefix), cancellationToken);
 
-    /// <summary>Whether any key exists. The run would compact its history.</summary>
+    /// <summary>Whether the cluster has any keys. The run would compact their history.</summary>
     public Task<bool> ClusterHasKeysAsync(CancellationToken cancellationToken) =>
         HasKeysAsync(ByteString.CopyFrom(0), ByteString.CopyFrom(0), cancellationToken);
 
     /// <summary>
-    /// A cancelled run has no result. In any case, it leaves its keys for <see cref="CleanUpAsync"/>.
+    /// Runs the load. Even if it fails or is cancelled, its keys stay until <see cref="CleanUpAsync"/>. A cancelled run
+    /// has no result.
     /// </summary>
     /// <exception cref="GrpcException">The store could not be filled, or a watch could not be created.</exception>
     public async Task<KubernetesResult> RunAsync(CancellationToken cancellationToken)
@@ -203,7 +204,6 @@ public sealed class KubernetesRun
         };
 }
 
-/// <summary>What a <see cref="KubernetesRun"/> is doing.</summary>
 public enum KubernetesStage
 {
     Filling,

@@ -17,7 +17,7 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
     private readonly KubernetesModel _model = plan.Model;
     private readonly Prng _random = new(plan.Seed);
 
-    /// <summary>Enumerate it once.</summary>
+    /// <summary>The calls in order of their due time. Enumerate the result only once.</summary>
     public IEnumerable<DueCall> Calls()
     {
         var next = new PriorityQueue<IEnumerator<DueCall>, TimeSpan>();
@@ -95,7 +95,7 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
         };
 
     /// <summary>
-    /// The first one has no earlier revision to compact to, and only notes the revision for the second.
+    /// One compaction call per period. The first only notes the revision to which the second compacts.
     /// </summary>
     private IEnumerable<DueCall> Compactions()
     {
@@ -123,7 +123,7 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
 /// <param name="Number">The object of a put, a delete or a read.</param>
 internal readonly record struct DueCall(DueKind Kind, KubernetesResource Resource, long Number = 0)
 {
-    /// <summary>The time since the start of the warm-up.</summary>
+    /// <summary>When the call is due, counted from the start of the warm-up.</summary>
     public TimeSpan At { get; init; }
 
     public int Server { get; init; }

@@ -5,11 +5,14 @@ using KvStore.Grpc;
 namespace KvStore.Load;
 
 /// <summary>
-/// The times, failed calls and faults of one run. All times are timestamps of <see cref="Stopwatch"/>. Thread-safe.
+/// The latencies, failed calls and faults of one run. All points in time are <see cref="Stopwatch"/> timestamps.
+/// Thread-safe.
 /// </summary>
 internal sealed class KubernetesTally
 {
-    /// <summary>Enough to begin a search, and few enough to read.</summary>
+    /// <summary>
+    /// This many faults are described in the result: enough to start debugging, and few enough to read.
+    /// </summary>
     private const int ExamplesMax = 10;
 
     private readonly LatencyRecorder[] _latencies = Array.ConvertAll(
@@ -67,7 +70,7 @@ internal sealed class KubernetesTally
     private long CountOf(FaultKind fault) => Interlocked.Read(ref _faults[(int)fault]);
 }
 
-/// <summary>The rows of <see cref="KubernetesResult"/>.</summary>
+/// <summary>The latencies that <see cref="KubernetesResult"/> reports.</summary>
 internal enum Timed
 {
     Write,
@@ -80,7 +83,7 @@ internal enum Timed
     OwnDelay,
 }
 
-/// <summary>The counts of <see cref="KubernetesFaults"/>.</summary>
+/// <summary>The faults that <see cref="KubernetesFaults"/> counts.</summary>
 internal enum FaultKind
 {
     MissingWrite,

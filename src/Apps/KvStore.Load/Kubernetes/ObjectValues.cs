@@ -4,15 +4,15 @@ using KvStore.Primitives;
 namespace KvStore.Load;
 
 /// <summary>
-/// Values that compress to about a quarter, as pods do. A value begins with its stamp, and all its other bytes follow
-/// from the stamp. So a reader can check every byte, and the writer has to remember only one number.
+/// Generates values that compress to about a quarter, as pods do. A value begins with its stamp, a number that seeds
+/// all other bytes. So a reader can check every byte, and the writer remembers only the stamp.
 /// </summary>
 internal static class ObjectValues
 {
     /// <summary>The stamp of a value that no put has written.</summary>
     public const long Damaged = 0;
 
-    // Each line of a value has this many random bytes, and then the same text as all lines.
+    // Each line of a value has this many random bytes, followed by a fixed text.
     private const int RandomBytes = 14;
 
     private static ReadOnlySpan<byte> Line =>

@@ -14,7 +14,9 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
     /// <summary>No key has this mod revision, because a store's first write gets revision 2.</summary>
     private const long WrongRevision = 1;
 
-    /// <summary>One may conflict on purpose, and one with an earlier write that failed and took effect late.</summary>
+    /// <summary>
+    /// Two attempts may conflict: one on purpose, and one with an earlier write that failed but took effect late.
+    /// </summary>
     private const int AttemptsMax = 3;
 
     public async Task WriteAsync(DueCall call, long due)
@@ -53,7 +55,10 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
         }
     }
 
-    /// <summary>Writes the value of a stamp into <paramref name="value"/>, which the request then uses.</summary>
+    /// <summary>
+    /// Builds a put. It generates the stamp's value in <paramref name="value"/>, which the request uses without
+    /// copying.
+    /// </summary>
     public static RequestOp PutOf(ByteString key, Memory<byte> value, long stamp, EventLease lease)
     {
         ObjectValues.Write(value.Span, stamp);
@@ -68,7 +73,9 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
         };
     }
 
-    /// <summary>Null if the key of a delete does not exist, as after a failed create.</summary>
+    /// <summary>
+    /// Sends the write, and retries conflicts. Null if the key of a delete does not exist, as after a failed create.
+    /// </summary>
     private async Task<ChangePosition?> CommitAsync(DueCall call, ByteString key, RequestOp write)
     {
         var resource = call.Resource;

@@ -15,7 +15,8 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     private const int PageKeys = 10_000;
 
     /// <summary>
-    /// For a stream or a page. After five minutes, Kubernetes may have compacted the list's revision.
+    /// The options for one stream or page. They time out after five minutes, when Kubernetes may have compacted the
+    /// list's revision.
     /// </summary>
     private readonly CallOptions _options = plan.Options with
     {
@@ -28,9 +29,9 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     public bool UsesPages => _usesPages;
 
     /// <summary>
-    /// Connects, and finds out whether the member knows RangeStream. With TLS, etcd 3.5 may reset the stream of an
-    /// unknown method instead of answering, if it refuses the method before the request's body has come. So the
-    /// question is asked before the load, as one write, and repeated.
+    /// Connects, and probes whether the member supports RangeStream. With TLS, etcd 3.5 may reset the stream if it
+    /// refuses an unknown method before the request body arrives. So the probe runs before the load, is sent in one
+    /// write, and is retried.
     /// </summary>
     public async Task PrepareAsync(KubernetesResource resource, CancellationToken cancellationToken)
     {
@@ -43,7 +44,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         }
         catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
         {
-            // If another error lasts, the lists report it.
+            // Other errors are ignored here; if they persist, the lists report them.
             _usesPages = failed.Code == StatusCode.Unimplemented;
         }
     }
@@ -76,7 +77,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     )
     {
         using var stream = channel.OpenStream(RangeStreamWorkload.Path, _options, cancellationToken);
-        // If the request cannot be sent, the read gives the server's reason.
+        // Ignore a failed send: reading the stream then throws with the server's reason.
         await stream
             .WriteAsync(request.ToByteArray(), cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -114,13 +115,16 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
             if (next is null)
                 return;
             request.Key = next;
-            // The header of a later page has the store's revision, not the list's.
+            // Keep the first page's revision: later headers have the store's revision, not the list's.
             if (request.Revision == 0)
                 request.Revision = revision;
         }
     }
 
-    /// <summary>Next is the start of the following page, or null after the last one.</summary>
+    /// <summary>
+    /// Passes each pair of a page to the callback. Next is the first key of the following page, or null after the last
+    /// page.
+    /// </summary>
     private static (long Revision, ByteString? Next) Read(ReadOnlySpan<byte> answer, Action<EncodedPair> onPair)
     {
         var revision = 0L;

@@ -21,7 +21,7 @@ internal sealed class ResourceWatch(
 )
 {
     /// <summary>
-    /// How often an API server requests progress while a reader waits. Also the pause before a watch resumes.
+    /// How often an API server requests progress while a reader waits. Also the backoff before a watch resumes.
     /// </summary>
     private static readonly TimeSpan _interval = TimeSpan.FromMilliseconds(100);
 
@@ -39,13 +39,13 @@ internal sealed class ResourceWatch(
     private Task _requesting = Task.CompletedTask;
     private long _requested;
 
-    /// <summary>Fails if the first stream ends before the server has confirmed the watch.</summary>
+    /// <summary>Completes when the server confirms the watch. Fails if the first stream ends before that.</summary>
     public Task Created => _created.Task;
 
-    /// <summary>The watch wants the changes after this revision.</summary>
+    /// <summary>Makes the watch start after this revision.</summary>
     public void BeginAfter(long revision) => _changes.OnProgress(server, revision);
 
-    /// <summary>Watches until it is cancelled. A further call goes on from there.</summary>
+    /// <summary>Watches until cancelled. Calling it again resumes the watch where it stopped.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
@@ -104,8 +104,8 @@ internal sealed class ResourceWatch(
     }
 
     /// <summary>
-    /// Waiters share their requests. Half an interval is enough between two, so that an early timer does not make a
-    /// waiter skip its turn.
+    /// Sends one progress request for all waiters, at most every half interval. With a whole interval, a timer that
+    /// fires early would skip a request.
     /// </summary>
     private void RequestProgress()
     {
@@ -122,7 +122,7 @@ internal sealed class ResourceWatch(
         }
     }
 
-    /// <summary>If the request cannot be sent, the reader of the stream gets the server's reason.</summary>
+    /// <summary>Ignores a failed send: the reader of the stream then gets the server's reason.</summary>
     private static async Task SendAsync(StreamCall stream, byte[] request) =>
         await stream.WriteAsync(request).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
@@ -140,7 +140,7 @@ internal sealed class ResourceWatch(
         await SendAsync(stream, new WatchRequest { CreateRequest = create }.ToByteArray());
         try
         {
-            // The stream ends with the token. A token for each read would cost more than the read itself.
+            // Cancelling the stream's token ends the read. A token per read would cost more than the read itself.
             while (await stream.MoveNextAsync(CancellationToken.None))
             {
                 if (!TryReadEvents(stream.Current.Span))

@@ -6,20 +6,20 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>
-/// The way of one API server to the cluster. It stays with one member, and moves to the next when a call finds that
-/// member unavailable. Thread-safe.
+/// One API server's connection to the cluster. It stays with one member, and fails over to the next when a call finds
+/// that member unavailable. Thread-safe.
 /// </summary>
 internal sealed class ServerLink(int number, KubernetesPlan plan)
 {
     /// <summary>
-    /// Far longer than any call of a run that passes, and than the 7 s after which a member gives up a write.
+    /// Far longer than any call of a passing run, and than the 7 s after which a member times out a write.
     /// </summary>
     public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(30);
 
     private readonly CallOptions _limited = plan.Options with { Timeout = CallTimeout, Repeat = RepeatRule.Never };
     private int _member = number % plan.Channels.Count;
 
-    /// <summary>The index of the connections in use.</summary>
+    /// <summary>The index of the current member in the plan's channels.</summary>
     public int Member => Volatile.Read(ref _member);
 
     public int Members => plan.Channels.Count;
@@ -32,7 +32,7 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
         (await RangeAsync(new RangeRequest { Key = resource.Prefix }, cancellationToken)).Header.Revision;
 
     /// <summary>
-    /// It cannot be cancelled, because a write that was given up could take effect after the clean-up.
+    /// A transaction cannot be cancelled, because an abandoned write could take effect after the clean-up.
     /// </summary>
     public Task<TxnResponse> TxnAsync(TxnRequest request) =>
         CallAsync(TxnWorkload.Path, request, TxnResponse.Parser, CancellationToken.None);
@@ -51,7 +51,7 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
         catch (GrpcException refused)
             when (refused.Status.Message.EndsWith("required revision has been compacted", StringComparison.Ordinal))
         {
-            // The cluster compacts by itself, too, or nothing was written since the last compaction.
+            // Already compacted: the cluster compacts by itself too, or nothing was written since the last compaction.
         }
     }
 
@@ -76,7 +76,10 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
         }
     }
 
-    /// <summary>Many calls fail together, and only the first of them moves the link.</summary>
+    /// <summary>
+    /// Fails over to the next member if this one is unavailable. Of many calls that fail together, only the first does
+    /// so.
+    /// </summary>
     public void OnFailed(int member, GrpcException failure)
     {
         if (failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded)

@@ -3,7 +3,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
 
-/// <summary>One API server: makes the calls of the schedule, and measures those that succeed. Thread-safe.</summary>
+/// <summary>Makes one API server's scheduled calls, and measures those that succeed. Thread-safe.</summary>
 internal sealed class SimulatedApiServer
 {
     private readonly KubernetesTally _tally;
@@ -60,13 +60,12 @@ internal sealed class SimulatedApiServer
             _tally.Record(row, due);
     }
 
-    /// <summary>Runs all watches until it is cancelled.</summary>
     public Task WatchAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(Watches.Select(watch => watch.RunAsync(cancellationToken)));
 
     /// <summary>
-    /// Ends all watches after a time. Then it lists all resources at once, as a starting API server does, and resumes
-    /// the watches.
+    /// Simulates a restart: after <paramref name="restartAfter"/>, ends all watches, lists all resources at once, and
+    /// resumes the watches.
     /// </summary>
     public async Task WatchWithRestartAsync(TimeSpan restartAfter, CancellationToken cancellationToken)
     {

@@ -7,10 +7,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
 
-/// <summary>
-/// The work on all keys of a run, which is not measured: writing them before it, and checking and deleting them after
-/// it.
-/// </summary>
+/// <summary>Writes all keys before a run, and checks and deletes them afterwards. None of this is measured.</summary>
 internal sealed class StoredObjects(
     KubernetesPlan plan,
     KubernetesResources resources,
@@ -22,10 +19,12 @@ internal sealed class StoredObjects(
     private const int BatchKeysMax = 100;
     private const int BatchBytesMax = 256 * 1024;
 
-    /// <summary>Two for each member, so that one is on its way while the other is written.</summary>
+    /// <summary>Two batches per member, so that one is in flight while the other is written.</summary>
     private const int BatchesAtOnce = 2 * KubernetesModel.ApiServers;
 
-    /// <summary>One delete of all keys would keep the cluster from other work for seconds.</summary>
+    /// <summary>
+    /// Keys are deleted in batches, because one delete of all keys would block the cluster for seconds.
+    /// </summary>
     private const int KeysPerDelete = 10_000;
 
     private long _written;
@@ -35,7 +34,9 @@ internal sealed class StoredObjects(
 
     public long Checked => Interlocked.Read(ref _checked);
 
-    /// <summary>Returns when no write is on its way, also after a failure or a cancellation.</summary>
+    /// <summary>
+    /// Writes the initial objects. Returns only when no write is in flight, even after a failure or a cancellation.
+    /// </summary>
     public Task FillAsync(CancellationToken cancellationToken)
     {
         var options = new ParallelOptions
@@ -86,8 +87,8 @@ internal sealed class StoredObjects(
     }
 
     /// <summary>
-    /// The events come last. They look as if they had been written during the last hour, so their leases end one after
-    /// the other.
+    /// Splits the initial objects into portions. Events come last, with staggered leases, as if written during the last
+    /// hour.
     /// </summary>
     private IEnumerable<Portion> Portions()
     {
@@ -190,7 +191,7 @@ internal sealed class StoredObjects(
             )
         );
 
-    /// <summary>Repeats the work as long as the link moves to a member that it has not tried.</summary>
+    /// <summary>Retries the work as long as the link fails over to an untried member.</summary>
     private static async Task AtAnyMemberAsync(ServerLink link, Func<Task> work)
     {
         for (var attempt = 1; ; attempt++)
@@ -208,6 +209,6 @@ internal sealed class StoredObjects(
         }
     }
 
-    /// <summary>The objects from First to before End. They share a lease, unless LeaseSeconds is 0.</summary>
+    /// <summary>The objects [First, End). They share a lease, unless LeaseSeconds is 0.</summary>
     private readonly record struct Portion(KubernetesResource Resource, long First, long End, long LeaseSeconds);
 }
