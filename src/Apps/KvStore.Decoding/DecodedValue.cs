@@ -264,12 +264,12 @@ public sealed class DecodedValue
             };
         }
 
-        return hasSecretKey
-            ? null
-            : new DecodedValue(bytes, ValueKind.Json)
-            {
-                SecretsHidden = !showSecrets && SecretData.HideEmbedded(tree),
-                Fields = tree,
-            };
+        if (hasSecretKey)
+            return null;
+        return new DecodedValue(bytes, ValueKind.Json)
+        {
+            SecretsHidden = !showSecrets && SecretData.HideEmbedded(tree),
+            Fields = tree,
+        };
     }
 }

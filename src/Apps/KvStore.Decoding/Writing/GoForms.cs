@@ -27,13 +27,13 @@ internal static class GoForms
         Shortest(value, exponentMin: -6, exponentMax: 20, exponentFormat: "+0;-0");
 
     /// <summary>A number of JSON as kubectl's YAML has it. One that a double cannot hold keeps its digits.</summary>
-    public static string YamlNumber(string json) =>
-        json.AsSpan().ContainsAny('.', 'e')
-        && double.TryParse(json, CultureInfo.InvariantCulture, out var value)
-        && double.IsFinite(value)
-        && JsonNumber(value) == json
-            ? Shortest(value, exponentMin: -4, exponentMax: 5, exponentFormat: "+00;-00")
-            : json;
+    public static string YamlNumber(string json)
+    {
+        if (!json.AsSpan().ContainsAny('.', 'e') || !double.TryParse(json, CultureInfo.InvariantCulture, out var value))
+            return json;
+        var isExact = double.IsFinite(value) && JsonNumber(value) == json;
+        return isExact ? Shortest(value, exponentMin: -4, exponentMax: 5, exponentFormat: "+00;-00") : json;
+    }
 
     /// <summary>
     /// The fewest digits that give the value back. The exponent is written if it is outside of the bounds.
@@ -45,19 +45,15 @@ internal static class GoForms
             return sign + "0";
         var parts = Math.Abs(value).ToString("R", CultureInfo.InvariantCulture).Split('E');
         var all = parts[0].Replace(".", "", StringComparison.Ordinal);
-        var exponent =
-            (parts is [_, var power] ? int.Parse(power, CultureInfo.InvariantCulture) : 0)
-            + parts[0].Split('.')[0].Length
-            - 1
-            - all.AsSpan().IndexOfAnyExcept('0');
+        var writtenExponent = parts is [_, var power] ? int.Parse(power, CultureInfo.InvariantCulture) : 0;
+        var wholeDigits = parts[0].Split('.')[0].Length;
+        var leadingZeros = all.AsSpan().IndexOfAnyExcept('0');
+        var exponent = writtenExponent + wholeDigits - 1 - leadingZeros;
         var digits = all.Trim('0');
         if (exponent < exponentMin || exponent > exponentMax)
             return $"{sign}{digits.Insert(1, ".").TrimEnd('.')}e{exponent.ToString(exponentFormat, CultureInfo.InvariantCulture)}";
-        return sign
-            + (
-                exponent < 0
-                    ? "0." + new string('0', -exponent - 1) + digits
-                    : digits.PadRight(exponent + 1, '0').Insert(exponent + 1, ".").TrimEnd('.')
-            );
+        if (exponent < 0)
+            return sign + "0." + new string('0', -exponent - 1) + digits;
+        return sign + digits.PadRight(exponent + 1, '0').Insert(exponent + 1, ".").TrimEnd('.');
     }
 }
