@@ -7,7 +7,7 @@ internal static class GoForms
 {
     private const ulong Second = 1_000_000_000;
 
-    /// <summary>Null outside of the years 1 to 9999, which RFC 3339 can write.</summary>
+    /// <summary>Formats a time in RFC 3339. Null outside of the years 1 to 9999.</summary>
     public static string? Time(long seconds, long nanoseconds, bool withMicroseconds)
     {
         if (
@@ -26,7 +26,9 @@ internal static class GoForms
     public static string JsonNumber(double value) =>
         Shortest(value, exponentMin: -6, exponentMax: 20, exponentFormat: "+0;-0");
 
-    /// <summary>A number of JSON as kubectl's YAML has it. One that a double cannot hold keeps its digits.</summary>
+    /// <summary>
+    /// Formats a JSON number as kubectl's YAML does. A number that a double cannot hold stays unchanged.
+    /// </summary>
     public static string YamlNumber(string json)
     {
         if (!json.AsSpan().ContainsAny('.', 'e') || !double.TryParse(json, CultureInfo.InvariantCulture, out var value))
@@ -35,9 +37,7 @@ internal static class GoForms
         return isExact ? Shortest(value, exponentMin: -4, exponentMax: 5, exponentFormat: "+00;-00") : json;
     }
 
-    /// <summary>
-    /// The fewest digits that give the value back. The exponent is written if it is outside of the bounds.
-    /// </summary>
+    /// <summary>The shortest text that round-trips, with an exponent only outside of the given bounds.</summary>
     private static string Shortest(double value, int exponentMin, int exponentMax, string exponentFormat)
     {
         var sign = double.IsNegative(value) ? "-" : "";
