@@ -13,7 +13,6 @@ namespace KvStore.Node;
 /// branch  position(4) keyBytes(4) child(8)
 ///         position: from the element's own beginning
 /// leaf    flags(4) position(4) keyBytes(4) valueBytes(4)
-///
 ///         flags 1: the value is a bucket
 /// bucket  root(8) sequence(8)
 ///         root 0: its only leaf page follows inline
