@@ -100,13 +100,6 @@ internal static class AnswerComparison
 
     private static void CleanRange(RangeRequest request, RangeResponse response)
     {
-        if (request.KeysOnly && request.SortTarget != RangeRequest.Types.SortTarget.Value)
-        {
-            // By design 1: since 3.7 keys-only is answered from the index, which gives no lease.
-            foreach (var kv in response.Kvs)
-                kv.Lease = 0;
-        }
-
         var sorted =
             request.SortOrder != RangeRequest.Types.SortOrder.None
             || request.SortTarget != RangeRequest.Types.SortTarget.Key;

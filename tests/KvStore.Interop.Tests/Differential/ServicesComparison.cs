@@ -194,7 +194,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     }
 
     /// <summary>
-    /// By design 6, 19 and 1: one has fields of 3.6, the other leases with keys only. Which of several keys that are
+    /// By design 6 and 19: KvStore has fields of 3.6. Which of several keys that are
     /// equal under the sort are within the limit is each server's own, as in <see cref="AnswerComparison"/>, and so is
     /// whether one of them has a lease or a value.
     /// </summary>
@@ -204,7 +204,6 @@ internal sealed class ServicesComparison(Prng random, Membership members)
             HashKVRequest => form.Replace(" .hash_revision:String", "", StringComparison.Ordinal),
             StatusRequest => form.Replace(" .dbSizeQuota:String", "", StringComparison.Ordinal)
                 .Replace(" .storageVersion:String", "", StringComparison.Ordinal),
-            RangeRequest { KeysOnly: true } => form.Replace(" .kvs[].lease:String", "", StringComparison.Ordinal),
             RangeRequest { SortTarget: not RangeRequest.Types.SortTarget.Key }
                 when form.Contains(" .more:True", StringComparison.Ordinal) => form.Replace(
                     " .kvs[].lease:String",
@@ -212,7 +211,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
                     StringComparison.Ordinal
                 )
                 .Replace(" .kvs[].value:String", "", StringComparison.Ordinal),
-            // A transaction may hold ranges with keys only, at any depth.
+            // A transaction may hold such sorted ranges, at any depth.
             TxnRequest => string.Join(
                 ' ',
                 form.Split(' ')

@@ -36,11 +36,11 @@ public sealed class RangeEvaluatorTests : IDisposable
     }
 
     [Fact]
-    public void KeysOnly_ComesFromTheIndexWithoutTheLease_UnlessSortedByValue()
+    public void KeysOnly_HasTheLeaseButNoValue_InAnyOrder()
     {
         var request = All();
         request.KeysOnly = true;
-        Done(request).Kvs[0].Lease.Should().Be(0);
+        Done(request).Kvs[0].Lease.Should().Be(5);
         Assert.All(Done(request).Kvs, pair => pair.Value.IsEmpty.Should().BeTrue());
         request.SortTarget = RangeRequest.Types.SortTarget.Value;
         var byValue = Done(request);

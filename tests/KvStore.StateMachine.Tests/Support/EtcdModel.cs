@@ -277,7 +277,7 @@ internal sealed class EtcdModel
             response.More = true;
         }
 
-        response.Kvs.Add(range.KeysOnly ? result.Select(pair => WithoutValue(range, pair)) : result);
+        response.Kvs.Add(range.KeysOnly ? result.Select(WithoutValue) : result);
         return response;
     }
 
@@ -300,12 +300,10 @@ internal sealed class EtcdModel
             : pairs.Order(comparer);
     }
 
-    private static KeyValue WithoutValue(RangeRequest range, KeyValue pair)
+    private static KeyValue WithoutValue(KeyValue pair)
     {
         var bare = pair.Clone();
         bare.Value = ByteString.Empty;
-        if (range.SortTarget != RangeRequest.Types.SortTarget.Value)
-            bare.Lease = 0;
         return bare;
     }
 

@@ -113,7 +113,6 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
                 : found.OrderBy(target, order);
     }
 
-    /// <summary>As in etcd 3.7, a key without its value has no lease, unless it was sorted by value.</summary>
     private KeyValue PairOf(SnapshotKey key) =>
         new()
         {
@@ -122,6 +121,6 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
             ModRevision = key.Modified.Main.Value,
             Version = key.Version,
             Value = request.KeysOnly ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(keys.ValueOf(key)),
-            Lease = request.KeysOnly && request.SortTarget != SortTarget.Value ? 0 : key.Lease,
+            Lease = key.Lease,
         };
 }

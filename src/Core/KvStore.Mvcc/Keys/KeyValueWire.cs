@@ -23,15 +23,16 @@ public static class KeyValueWire
         destination.WriteInt64Field(CreatedField, version.Created.Value);
         destination.WriteInt64Field(ModifiedField, version.Modified.Main.Value);
         destination.WriteInt64Field(VersionField, version.Version);
+        destination.WriteInt64Field(LeaseField, version.Lease.Value);
     }
 
     /// <summary>The size of a pair without its value, in bytes.</summary>
-    public static int SizeOfKeyOnly(ReadOnlySpan<byte> key, in KeyVersion version, bool withLease) =>
+    public static int SizeOfKeyOnly(ReadOnlySpan<byte> key, in KeyVersion version) =>
         SizeOfBytes(key)
         + SizeOfNumber(version.Created.Value)
         + SizeOfNumber(version.Modified.Main.Value)
         + SizeOfNumber(version.Version)
-        + (withLease ? SizeOfNumber(version.Lease.Value) : 0);
+        + SizeOfNumber(version.Lease.Value);
 
     /// <summary>
     /// The size of the encoded pair in bytes. All field numbers are below 16, so every tag is one byte.

@@ -105,8 +105,8 @@ public static class RangeEvaluator
     }
 
     /// <summary>
-    /// Writes one pair. A pair without its value comes from the index and, as in etcd 3.7, has no lease. It has a lease
-    /// only if the sort needed the stored pair.
+    /// Writes one pair. A pair without its value comes from the index. It has its lease, as in etcd 3.6; that etcd
+    /// 3.7.1 leaves the lease out is a regression there.
     /// </summary>
     internal static void WritePair(
         MvccReader reader,
@@ -120,8 +120,6 @@ public static class RangeEvaluator
         {
             var start = LengthPrefix.Begin(body, PairField);
             KeyValueWire.WriteKeyOnly(body, key, version);
-            if (range.SortTarget == SortTargets.Value)
-                body.WriteInt64Field(6, version.Lease.Value);
             LengthPrefix.End(body, start);
             return;
         }

@@ -61,9 +61,7 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
     /// </summary>
     internal static int OfPair(in RangeFields range, ReadOnlySpan<byte> key, in KeyVersion version)
     {
-        var bytes = range.KeysOnly
-            ? KeyValueWire.SizeOfKeyOnly(key, version, withLease: range.SortTarget == SortTargets.Value)
-            : version.StoredBytes;
+        var bytes = range.KeysOnly ? KeyValueWire.SizeOfKeyOnly(key, version) : version.StoredBytes;
         return 1 + Wire.VarintSize((ulong)bytes) + bytes;
     }
 }

@@ -120,7 +120,7 @@ public sealed class RangeStream
     private void WriteChunk(MvccReader reader, ByteWriter body)
     {
         var start = body.WrittenCount;
-        var range = new RangeFields { KeysOnly = _keysOnly, SortTarget = _sortTarget };
+        var range = new RangeFields { KeysOnly = _keysOnly };
         var keys = Math.Min(_chunkKeys, _left);
         var bytesMax = 2L * _chunkBytesTarget;
         var written = 0L;
