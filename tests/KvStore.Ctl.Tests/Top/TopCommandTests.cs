@@ -8,6 +8,32 @@ public sealed class TopCommandTests(OneMember member)
 {
     private static readonly string[] Patient = ["--command-timeout=1m", "--dial-timeout=1m"];
 
+    /// <summary>Some charts let each member advertise a service in front of all members, beside its own URL.</summary>
+    [Fact]
+    public async Task Members_ThatAlsoAdvertiseASharedUrl_AreEachAskedAtTheirOwn()
+    {
+        using var folder = new TestFolder();
+        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
+        // The shared URL always leads to the first member, and the lists of URLs begin with it.
+        var shared = $"http://{members[0].Endpoint}";
+        using var first = members[0];
+        using var second = members[1]
+            .With("--advertise-client-urls", $"{shared},http://localhost:{members[1].ClientPort}");
+        first.Start();
+        second.Start();
+        await first.UntilReadyAsync();
+        await UntilAsync(async () =>
+            (await RunAsync(first.Endpoint, "member", "list")).Contains("localhost", StringComparison.Ordinal)
+        );
+
+        // A client begins at a random one of its endpoints.
+        for (var run = 0; run < 10; run++)
+        {
+            var report = JsonNode.Parse(await RunAsync(first.Endpoint, "top", "-w", "json", "--interval=0"))!;
+            report["members"]!.AsArray().Should().HaveCount(2);
+        }
+    }
+
     /// <summary>The calls are serializable reads, which no election can disturb.</summary>
     [Fact]
     public async Task Cluster_GivenOneEndpoint_IsSummed_AndAMemberThatIsDownIsNamed()

@@ -9,10 +9,17 @@ internal static class AdvertisedUrls
     public const string NoneWithTls = "the member advertises no address with TLS";
 
     /// <summary>
-    /// A password or token that was given for TLS must not go to an advertised address in clear text.
+    /// A password or token that was given for TLS must not go to an advertised address in clear text. A URL that other
+    /// members advertise too, such as that of a load balancer, may lead to any member, so it is the last resort.
     /// </summary>
-    public static string[] Usable(Member member, IEnumerable<string> givenEndpoints) =>
-        [.. givenEndpoints.All(IsEncrypted) ? member.ClientURLs.Where(IsEncrypted) : member.ClientURLs];
+    public static string[] Usable(Member member, IEnumerable<Member> cluster, IEnumerable<string> givenEndpoints)
+    {
+        var needsTls = givenEndpoints.All(IsEncrypted);
+        var safe = member.ClientURLs.Where(url => !needsTls || IsEncrypted(url)).ToArray();
+        var ofOthers = cluster.Where(other => other.ID != member.ID).SelectMany(static other => other.ClientURLs);
+        var own = safe.Except(ofOthers).ToArray();
+        return own.Length > 0 ? own : safe;
+    }
 
     private static bool IsEncrypted(string endpoint) =>
         endpoint.StartsWith("https:", StringComparison.OrdinalIgnoreCase)

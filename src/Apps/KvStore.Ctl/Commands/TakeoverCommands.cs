@@ -135,7 +135,7 @@ internal static class TakeoverCommands
         var leader = 0UL;
         foreach (var member in members.OrderBy(NameOf, StringComparer.Ordinal))
         {
-            if (await StatusOfAsync(call, member, problems) is not { } status)
+            if (await StatusOfAsync(call, member, members, problems) is not { } status)
                 continue;
             leader = status.Leader == member.ID ? member.ID : leader;
             Say(
@@ -155,10 +155,15 @@ internal static class TakeoverCommands
         return problems;
     }
 
-    private static async Task<StatusResponse?> StatusOfAsync(Invocation call, Member member, List<string> problems)
+    private static async Task<StatusResponse?> StatusOfAsync(
+        Invocation call,
+        Member member,
+        IReadOnlyList<Member> cluster,
+        List<string> problems
+    )
     {
         var failure = member.ClientURLs.Count == 0 ? "it has never started" : AdvertisedUrls.NoneWithTls;
-        foreach (var url in AdvertisedUrls.Usable(member, call.ClientOptions.Endpoints))
+        foreach (var url in AdvertisedUrls.Usable(member, cluster, call.ClientOptions.Endpoints))
         {
             try
             {

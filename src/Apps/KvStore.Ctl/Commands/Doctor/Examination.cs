@@ -18,6 +18,7 @@ internal sealed class Examination(Invocation call) : IDisposable
     private static readonly TimeSpan SettlingMax = TimeSpan.FromSeconds(3);
 
     private readonly List<MemberVisit> _visits = [];
+    private IReadOnlyList<Member> _members = [];
 
     /// <exception cref="ArgumentException">A given endpoint is invalid.</exception>
     public static async Task<ExaminedCluster> RunAsync(
@@ -36,14 +37,14 @@ internal sealed class Examination(Invocation call) : IDisposable
     private async Task<ExaminedCluster> ReadAsync(TimeSpan interval, Hashing hashing, CancellationToken stopping)
     {
         var given = await VisitAsync(call.ClientOptions.Endpoints, stopping);
-        var members = MembersOf(given.Select(static visit => visit.Reading));
-        var incomplete = members.Where(member => !IsComplete(BestVisit(member, clusterId: null)?.Reading, member));
+        _members = MembersOf(given.Select(static visit => visit.Reading));
+        var incomplete = _members.Where(member => !IsComplete(BestVisit(member, clusterId: null)?.Reading, member));
         await VisitAsync([.. incomplete.SelectMany(UrlsOf)], stopping);
 
         var clusterId = given
-            .Find(visit => ReferenceEquals(visit.Reading.Members, members))
+            .Find(visit => ReferenceEquals(visit.Reading.Members, _members))
             ?.Reading.Status?.Header.ClusterId;
-        var chosen = members
+        var chosen = _members
             .OrderBy(static member => member.Name, StringComparer.Ordinal)
             .Select(member => (Member: member, Visit: BestVisit(member, clusterId)))
             .ToList();
@@ -127,7 +128,7 @@ internal sealed class Examination(Invocation call) : IDisposable
     private bool IsAdvertised(MemberVisit visit, Member member) => UrlsOf(member).Any(url => IsAt(visit, url));
 
     private IEnumerable<string> UrlsOf(Member member) =>
-        AdvertisedUrls.Usable(member, call.ClientOptions.Endpoints).Where(IsValid);
+        AdvertisedUrls.Usable(member, _members, call.ClientOptions.Endpoints).Where(IsValid);
 
     private static bool IsOf(MemberReading reading, Member member, ulong? clusterId) =>
         reading.Id == member.ID && !IsForeign(reading, clusterId);

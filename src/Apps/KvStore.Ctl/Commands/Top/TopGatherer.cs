@@ -41,7 +41,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
             newest
                 .Members.Where(member => member.ClientURLs.Count > 0 || member.ID == newest.Header.MemberId)
                 .OrderBy(static member => member.Name, StringComparer.Ordinal)
-                .Select(member => FindAsync(member, given, request, cancellationToken))
+                .Select(member => FindAsync(member, UrlsOf(member), given, request, cancellationToken))
         );
         cancellationToken.ThrowIfCancellationRequested();
         if (members.All(static member => member.Answer is null))
@@ -50,6 +50,8 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
                 "the endpoint was removed from its cluster; give the endpoint of a member"
             );
         return _previous = new TopReport(query, call.Environment.Time.GetUtcNow(), members, _previous);
+
+        string[] UrlsOf(Member member) => AdvertisedUrls.Usable(member, newest.Members, call.ClientOptions.Endpoints);
     }
 
     public void Dispose()
@@ -63,6 +65,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
 
     private async Task<TopMember> FindAsync(
         Member member,
+        string[] urls,
         TopMember[] given,
         TopRequest request,
         CancellationToken cancellationToken
@@ -70,10 +73,9 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
     {
         var found = given.FirstOrDefault(asked => asked.Answer?.Header.MemberId == member.ID)
             ?? given.FirstOrDefault(asked =>
-                asked.Answer is null
-                && member.ClientURLs.Any(url => url == asked.Endpoint || url == "http://" + asked.Endpoint)
+                asked.Answer is null && urls.Any(url => url == asked.Endpoint || url == "http://" + asked.Endpoint)
             )
-            ?? await AskAdvertisedAsync(member, request, cancellationToken);
+            ?? await AskAdvertisedAsync(member, urls, request, cancellationToken);
         if (found.Answer is { } answer && answer.Header.MemberId != member.ID)
             found = found with
             {
@@ -88,10 +90,11 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
 
     private async Task<TopMember> AskAdvertisedAsync(
         Member member,
+        string[] urls,
         TopRequest request,
         CancellationToken cancellationToken
     ) =>
-        AdvertisedUrls.Usable(member, call.ClientOptions.Endpoints) is { Length: > 0 } urls
+        urls.Length > 0
             ? await AskAsync(urls, request, cancellationToken)
             : new TopMember(string.Join(',', member.ClientURLs))
             {

@@ -58,7 +58,7 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
     {
         if (_memberAtGiven.ContainsValue(member.ID))
             return _memberAtGiven.Keys.Where(endpoint => _memberAtGiven[endpoint] == member.ID);
-        return AdvertisedUrls.Usable(member, client.Options.Endpoints);
+        return AdvertisedUrls.Usable(member, _members, client.Options.Endpoints);
     }
 
     private Task<StatusReply> AskAsync(string endpoint, CancellationToken cancellation) =>
