@@ -52,9 +52,9 @@ public sealed class GrpcMiddleware
     public long CallsInFlight => Interlocked.Read(ref _callsInFlight);
 
     /// <summary>Answers a gRPC request, or passes the request to <paramref name="next"/>.</summary>
-    public Task InvokeAsync(HttpContext context, RequestDelegate next) => InvokeAsync(context, next, isNested: false);
+    public Task InvokeAsync(HttpContext context, RequestDelegate next) => InvokeAsync(context, next, outer: null);
 
-    internal Task InvokeAsync(HttpContext context, RequestDelegate next, bool isNested)
+    internal Task InvokeAsync(HttpContext context, RequestDelegate next, GrpcCall? outer)
     {
         var features = context.Features;
         var request = features.Find<IHttpRequestFeature>()!;
@@ -93,9 +93,9 @@ public sealed class GrpcMiddleware
                     Http = context,
                     Headers = headers,
                     ContentType = contentType!,
-                    Entry = isNested ? entry.Uncounted() : entry,
+                    Entry = outer is null ? entry : entry.Uncounted(),
                     Timeout = timeout,
-                    IsNested = isNested,
+                    Outer = outer,
                     Memory = features.Find<ConnectionMemory>(),
                     HeaderBytes = headerBytes,
                 }
@@ -185,7 +185,7 @@ public sealed class GrpcMiddleware
         Interlocked.Decrement(ref _callsInFlight);
         if (call.Entry.OutlivesServer)
             Interlocked.Decrement(ref _finiteStreams);
-        WriteStatus(call.StatusHeaders(), status);
+        WriteStatus(call.StatusHeaders(), call.StatusForClient(status));
         CallSpans.End(call.Span, status);
         Options.OnFinished?.Invoke(call, status);
         call.ReleaseRequest();

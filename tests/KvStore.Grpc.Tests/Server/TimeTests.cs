@@ -15,7 +15,17 @@ public sealed class TimeTests
         var time = new RecordingFakeTime();
         var begun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var ended = new TaskCompletionSource<GrpcStatus>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var options = new GrpcMiddlewareOptions { Time = time, OnFinished = (_, status) => ended.TrySetResult(status) };
+        GrpcCall? call = null;
+        var options = new GrpcMiddlewareOptions
+        {
+            Time = time,
+            Admit = admitted =>
+            {
+                call = admitted;
+                return GrpcStatus.OK;
+            },
+            OnFinished = (_, status) => ended.TrySetResult(status),
+        };
         await using var host = await GrpcHost.StartAsync(table => table.AddHang(begun), options);
         using var raw = new RawCall();
         var answer = raw.SendAsync(
@@ -26,7 +36,9 @@ public sealed class TimeTests
         );
         await begun.Task.WaitAsync(Patience);
         await Until.TrueAsync(() => time.Timers.Count > 0, Patience);
-        time.Advance(TimeSpan.FromSeconds(4.999));
+        // The client's own timer must fire first, so the server adds 25 ms and 0.1 % of the timeout.
+        time.Advance(TimeSpan.FromMilliseconds(5029));
+        call!.CancellationToken.IsCancellationRequested.Should().BeFalse();
         answer.IsCompleted.Should().BeFalse();
         time.Advance(TimeSpan.FromMilliseconds(1));
         var got = await answer.WaitAsync(Patience);

@@ -20,7 +20,7 @@ public readonly struct CallStart
 
     internal TimeSpan? Timeout { get; init; }
 
-    internal bool IsNested { get; init; }
+    internal GrpcCall? Outer { get; init; }
 
     internal ConnectionMemory? Memory { get; init; }
 

@@ -27,6 +27,14 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public const int SmallAnswerBytes = AnswerTurns.Bytes;
 
+    /// <summary>
+    /// The fixed part of the margin in <see cref="TimeUntilCutOff"/>. .NET's timers count on the kernel's coarse clock,
+    /// and so fire up to 10 ms early.
+    /// </summary>
+    private static readonly TimeSpan _marginMin = TimeSpan.FromMilliseconds(25);
+
+    private static readonly GrpcStatus _timedOut = new(StatusCode.Unavailable, "etcdserver: request timed out");
+
     private readonly GrpcMiddleware _middleware;
     private readonly HttpContext _http;
     private readonly string _contentType;
@@ -46,7 +54,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         Headers = start.Headers;
         Entry = start.Entry;
         Timeout = start.Timeout;
-        IsNested = start.IsNested;
+        Outer = start.Outer;
         Memory = start.Memory;
         HeaderBytes = start.HeaderBytes;
         _arrived = start.Middleware.Options.Time.GetTimestamp();
@@ -63,7 +71,10 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>
     /// True if a service makes this call to answer another one. As in etcd, it does not count as a client's call.
     /// </summary>
-    public bool IsNested { get; }
+    public bool IsNested => Outer is not null;
+
+    /// <summary>For a nested call, the call that it helps to answer; otherwise null.</summary>
+    public GrpcCall? Outer { get; }
 
     /// <summary>
     /// The encoded request of a unary call, once it is read. Valid until <see cref="GrpcMiddlewareOptions.OnFinished"/>
@@ -95,6 +106,13 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>
+    /// The time left until this server ends the call: <see cref="RemainingTime"/> and a margin, so that the client's
+    /// own timer fires first. The margin grows by 0.1 % of the timeout, which is as far as the rates of two clocks
+    /// under NTP can differ. Use it as the timeout of a call that is passed on.
+    /// </summary>
+    public TimeSpan? TimeUntilCutOff => RemainingTime + _marginMin + (Timeout / 1000);
+
+    /// <summary>
     /// The duration of the call for logs and metrics, without the time in <see cref="DelayAnswerAsync"/>.
     /// </summary>
     public TimeSpan Elapsed => _middleware.Options.Time.GetElapsedTime(_arrived);
@@ -117,7 +135,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// Cancelled when the caller disconnects, at the deadline and, for streams, when the server stops.
     /// </summary>
     public CancellationToken CancellationToken =>
-        (_clock ??= new CallClock(_middleware.Options, RemainingTime, StopsWithServer, Aborted)).Token;
+        (_clock ??= new CallClock(_middleware.Options, TimeUntilCutOff, StopsWithServer, Aborted)).Token;
 
     public EndPoint? RemoteEndPoint =>
         _http.Features.Get<IHttpConnectionFeature>() is { RemoteIpAddress: { } address } connection
@@ -200,6 +218,28 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         return exception is OutOfMemoryException
             ? new GrpcStatus(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory)
             : new GrpcStatus(StatusCode.Internal, GrpcTexts.InternalError);
+    }
+
+    /// <summary>
+    /// The status that the client is sent for the outcome of this call. etcd's Go client sends a write again after
+    /// DeadlineExceeded or Canceled unless its own timer has fired, and that timer can be late by any amount. So a call
+    /// that may have had an effect ends with Unavailable instead, after which the client retries no write.
+    /// </summary>
+    /// <remarks>
+    /// DeadlineExceeded before the caller's deadline stays. A service answers so only for a request that waited for a
+    /// leader in vain and is in no log; as with etcd, the client may retry it. Calls in memory keep their status,
+    /// because their callers do not retry.
+    /// </remarks>
+    internal GrpcStatus StatusForClient(in GrpcStatus outcome)
+    {
+        if (outcome.IsOK || !MayHaveEffect || LocalExchange is not null)
+            return outcome;
+        return outcome.Code switch
+        {
+            StatusCode.DeadlineExceeded when RemainingTime == TimeSpan.Zero => _timedOut,
+            StatusCode.Canceled => OutcomeUnknown,
+            _ => outcome,
+        };
     }
 
     /// <summary>
@@ -454,8 +494,7 @@ internal sealed class CallClock : IDisposable
     }
 
     /// <summary>
-    /// Whether the deadline's timer has fired. Timers are less precise than the clock, so it may fire a moment before
-    /// the deadline.
+    /// Whether the deadline's timer has fired.
     /// </summary>
     public bool IsTimeOver => Volatile.Read(ref _isTimeOver);
 

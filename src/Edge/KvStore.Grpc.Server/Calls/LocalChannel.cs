@@ -92,9 +92,12 @@ public sealed class LocalChannel : IAsyncDisposable
             outer.Http.Features.Get<ITlsConnectionFeature>(),
             cancellationToken
         );
-        channel._handler.IsNested = true;
+        channel._handler.Outer = outer;
         return channel;
     }
+
+    /// <summary>The server's side of the call; null until its handler runs.</summary>
+    public GrpcCall? Call => _handler.Call;
 
     /// <summary>As <see cref="GrpcCall.MayHaveEffect"/>, for a failure on the caller's side of the channel.</summary>
     public bool MayHaveEffect => _handler.Call is { MayHaveEffect: true };
@@ -135,7 +138,7 @@ public sealed class LocalChannel : IAsyncDisposable
 
         public IHeaderDictionary Headers => headers;
 
-        public bool IsNested { get; set; }
+        public GrpcCall? Outer { get; set; }
 
         public async ValueTask EndAsync()
         {
@@ -183,7 +186,7 @@ public sealed class LocalChannel : IAsyncDisposable
                         context,
                         static _ =>
                             throw new InvalidOperationException("a local call needs a method of the service table"),
-                        IsNested
+                        Outer
                     )
                     .ConfigureAwait(false);
                 foreach (var (name, values) in exchange.Trailers)

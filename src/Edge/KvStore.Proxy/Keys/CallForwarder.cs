@@ -206,7 +206,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         return keys.Leave(
             path,
             await upstream
-                .CallAsync(path, entered, CallerHeaders.Of(call), call.RemainingTime, cancellationToken)
+                .CallAsync(path, entered, CallerHeaders.Of(call), call.TimeUntilCutOff, cancellationToken)
                 .ConfigureAwait(false)
         );
     }
