@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
@@ -13,9 +14,14 @@ internal sealed class KeyEvents : IDisposable
 
     private KeyEvents(DuplexCall<WatchRequest, WatchResponse> watch) => _watch = watch;
 
-    public static async Task<KeyEvents> OfAsync(ApiHost host, string prefix)
+    public static async Task<KeyEvents> OfAsync(ApiHost host, string prefix, Metadata? caller = null)
     {
-        var watch = host.Channel.Duplex<WatchRequest, WatchResponse>(ApiHost.Path("Watch/Watch"), WatchResponse.Parser);
+        var options = new CallOptions { Headers = caller ?? Metadata.Empty };
+        var watch = host.Channel.Duplex<WatchRequest, WatchResponse>(
+            ApiHost.Path("Watch/Watch"),
+            WatchResponse.Parser,
+            options
+        );
         var (key, end) = (
             ByteString.CopyFromUtf8(prefix),
             ByteString.CopyFromUtf8(prefix[..^1] + (char)(prefix[^1] + 1))

@@ -47,6 +47,13 @@ internal sealed class CallerIdentity(
             return true;
         }
 
+        if (call.Outer is EtcdCall { NestedUser: { } user })
+        {
+            identity = new Identity(table, new Caller(user, table.Revision), Error: null);
+            EtcdCall.Of(call).User = user;
+            return true;
+        }
+
         if (TokenOf(call) is not { } token)
         {
             identity = new Identity(table, ByCertificate(call, table), Error: null);

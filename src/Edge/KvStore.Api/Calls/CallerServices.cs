@@ -1,6 +1,8 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
@@ -8,6 +10,10 @@ namespace KvStore.Api;
 /// Calls this server's own services on behalf of a caller, with the caller's metadata and certificate. So Lock and
 /// Election can do nothing that the caller may not do. Errors are thrown as <see cref="RpcException"/>.
 /// </summary>
+/// <remarks>
+/// A wait for a lock can outlast the caller's token. So once a request for keys has been authorized, the later requests
+/// act for the same user without the token. Each is still checked against that user's current permissions.
+/// </remarks>
 internal sealed class CallerServices(GrpcCall call)
 {
     /// <summary>Cancelled when the caller disconnects or its deadline passes.</summary>
@@ -15,6 +21,31 @@ internal sealed class CallerServices(GrpcCall call)
 
     public Task<TxnResponse> TxnAsync(TxnRequest request) =>
         ChangeAsync(services => new KV.KVClient(services).TxnAsync(request));
+
+    /// <summary>
+    /// Runs a transaction that only undoes an authorized write of this call. If the caller has lost the permission for
+    /// it since, the transaction runs as root.
+    /// </summary>
+    public async Task UndoAsync(TxnRequest request)
+    {
+        try
+        {
+            await TxnAsync(request).ConfigureAwait(false);
+        }
+        catch (RpcException refused) when (IsAuthRefusal(refused.Status))
+        {
+            var user = EtcdCall.Of(call).NestedUser;
+            EtcdCall.Of(call).NestedUser = AuthTable.RootName;
+            try
+            {
+                await TxnAsync(request).ConfigureAwait(false);
+            }
+            finally
+            {
+                EtcdCall.Of(call).NestedUser = user;
+            }
+        }
+    }
 
     public Task<RangeResponse> RangeAsync(RangeRequest request) =>
         AskAsync(services => new KV.KVClient(services).RangeAsync(request));
@@ -75,7 +106,11 @@ internal sealed class CallerServices(GrpcCall call)
         {
             try
             {
-                return await ask(channel.Invoker).ConfigureAwait(false);
+                var response = await ask(channel.Invoker).ConfigureAwait(false);
+                // A lease is also granted for a signed token that a change of users or roles has made invalid for keys.
+                if (response is not LeaseGrantResponse)
+                    EtcdCall.Of(call).NestedUser ??= EtcdCall.Of(channel.Call!).User;
+                return response;
             }
             catch (RpcException refused)
             {
@@ -83,6 +118,12 @@ internal sealed class CallerServices(GrpcCall call)
             }
         }
     }
+
+    private static bool IsAuthRefusal(in Status status) =>
+        status.Detail == EtcdErrors.PermissionDenied.Text
+        || status.Detail == EtcdErrors.AuthOldRevision.Text
+        || status.Detail == EtcdErrors.UserEmpty.Text
+        || status.Detail == EtcdErrors.InvalidAuthToken.Text;
 
     /// <summary>
     /// etcd's lock and election use its client library, whose errors have a text but no code. So clients get "unknown"

@@ -11,6 +11,12 @@ internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
     public string? User { get; set; }
 
     /// <summary>
+    /// The user that this call's nested calls act for. Null: each nested call is identified by the caller's token or
+    /// certificate. See <see cref="CallerServices"/>.
+    /// </summary>
+    public string? NestedUser { get; set; }
+
+    /// <summary>
     /// For a transaction: the branches that ran, as in <see cref="TxnBranches.Failed(ReadOnlySpan{byte})"/>.
     /// </summary>
     public uint FailedBranches { get; set; }

@@ -92,7 +92,7 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
         {
             // If the server itself is stopping, the lease keeps the entry, so that the caller can continue at another
             // member.
-            await LeaveAsync(entry.Key, entry.CreatedAt).ConfigureAwait(false);
+            await services.UndoAsync(Removal(entry.Key, entry.CreatedAt)).ConfigureAwait(false);
             throw;
         }
     }
@@ -131,15 +131,7 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     /// <summary>Removes an entry. It is not an error if the entry no longer exists.</summary>
     public async ValueTask<ResponseHeader> LeaveAsync(ByteString key, Revision createdAt)
     {
-        var answer = await services
-            .TxnAsync(
-                new TxnRequest
-                {
-                    Compare = { CreatedAt(key, createdAt.Value) },
-                    Success = { new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = key } } },
-                }
-            )
-            .ConfigureAwait(false);
+        var answer = await services.TxnAsync(Removal(key, createdAt)).ConfigureAwait(false);
         return answer.Header;
     }
 
@@ -215,6 +207,13 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
                 throw new RpcException(new Status(StatusCode.Unknown, answer.CancelReason));
         }
     }
+
+    private static TxnRequest Removal(ByteString key, Revision createdAt) =>
+        new()
+        {
+            Compare = { CreatedAt(key, createdAt.Value) },
+            Success = { new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = key } } },
+        };
 
     private static Compare CreatedAt(ByteString key, long revision) =>
         new()

@@ -1,0 +1,115 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Election;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Lock;
+
+namespace KvStore.Api.Tests;
+
+/// <summary>A wait for a lock or a leadership can outlast the caller's token, or the caller's permission.</summary>
+public sealed class LongWaitTests : IAsyncLifetime
+{
+    private const string Lock = "/v3lockpb.Lock/Lock";
+    private const string Campaign = "/v3electionpb.Election/Campaign";
+    private const long HoldersLease = 0xa;
+    private const long WaitersLease = 0xb;
+
+    private static readonly ByteString _name = ByteString.CopyFromUtf8("k/job");
+
+    private AuthHost _host = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _host = await AuthHost.StartAsync();
+        await AsRootAsync("Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = "writer", Role = "reads" });
+        await AsRootAsync("Lease/LeaseGrant", new LeaseGrantRequest { ID = HoldersLease, TTL = 600 });
+        await AsRootAsync("Lease/LeaseGrant", new LeaseGrantRequest { ID = WaitersLease, TTL = 600 });
+        await AsRootAsync(Lock, new LockRequest { Name = _name, Lease = HoldersLease });
+    }
+
+    public async ValueTask DisposeAsync() => await _host.DisposeAsync();
+
+    [Theory]
+    [InlineData(Lock)]
+    [InlineData(Campaign)]
+    public async Task Waiter_WhoseTokenHasEnded_GetsItsTurn(string method)
+    {
+        var waiting = await EnterQueueAsync(method);
+        await EndTheWaitersTokenAsync();
+
+        await AsRootAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = HoldersLease });
+
+        await waiting;
+        (await QueueAsync()).Should().Equal("k/job/b");
+    }
+
+    [Theory]
+    [InlineData(Lock)]
+    [InlineData(Campaign)]
+    public async Task Waiter_ThatHasLostItsPermission_IsRefusedAndLeavesTheQueue(string method)
+    {
+        var waiting = await EnterQueueAsync(method);
+        await AsRootAsync("Auth/UserDelete", new AuthUserDeleteRequest { Name = "writer" });
+
+        await AsRootAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = HoldersLease });
+
+        await Awaiting(() => waiting).Should().ThrowAsync<GrpcException>();
+        (await QueueAsync()).Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task Observer_WhoseTokenHasEnded_SeesTheNextLeader()
+    {
+        using var observer = _host.Api.Channel.OpenStream(
+            "/v3electionpb.Election/Observe",
+            new CallOptions { Headers = _host.As("writer"), Timeout = TimeSpan.FromMinutes(1) }
+        );
+        await observer.WriteAsync(new LeaderRequest { Name = _name }.ToByteArray());
+        (await observer.MoveNextAsync()).Should().BeTrue();
+        await EndTheWaitersTokenAsync();
+
+        await AsRootAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = HoldersLease });
+        await AsRootAsync(Campaign, new CampaignRequest { Name = _name, Lease = WaitersLease });
+
+        (await observer.MoveNextAsync()).Should().BeTrue();
+        LeaderResponse.Parser.ParseFrom(observer.Current.Span).Kv.Key.ToStringUtf8().Should().Be("k/job/b");
+    }
+
+    /// <summary>Returns the call that waits, once its key is in the queue.</summary>
+    private async Task<Task> EnterQueueAsync(string method)
+    {
+        using var events = await KeyEvents.OfAsync(_host.Api, "k/job/", _host.As("root"));
+        IMessage request =
+            method == Lock
+                ? new LockRequest { Name = _name, Lease = WaitersLease }
+                : new CampaignRequest { Name = _name, Lease = WaitersLease };
+        var waiting = CallAsync("writer", method, request);
+        (await events.NextAsync()).Should().Be("PUT k/job/b");
+        return waiting;
+    }
+
+    /// <summary>A new password ends a user's tokens, just as their time to live does.</summary>
+    private async Task EndTheWaitersTokenAsync()
+    {
+        var change = new AuthUserChangePasswordRequest { Name = "writer", Password = "another" };
+        await AsRootAsync("Auth/UserChangePassword", change);
+        var refusal = await _host.RefusalAsync("writer", "KV/Range", new RangeRequest { Key = _name });
+        refusal.Should().Contain("invalid auth token");
+    }
+
+    private async Task<IEnumerable<string>> QueueAsync()
+    {
+        var all = new RangeRequest { Key = _name, RangeEnd = ByteString.CopyFromUtf8("k/job0") };
+        var queue = await _host.CallAsync<RangeResponse>("root", "KV/Range", all);
+        return queue.Kvs.Select(static pair => pair.Key.ToStringUtf8());
+    }
+
+    private Task AsRootAsync(string method, IMessage request) => CallAsync("root", method, request);
+
+    private async Task CallAsync(string user, string method, IMessage request)
+    {
+        var options = new CallOptions { Headers = _host.As(user), Timeout = TimeSpan.FromMinutes(1) };
+        await _host.Api.Channel.UnaryAsync(ApiHost.Path(method), request.ToByteArray(), options);
+    }
+}
