@@ -167,6 +167,9 @@ public readonly record struct NodeCounters
     /// sent late.
     /// </summary>
     public long HeartbeatsLate { get; init; }
+
+    /// <summary>The time between the last late heartbeat and the heartbeat before it.</summary>
+    public TimeSpan LateHeartbeatGap { get; init; }
 }
 
 /// <summary>

@@ -400,6 +400,10 @@ public sealed class MetricsTests
             .ThrowAsync<OperationCanceledException>();
         member.Process.Signal(ChildProcess.SignalContinue);
         await UntilAsync(http, member, page => page["etcd_server_heartbeat_send_failures_total"] > 0);
+        // Support scripts count this line of etcd.
+        await UntilAsync(http, member, _ =>
+            member.Process.Errors.Contains("failed to send out heartbeat on time", StringComparison.Ordinal)
+        );
     }
 
     /// <summary>

@@ -18,6 +18,7 @@ internal sealed class MemberTick(
 )
 {
     private readonly StallLog _stalls = new(parts.Logger);
+    private readonly LateHeartbeatLog _lateHeartbeats = new(parts.Logger, parts.Options.HeartbeatInterval);
     private readonly CatchUpLog _catchUps = new(parts.Logger);
     private readonly CorruptLeader _corruptLeader = new(member.Node, member.Services.Calls);
 
@@ -31,6 +32,7 @@ internal sealed class MemberTick(
         node.Tick(now);
         peers.Quorum.OnTick(now, node.Status);
         _stalls.OnTick(now, node.Stall);
+        _lateHeartbeats.OnTick(now, node.Status.Counters);
         _catchUps.OnTick(now, node.Status.CatchUpReports);
         _corruptLeader.OnTick();
         parts.Memory.OnTick(now, services, peers.Network, node.Status);

@@ -357,7 +357,11 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private void Tick(Instant now)
     {
         if (_now != default && _raft.Role == RaftRole.Leader && now - _now > 2 * _options.TickInterval)
+        {
             _status.HeartbeatsLate++;
+            _status.LateHeartbeatGap = now - _now;
+        }
+
         var passed = now - _now;
         _now = now;
         // Test for a voter rather than a learner: before its first snapshot, a new member is not in its own membership.

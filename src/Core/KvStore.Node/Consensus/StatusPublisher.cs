@@ -33,6 +33,8 @@ internal sealed class StatusPublisher
 
     public long HeartbeatsLate { get; set; }
 
+    public TimeSpan LateHeartbeatGap { get; set; }
+
     /// <summary>The progress of each member at the last tick. Empty unless this member leads.</summary>
     public IReadOnlyList<PeerStatus> Peers { get; private set; } = [];
 
@@ -104,6 +106,7 @@ internal sealed class StatusPublisher
                 ReadsFailed = ReadsFailed,
                 ReadsTimedOut = ReadsTimedOut,
                 HeartbeatsLate = HeartbeatsLate,
+                LateHeartbeatGap = LateHeartbeatGap,
             },
         };
         _status = status;
