@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using KvStore.Mvcc;
 using KvStore.Primitives;
 using KvStore.Protocol.Mvcc;
@@ -5,18 +6,19 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Everything that ever happened to the key space, read from whichever member publishes a revision first. Watchers,
-/// serializable reads and acknowledged writes are held against it. That the members agree with each other is
-/// <see cref="StateChecks"/>' matter.
+/// Everything that ever happened to the key space, read from whichever member publishes a revision first, or for real
+/// members from one watch of all keys. Watchers, serializable reads and acknowledged writes are held against it. That
+/// the members agree with each other is <see cref="StateChecks"/>' matter.
 /// </summary>
 /// <remarks>
 /// Revisions that are compacted in the batch that made them are read from nobody. They form a gap, and questions that
 /// touch it are not checked.
 /// </remarks>
-public sealed class EventHistory(SimulatedWorld world)
+public sealed class EventHistory(IVerdict verdict)
 {
     private readonly List<Change> _changes = [];
-    private readonly Dictionary<string, Change> _latest = [];
+    private readonly Dictionary<string, List<Change>> _changesOfKey = [];
+    private readonly SortedSet<string> _keys = new(StringComparer.Ordinal);
     private readonly List<KeyEvent> _read = [];
     private readonly ByteWriter _stored = new();
     private Revision _gapEnd;
@@ -32,8 +34,7 @@ public sealed class EventHistory(SimulatedWorld world)
     /// <summary>A member published a revision, by applying entries, by a snapshot or by starting.</summary>
     public void OnPublished(MvccView view)
     {
-        if (view.Compacted > Compacted)
-            Compacted = view.Compacted;
+        OnCompacted(view.Compacted);
         if (view.Current <= Known)
             return;
         var from = Known.Next;
@@ -41,39 +42,69 @@ public sealed class EventHistory(SimulatedWorld world)
         {
             from = view.Compacted;
             _gapEnd = from;
-            world.Sometimes("revisions that no checker saw");
+            verdict.Sometimes("revisions that no checker saw");
         }
 
         _read.Clear();
         for (var next = from; next <= view.Current; )
             next = view.ReadEvents(WantedKeys.All, next, view.Current, 1000, 1 << 20, withPrevious: false, _read);
         foreach (var happened in _read)
-            Add(happened);
+            Add(happened.Revision, happened.Type == KeyEventType.Delete, happened.KeyValue.ToArray());
         Known = view.Current;
+    }
+
+    /// <summary>The next response of the watch that follows all keys from the first revision on.</summary>
+    public void OnWatched(IEnumerable<Event> events)
+    {
+        var sub = 0;
+        foreach (var happened in events)
+        {
+            var at = new Revision(happened.Kv.ModRevision);
+            if (at == Known.Next)
+                sub = 0;
+            else if (at != Known || sub == 0)
+                verdict.Fail($"the watch of all keys got revision {at} after {Known}");
+            Add(new ItemRevision(at, sub++), happened.Type == Event.Types.EventType.Delete, happened.Kv.ToByteArray());
+            Known = at;
+        }
+    }
+
+    /// <summary>A compaction may have begun.</summary>
+    public void OnCompacted(Revision at)
+    {
+        if (at > Compacted)
+            Compacted = at;
     }
 
     /// <summary>False when the history from a revision on is not wholly known.</summary>
     public bool IsWhole(Revision from) => from > _gapEnd;
 
     /// <summary>The position of the first change at or after a revision.</summary>
-    public int PositionOf(Revision from)
-    {
-        int low = 0,
-            high = _changes.Count;
-        while (low < high)
-        {
-            var middle = (low + high) / 2;
-            if (_changes[middle].At.Main < from)
-                low = middle + 1;
-            else
-                high = middle;
-        }
-
-        return low;
-    }
+    public int PositionOf(Revision from) => PositionIn(_changes, from);
 
     /// <summary>The change at a position; null at the end.</summary>
     public Change? At(int position) => position < _changes.Count ? _changes[position] : null;
+
+    /// <summary>The last change of a key up to a revision, which may be its deletion; null if there is none.</summary>
+    public Change? LastChange(string key, Revision at) =>
+        _changesOfKey.TryGetValue(key, out var changes) && PositionIn(changes, at.Next) is > 0 and var position
+            ? changes[position - 1]
+            : null;
+
+    /// <summary>The last put of each key that exists at a revision, in the order of the keys.</summary>
+    /// <param name="key">The first key.</param>
+    /// <param name="end">As in a request: empty for one key, a zero byte for no end.</param>
+    /// <param name="at">The revision.</param>
+    public IEnumerable<Change> StateAt(string key, string end, Revision at)
+    {
+        var keys = end switch
+        {
+            "" => [key],
+            "\0" => _keys.Where(one => string.CompareOrdinal(one, key) >= 0),
+            _ => _keys.GetViewBetween(key, end).Where(one => one != end),
+        };
+        return keys.Select(one => LastChange(one, at)).OfType<Change>().Where(static change => !change.IsDelete);
+    }
 
     /// <summary>
     /// An acknowledged write has to be where its answer said; a lost one is found here, deletes like puts.
@@ -88,7 +119,7 @@ public sealed class EventHistory(SimulatedWorld world)
                 return;
         }
 
-        world.Fail(
+        verdict.Fail(
             $"the {(isDelete ? "delete" : "put")} of {key} at revision {revision} was acknowledged, and never happened"
         );
     }
@@ -98,13 +129,13 @@ public sealed class EventHistory(SimulatedWorld world)
     {
         if (at > Known)
         {
-            world.Fail($"{who} shows revision {at}, and nobody has published more than {Known}");
+            verdict.Fail($"{who} shows revision {at}, and nobody has published more than {Known}");
             return;
         }
 
         if (_gapEnd > Revision.Zero)
             return;
-        var expected = StateAt(at);
+        var expected = StateAt("", "\0", at).ToDictionary(static change => change.Key);
         var cursor = view.Seek([0], [0], at);
         while (cursor.MoveNext())
         {
@@ -116,47 +147,50 @@ public sealed class EventHistory(SimulatedWorld world)
                 || change.KeyValue is null
                 || !_stored.WrittenSpan.SequenceEqual(change.Bytes)
             )
-                world.Fail(
+                verdict.Fail(
                     $"{who} shows {key} as of revision {at} as modified at {cursor.Version.Modified.Main}, but it was {change?.At.Main}"
                 );
         }
 
         foreach (var (key, change) in expected)
-            world.Fail($"{who} does not show {key} as of revision {at}, but it was put at {change.At.Main}");
+            verdict.Fail($"{who} does not show {key} as of revision {at}, but it was put at {change.At.Main}");
     }
 
-    private Dictionary<string, Change> StateAt(Revision at)
+    private static int PositionIn(List<Change> changes, Revision from)
     {
-        var state = new Dictionary<string, Change>();
-        foreach (var change in _changes)
+        var low = 0;
+        var high = changes.Count;
+        while (low < high)
         {
-            if (change.At.Main > at)
-                break;
-            if (change.IsDelete)
-                state.Remove(change.Key);
+            var middle = (low + high) / 2;
+            if (changes[middle].At.Main < from)
+                low = middle + 1;
             else
-                state[change.Key] = change;
+                high = middle;
         }
 
-        return state;
+        return low;
     }
 
-    private void Add(in KeyEvent happened)
+    private void Add(ItemRevision at, bool isDelete, byte[] bytes)
     {
-        var bytes = happened.KeyValue.ToArray();
-        var key = System.Text.Encoding.Latin1.GetString(happened.Key.Span);
-        var previous = _latest.GetValueOrDefault(key);
+        var keyValue = KeyValue.Parser.ParseFrom(bytes);
+        var key = System.Text.Encoding.Latin1.GetString(keyValue.Key.Span);
+        if (_keys.Add(key))
+            _changesOfKey[key] = [];
+        var changesOfKey = _changesOfKey[key];
+        var previous = changesOfKey.LastOrDefault();
         var change = new Change(
-            happened.Revision,
+            at,
             key,
-            happened.Type == KeyEventType.Delete,
+            isDelete,
             bytes,
-            KeyValue.Parser.ParseFrom(bytes),
+            keyValue,
             previous,
             PreviousIsKnown: previous is not null ? IsWhole(previous.At.Main) : _gapEnd == Revision.Zero
         );
         _changes.Add(change);
-        _latest[key] = change;
+        changesOfKey.Add(change);
     }
 
     /// <summary>One change of one key.</summary>

@@ -13,7 +13,7 @@ public sealed class RevisionHistory
 {
     private const ulong Deleted = 0;
 
-    private readonly SimulatedWorld _world;
+    private readonly IVerdict _verdict;
     private readonly Dictionary<RequestId, (bool IsWrite, Revision HeardBefore)> _open = [];
     private readonly Dictionary<int, SortedDictionary<Revision, ulong>> _writes = [];
     private readonly Dictionary<Revision, int> _keyOf = [];
@@ -21,7 +21,7 @@ public sealed class RevisionHistory
     private readonly List<(int Key, Revision At, Revision Modified)> _sightings = [];
     private ulong _nextRequest;
 
-    public RevisionHistory(SimulatedWorld world) => _world = world;
+    public RevisionHistory(IVerdict verdict) => _verdict = verdict;
 
     public long Asked { get; private set; }
 
@@ -50,12 +50,18 @@ public sealed class RevisionHistory
             return false;
         Answered++;
         if (at < call.HeardBefore || (call.IsWrite && at == call.HeardBefore))
-            _world.Fail(
+            _verdict.Fail(
                 $"request {request} is answered as of revision {at}, but before it was asked somebody had heard of {call.HeardBefore}"
             );
+        OnHeard(at);
+        return true;
+    }
+
+    /// <summary>A client has learned of a revision, also from an answer that may be old, such as an event.</summary>
+    public void OnHeard(Revision at)
+    {
         if (at > Heard)
             Heard = at;
-        return true;
     }
 
     public void OnDeleted(int key, Revision at) => Record(key, at, Deleted);
@@ -63,7 +69,7 @@ public sealed class RevisionHistory
     public void OnWritten(int key, Revision at, ulong value)
     {
         if (!_revisionOf.TryAdd(value, at) && _revisionOf[value] != at)
-            _world.Fail($"the value {value} was written at revision {_revisionOf[value]} and again at {at}");
+            _verdict.Fail($"the value {value} was written at revision {_revisionOf[value]} and again at {at}");
         Record(key, at, value);
     }
 
@@ -95,7 +101,7 @@ public sealed class RevisionHistory
                 if (revision > at)
                     break;
                 if (revision > modified)
-                    _world.Fail(
+                    _verdict.Fail(
                         $"key {key} as of revision {at} was seen as written at {modified}, but it was {(value == Deleted ? "deleted" : "written")} at {revision}"
                     );
             }
@@ -105,10 +111,10 @@ public sealed class RevisionHistory
     private void Record(int key, Revision at, ulong value)
     {
         if (!_keyOf.TryAdd(at, key) && _keyOf[at] != key)
-            _world.Fail($"revision {at} belongs to a write of key {_keyOf[at]} and of key {key}");
+            _verdict.Fail($"revision {at} belongs to a write of key {_keyOf[at]} and of key {key}");
         if (!_writes.TryGetValue(key, out var writes))
             _writes[key] = writes = [];
         if (!writes.TryAdd(at, value) && writes[at] != value)
-            _world.Fail($"key {key} has two values at revision {at}");
+            _verdict.Fail($"key {key} has two values at revision {at}");
     }
 }

@@ -10,7 +10,7 @@ namespace KvStore.Simulation;
 /// revision split, nothing before its start, prev_kv right, progress true (W1 to W5).
 /// </summary>
 public sealed class WatchChecker(
-    SimulatedWorld world,
+    IVerdict verdict,
     EventHistory history,
     string name,
     string key,
@@ -94,7 +94,7 @@ public sealed class WatchChecker(
 
     private void OnCompacted(Revision compacted)
     {
-        world.Sometimes("a watcher was overtaken by compaction");
+        verdict.Sometimes("a watcher was overtaken by compaction");
         if (Next >= compacted || compacted > history.Compacted)
             Fail(
                 $"was told that {compacted} is compacted; it waits for {Next}, and the compaction is at {history.Compacted}"
@@ -176,5 +176,5 @@ public sealed class WatchChecker(
             _ => string.CompareOrdinal(change.Key, key) >= 0 && string.CompareOrdinal(change.Key, end) < 0,
         };
 
-    private void Fail(string what) => world.Fail($"watcher {name} of [{key}, {end}) {what}");
+    private void Fail(string what) => verdict.Fail($"watcher {name} of [{key}, {end}) {what}");
 }

@@ -6,7 +6,7 @@ namespace KvStore.Simulation;
 /// Time and chance of a run: a queue of (time, sequence, action) that one thread works off. Everything that would be
 /// concurrent in production is an action here, and its order comes from the seed.
 /// </summary>
-public sealed class SimulatedWorld
+public sealed class SimulatedWorld : IVerdict
 {
     private readonly PriorityQueue<Action, (long Time, long Sequence)> _queue = new();
     private long _sequence;
