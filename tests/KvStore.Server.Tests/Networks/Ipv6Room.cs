@@ -1,3 +1,5 @@
+using KvStore.Testing;
+
 namespace KvStore.Server.Tests;
 
 /// <summary>

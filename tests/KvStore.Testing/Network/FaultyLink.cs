@@ -74,6 +74,9 @@ public sealed class FaultyLink : IAsyncDisposable
 
     public int MemberPort { get; }
 
+    /// <summary>Another address than the loopback is one in a test's own network namespaces.</summary>
+    public IPAddress MemberAddress { get; init; } = IPAddress.Loopback;
+
     /// <summary>Pieces that were read and are not delivered yet.</summary>
     public int Held => Volatile.Read(ref _held);
 
@@ -137,7 +140,7 @@ public sealed class FaultyLink : IAsyncDisposable
             client.NoDelay = true;
             if (_phase.Fault == LinkFault.Resets)
                 return;
-            await member.ConnectAsync(IPAddress.Loopback, MemberPort, _closing.Token).ConfigureAwait(false);
+            await member.ConnectAsync(MemberAddress, MemberPort, _closing.Token).ConfigureAwait(false);
             var line = new Line(number);
             await Task.WhenAll(
                     PassAsync(client, member, LinkFault.DropsRequests, line),

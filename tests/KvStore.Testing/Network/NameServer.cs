@@ -7,7 +7,7 @@ using System.Text;
 namespace KvStore.Testing;
 
 /// <summary>
-/// A name server on the loopback, over UDP and TCP, that answers for SRV and PTR records out of a table.
+/// A name server over UDP and TCP that answers for SRV, PTR and A records out of a table.
 /// </summary>
 public sealed class NameServer : IDisposable
 {
@@ -15,9 +15,14 @@ public sealed class NameServer : IDisposable
     private readonly UdpClient _udp;
     private readonly TcpListener _tcp;
 
+    /// <summary>On a free port of the loopback.</summary>
     public NameServer()
+        : this(new IPEndPoint(IPAddress.Loopback, 0)) { }
+
+    /// <summary>On an address in a test's own network namespace.</summary>
+    public NameServer(IPEndPoint endpoint)
     {
-        (_udp, _tcp) = BindBoth();
+        (_udp, _tcp) = BindBoth(endpoint);
         Endpoint = (IPEndPoint)_udp.Client.LocalEndPoint!;
         _ = AnswerDatagramsAsync();
         _ = AnswerStreamsAsync();
@@ -34,7 +39,10 @@ public sealed class NameServer : IDisposable
     /// <summary>Questions over UDP up to now.</summary>
     public int Asked { get; private set; }
 
-    /// <summary>The name now has these records; every other name does not exist.</summary>
+    /// <summary>
+    /// The name now has these records; every other name does not exist. A target that is an IPv4 address makes an A
+    /// record.
+    /// </summary>
     public void Add(string name, params (string Target, int Port)[] records) => _zone[name] = records;
 
     public void Dispose()
@@ -46,7 +54,11 @@ public sealed class NameServer : IDisposable
     // The records' own name is a pointer to the question's, as servers write it. No records: the name does not exist.
     public static byte[] Answer(byte[] question, (string Target, int Port)[]? records, bool isCut)
     {
+        const byte typeAddress = 1;
         const byte typePointer = 12;
+        // A host has no records of other types, such as AAAA, but its name exists.
+        if (question[^3] != typeAddress)
+            records = records?.Where(static record => !IPAddress.TryParse(record.Target, out _)).ToArray();
         var message = new List<byte>(question);
         message[2] = (byte)(0x80 | (isCut ? 2 : 0));
         message[3] = (byte)(records is null ? 3 : 0);
@@ -58,7 +70,9 @@ public sealed class NameServer : IDisposable
                 .SelectMany(label => (byte[])[(byte)label.Length, .. Encoding.ASCII.GetBytes(label)])
                 .Append((byte)0)
                 .ToArray();
-            if (question[^3] == typePointer)
+            if (IPAddress.TryParse(record.Target, out var address))
+                message.AddRange([0xC0, 12, 0, typeAddress, 0, 1, 0, 0, 0, 9, 0, 4, .. address.GetAddressBytes()]);
+            else if (question[^3] == typePointer)
                 message.AddRange([0xC0, 12, 0, typePointer, 0, 1, 0, 0, 0, 9, 0, (byte)target.Length, .. target]);
             else
                 message.AddRange([
@@ -96,18 +110,19 @@ public sealed class NameServer : IDisposable
     }
 
     /// <summary>One port for both; one that is free for datagrams may be taken by a connection.</summary>
-    private static (UdpClient Udp, TcpListener Tcp) BindBoth()
+    private static (UdpClient Udp, TcpListener Tcp) BindBoth(IPEndPoint endpoint)
     {
         while (true)
         {
-            var udp = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
+            var udp = new UdpClient(endpoint);
             var tcp = new TcpListener((IPEndPoint)udp.Client.LocalEndPoint!);
             try
             {
                 tcp.Start();
                 return (udp, tcp);
             }
-            catch (SocketException taken) when (taken.SocketErrorCode == SocketError.AddressAlreadyInUse)
+            catch (SocketException taken)
+                when (taken.SocketErrorCode == SocketError.AddressAlreadyInUse && endpoint.Port == 0)
             {
                 udp.Dispose();
                 tcp.Dispose();

@@ -22,6 +22,9 @@ public static class Checkout
     /// </summary>
     public static string Etcd34 => Path.Combine(Root, ".cache/etcd-3.4/bin/etcd");
 
+    /// <summary>The program that makes calls with etcd's Go client, for the tests with real faults.</summary>
+    public static string GoClient => Peer("KVSTORE_GO_CLIENT_DIR", ".cache/go", "go-client");
+
     /// <summary>Prometheus' own checker of alert rules.</summary>
     public static string Promtool => Peer("KVSTORE_PROMTOOL_DIR", ".cache/prometheus/usr/bin", "promtool");
 

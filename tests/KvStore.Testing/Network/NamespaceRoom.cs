@@ -1,16 +1,18 @@
 using System.Globalization;
-using KvStore.Testing;
 
-namespace KvStore.Server.Tests;
+namespace KvStore.Testing;
 
 /// <summary>
-/// Machines that are network namespaces, from which nothing leads out. They share the files. Needs no root.
+/// Machines that are network namespaces, from which nothing leads out. They share the files.
 /// </summary>
 /// <param name="trial">Commands that fail if this host cannot make the room.</param>
 /// <param name="setup">
 /// Makes a namespace for each machine, named by its number. It then prints "ready", and runs until the room ends.
 /// </param>
-internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
+/// <param name="needsRoot">
+/// False: the room has a user namespace, and anybody can make it. True: it has none, so it can mount disk images.
+/// </param>
+public abstract class NamespaceRoom(string trial, string setup, bool needsRoot = false) : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
 
@@ -31,14 +33,16 @@ internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
     private readonly List<ServerProcess> _started = [];
     private ChildProcess? _hub;
 
+    private string Namespaces => needsRoot ? "-nm" : "-rnm";
+
     public string PathOf(string name) => _folder.Combine(name);
 
     public async Task OpenAsync()
     {
-        var probe = await ChildProcess.RunAsync("sh", ["-c", $"unshare -rnm sh -c '{trial}'"]);
+        var probe = await ChildProcess.RunAsync("sh", ["-c", $"unshare {Namespaces} sh -c '{trial}'"]);
         Assert.SkipUnless(probe.ExitCode == 0, $"cannot make such a network namespace: {probe.Errors}");
         await File.WriteAllTextAsync(PathOf("hosts"), "");
-        _hub = ChildProcess.Start("unshare", ["-rnm", "sh", "-c", setup], folder: _folder.Path);
+        _hub = ChildProcess.Start("unshare", [Namespaces, "sh", "-c", setup], folder: _folder.Path);
         using var late = new CancellationTokenSource(Limit);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         while (_hub.Output.Length == 0 && !_hub.HasExited)
@@ -93,6 +97,7 @@ internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
         _started.ForEach(static started => started.Dispose());
         _hub?.Dispose();
         _folder.Dispose();
+        GC.SuppressFinalize(this);
     }
 
     /// <summary>Writes a line to the standard input of the setup.</summary>
@@ -106,9 +111,8 @@ internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
         [
             "--target",
             _hub!.Id.ToString(CultureInfo.InvariantCulture),
-            "--user",
             "--mount",
-            "--preserve-credentials",
+            .. needsRoot ? [] : new[] { "--user", "--preserve-credentials" },
             "nsenter",
             $"--net=/run/netns/{machine}",
             "env",
