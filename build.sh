@@ -27,8 +27,8 @@ Try it
 Develop
   build                      build everything, and kvctl as a native program into .cache/kvctl
   format [PATH...]           format all C#, or these files and folders, with CSharpier
-  lint                       check the format of the C#, the scripts, the Ansible collection, the Helm chart and the
-                             workflows; installs the checkers
+  lint                       check the format of the C#, the scripts, the Go, the Ansible collection, the Helm chart
+                             and the workflows; installs the checkers
   docs [serve]               make the site of the manual in .cache/site, and fail on a broken link; `serve` then shows
                              it at 127.0.0.1:8080
   kubernetes-table           make the decoder's table of Kubernetes' fields from Debian's newest packages, and check it
@@ -249,6 +249,9 @@ lint() {
   mapfile -t scripts < <(git ls-files --cached --others --exclude-standard 'tests/*.py' 'tools/*.py')
   flake8 --max-line-length=160 "${scripts[@]}" && mypy --strict --no-error-summary --cache-dir=/dev/null "${scripts[@]}" ||
     die "the Python of the tests has the faults above"
+  need_go
+  go_tool gofmt -d . && go_tool go vet . || die "the Go of the tests has the faults above"
+  say "the Python and the Go of the tests have passed their checks"
   eng/lint-ansible.sh || die "the Ansible collection has the faults above"
   say "the Ansible collection has passed its checks"
   lint_chart

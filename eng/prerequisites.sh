@@ -113,6 +113,46 @@ fetch_kubernetes_sources() {
   rm -rf "$state"
 }
 
+# Go, and the source of etcd's Go client in the version of the etcd above. Both are unpacked from Debian's unstable suite.
+need_go() {
+  local folder="$CACHE/go" state="$CACHE/go.apt" options packages
+  [ ! -d "$folder" ] || return 0
+  command -v apt-get >/dev/null 2>&1 || die "etcd's Go client comes from Debian's archive, so this command needs Debian's apt"
+  say "fetching Go and etcd's Go client"
+  rm -rf "$folder.new"
+  options=$(private_apt "$state" <<<"$(debian_archives | sed -n '1s/ .*//p') sid")
+  # shellcheck disable=SC2086
+  apt-get -qq $options update
+  # The package also has etcd's server. The largest of its dependencies are two thirds of the download, and the client imports none of them.
+  # shellcheck disable=SC2086
+  mapfile -t packages < <(apt-get $options install --simulate --no-install-recommends golang-go golang-etcd-server-dev |
+    awk '$1 == "Inst" && $2 ~ /^golang-/ && $2 !~ /circl|x-tools|x-image|klauspost|lz4|aws|google-(cloud|api)|gonum|mongo|nats|arrow|charm|sha1cd|pprof/ { print $2 }')
+  unpack_debian "$folder.new" "$options" "${packages[@]}" || die "golang-go and golang-etcd-server-dev could not be downloaded"
+  mv "$folder.new" "$folder"
+  rm -rf "$state"
+}
+
+# Runs go or gofmt ($1) with these arguments in a copy of the Go client's folder. Debian's libraries are found by GOPATH, so Go downloads nothing.
+# Go drops the "v3" of their import paths only for a program that lies in GOPATH and has a go.mod.
+go_tool() {
+  local roots=("$CACHE"/go/usr/lib/go-1.*) libraries="$CACHE/go/usr/share/gocode"
+  mkdir -p "$libraries/src/go-client"
+  cp tests/KvStore.Faults/Clients/go/main.go "$libraries/src/go-client"
+  echo 'module go-client' >"$libraries/src/go-client/go.mod"
+  (cd -P "$libraries/src/go-client" && GOROOT=${roots[0]} GOPATH=$(cd -P ../.. && pwd) GOCACHE="$CACHE/go/cache" \
+    GO111MODULE=off GOFLAGS='' GOENV=off GOTOOLCHAIN=local CGO_ENABLED=0 "${roots[0]}/bin/$1" "${@:2}")
+}
+
+# The clients and tools of the tests with real faults (docs/internals/testing/faults.md).
+need_fault_tools() {
+  PATH=$PATH:/usr/sbin
+  { hash ip nft mkfs.ext4 && /usr/bin/python3 -c 'import grpc'; } 2>/dev/null ||
+    install_packages "for the tests with real faults" iproute2 nftables e2fsprogs python3-grpcio ||
+    die "install iproute2, nftables, e2fsprogs and python3-grpcio, then run this command again"
+  need_go
+  go_tool go build -o "$CACHE/go/go-client" . || die "the program with etcd's Go client could not be built"
+}
+
 # The distribution's own, older etcdctl is one more client that must work; h2load is the cheap load generator.
 need_clients() {
   command -v apt-get >/dev/null 2>&1 || return 0

@@ -13,6 +13,7 @@ etcd-logs     Node     EtcdLogTests KVSTORE_ETCD_LOGS=100000
 decoder       Decoding HostileValueTests KVSTORE_DECODER_SEEDS=50000
 kills         Server   KillLoopTests,BusyDefragmentationTests KVSTORE_KILLS=20
 replacements  Server   ReplaceKillTests KVSTORE_REPLACEMENTS=20
+faults        Faults   RealFaultTests KVSTORE_FAULT_MINUTES=${KVSTORE_FAULT_MINUTES:-60}
 audit         Server   AuditClusterTests KVSTORE_AUDIT=5000
 hangs         Server   LongHangTests KVSTORE_HANG_SECONDS=30
 full-load     Server   FullLoadTests KVSTORE_LOAD_MINUTES=10
@@ -56,7 +57,8 @@ soak() {
   done
 
   build
-  if [[ "${runs[*]}" =~ \ (Server|Client|Archive|Interop)\  ]]; then need_peers; both_fast; fi
+  if [[ "${runs[*]}" =~ \ (Server|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
+  [[ "${runs[*]}" != *\ Faults\ * ]] || need_fault_tools
   [[ "${runs[*]}" != *KVSTORE_KUBERNETES=* ]] || need_kubernetes
   export KVSTORE_SEED=$seed
   mkdir -p "$CACHE/soak"

@@ -35,6 +35,7 @@ run_tests() {
     build "tests/$project"
     if has_e2e_tests "$project"; then has_e2e=yes; fi
   done
+  if [[ " ${projects[*]} " = *" KvStore.Faults.Tests "* ]] || { [ "$tier" = e2e ] && [ -z "${1:-}" ]; }; then need_fault_tools; fi
   if [ "$tier" = e2e ]; then
     [ -z "${1:-}" ] || [ -n "$has_e2e" ] || die "there is no test of this tier in ${projects[*]}; run './build.sh test $1'"
     need_peers

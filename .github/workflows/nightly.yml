@@ -10,6 +10,11 @@ permissions:
 
 jobs:
   soak:
+    # All runs together would take longer than a job may.
+    strategy:
+      fail-fast: false
+      matrix:
+        runs: [faults, "$(./build.sh soak list | cut -d' ' -f1 | grep -vx faults)"]
     runs-on: ubuntu-24.04
     timeout-minutes: 330
     container:
@@ -23,7 +28,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - uses: mamba-org/setup-micromamba@v2
-      - run: ./build.sh soak
+      - run: ./build.sh soak ${{ matrix.runs }}
 
   fuzz-and-mutate:
     strategy:

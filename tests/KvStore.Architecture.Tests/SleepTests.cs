@@ -24,6 +24,10 @@ public sealed partial class SleepTests
             2,
             "when a fault begins and how long it lasts are the input of the test"
         ),
+        ["tests/KvStore.Faults/Waits.cs"] = (
+            1,
+            "how long a fault lasts, and the rate of calls, are the input of the run"
+        ),
         ["tests/KvStore.Testing/Network/FaultyLink.cs"] = (2, "the delay of bytes is the fault that the link makes"),
         ["tests/KvStore.Testing/Time/Until.cs"] = (1, "the interval between two checks of a condition"),
         ["tests/KvStore.Client.Tests/Connection/SecurityTests.cs"] = (

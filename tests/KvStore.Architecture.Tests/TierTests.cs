@@ -8,12 +8,15 @@ namespace KvStore.Architecture.Tests;
 /// </summary>
 public sealed partial class TierTests
 {
-    /// <summary>They name programs and files, or accept new results.</summary>
+    /// <summary>They name programs, files and flags, choose among faults, or accept new results.</summary>
     private static readonly string[] NotSizes =
     [
         "KVSTORE_REWRITE",
         "KVSTORE_TWIN",
         "KVSTORE_SUITES",
+        "KVSTORE_FAULT_SERVER",
+        "KVSTORE_FAULT_FLAGS",
+        "KVSTORE_FAULT_KINDS",
         "KVSTORE_HANGING_DISK",
         "KVSTORE_KUBERNETES_SOURCES",
     ];

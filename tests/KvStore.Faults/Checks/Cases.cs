@@ -1,0 +1,16 @@
+namespace KvStore.Faults;
+
+/// <summary>The cases that the checker counts, to show that its rules had something to judge.</summary>
+internal static class Cases
+{
+    public const string PastRead = "reads in the past";
+    public const string Swap = "comparisons that held";
+    public const string FailedSwap = "comparisons that failed";
+    public const string UnansweredWrite = "writes without an answer";
+    public const string UnansweredWriteDone = "writes without an answer that took effect";
+    public const string WriteUnderLock = "writes under a lock";
+    public const string ExpiredLease = "leases that expired";
+
+    public static IReadOnlyList<string> All { get; } =
+    [PastRead, Swap, FailedSwap, UnansweredWrite, UnansweredWriteDone, WriteUnderLock, ExpiredLease];
+}

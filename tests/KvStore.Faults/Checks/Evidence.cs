@@ -1,0 +1,85 @@
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+using KvStore.Simulation;
+
+namespace KvStore.Faults;
+
+/// <summary>
+/// Collects what the current check rests on. If the check fails, these few calls are the ones that contradict each
+/// other.
+/// </summary>
+internal sealed class Evidence : IVerdict
+{
+    private readonly HashSet<long> _calls = [];
+    private readonly HashSet<Revision> _revisions = [];
+    private readonly List<Entry> _entries = [];
+
+    /// <summary>How often the history had the cases that make a run worth its time.</summary>
+    public SortedDictionary<string, long> Reached { get; } = new(StringComparer.Ordinal);
+
+    public void Clear()
+    {
+        _calls.Clear();
+        _revisions.Clear();
+        _entries.Clear();
+    }
+
+    /// <summary>Adds an entry with the rest of its call. Of a watch, only the request is added with it.</summary>
+    public void Add(Entry? entry)
+    {
+        if (entry is null)
+            return;
+        _entries.Add(entry);
+        _calls.Add(entry.Call);
+    }
+
+    /// <summary>Adds the witness's event of a change, and the call that wrote it.</summary>
+    public void Add(EventHistory.Change? change)
+    {
+        if (change is null)
+            return;
+        _revisions.Add(change.At.Main);
+        _calls.Add(Keys.WriterOf(change.KeyValue.Value));
+    }
+
+    public void Fail(string what) => throw new ContradictionException(what);
+
+    public void Sometimes(string path) => Reached[path] = Reached.GetValueOrDefault(path) + 1;
+
+    /// <summary>Picks the evidence from the history, with the latest note before each entry.</summary>
+    public IEnumerable<Entry> Select(IEnumerable<Entry> history)
+    {
+        Entry? note = null;
+        foreach (var entry in history)
+        {
+            if (entry.Step == Step.Note)
+            {
+                note = entry;
+            }
+            else if (PartOf(entry) is { } part)
+            {
+                if (note is not null)
+                    yield return note;
+                note = null;
+                yield return part;
+            }
+        }
+    }
+
+    private Entry? PartOf(Entry entry)
+    {
+        if (entry.Message is not WatchResponse response)
+            return _calls.Contains(entry.Call) ? entry : null;
+        if (_entries.Contains(entry))
+            return entry;
+        if (entry.Client != Entry.Witness)
+            return null;
+        var events = response
+            .Events.Where(happened => _revisions.Contains(new Revision(happened.Kv.ModRevision)))
+            .ToList();
+        return events.Count == 0 ? null : entry with { Message = new WatchResponse { Events = { events } } };
+    }
+}
+
+/// <summary>Ends a check at its first failure.</summary>
+internal sealed class ContradictionException(string what) : Exception(what);

@@ -1,0 +1,33 @@
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Faults;
+
+/// <summary>
+/// A client library with its own connections and retries. A call that fails throws <see cref="Grpc.GrpcException"/>.
+/// </summary>
+internal abstract class RealClient(string name) : IDisposable
+{
+    /// <summary>
+    /// The time to live of a lock's lease. It is short, so that faults make holders lose their locks.
+    /// </summary>
+    protected const int LockSeconds = 3;
+
+    /// <summary>The library and its route, as one word.</summary>
+    public string Name => name;
+
+    public abstract Task<IMessage> CallAsync(Method method, IMessage request, TimeSpan timeout);
+
+    /// <summary>Ends with an exception, or without one after the server has cancelled the watch.</summary>
+    public abstract Task WatchAsync(
+        WatchCreateRequest request,
+        Action<WatchResponse> onResponse,
+        CancellationToken stop
+    );
+
+    /// <summary>Takes a lock with a new lease.</summary>
+    /// <returns>The key that holds the lock, and the function that releases it.</returns>
+    public abstract Task<(ByteString Key, Func<Task> UnlockAsync)> LockAsync(string lockName, TimeSpan timeout);
+
+    public abstract void Dispose();
+}

@@ -1,0 +1,82 @@
+using KvStore.Primitives;
+
+namespace KvStore.Faults;
+
+/// <summary>A machine's disk: ext4 in an image file, which needs root, or else a plain directory.</summary>
+internal sealed class Disk(int machine, bool isImage)
+{
+    private readonly string _image = $"disk{machine}.img";
+    private readonly string _copy = $"disk{machine}.copy";
+    private readonly string _folder = $"disk{machine}";
+
+    public string DataDirectory => $"{_folder}/data";
+
+    /// <summary>
+    /// With "discard", deleted files leave the image, so that it stays quick to copy. The kernel detaches the loop
+    /// device when the last process of the room has ended.
+    /// </summary>
+    private string Mount => $"mount -o loop,discard,noinit_itable {_image} {_folder}";
+
+    /// <summary>Gives the machine an empty disk.</summary>
+    public Task FormatAsync() =>
+        Shell.RunAsync(
+            isImage
+                ? $"""
+                [ ! -d {_folder} ] || umount {_folder}
+                mkdir -p {_folder}
+                rm -f {_image}
+                truncate -s 4G {_image}
+                mkfs.ext4 -q -E lazy_itable_init=1,lazy_journal_init=1 {_image}
+                {Mount}
+                """
+                : $"rm -rf {_folder}; mkdir {_folder}"
+        );
+
+    /// <summary>
+    /// Copies the image, which has only what the file system has handed to its device. The member must be frozen. The
+    /// kernel may still write, and then the copy is of no single moment and is made again.
+    /// </summary>
+    public Task CopyDeviceAsync() =>
+        Shell.RunAsync(
+            $"""
+            until changed=$(stat -c %y {_image}); cp --sparse=always {_image} {_copy}; [ "$changed" = "$(stat -c %y {_image})" ]; do :; done
+            """
+        );
+
+    /// <summary>Goes on with the copy, as after a cut of power. The member must have ended.</summary>
+    public Task RestoreDeviceAsync() => Shell.RunAsync($"umount {_folder}; mv {_copy} {_image}; {Mount}");
+
+    /// <summary>Flips a few bits in one of the member's files, and says where.</summary>
+    public string FlipBits(Prng chance)
+    {
+        // Each type of file has the same chance, however many there are of it. RocksDB's LOG is only for people.
+        var types = Directory
+            .EnumerateFiles(DataDirectory, "*", SearchOption.AllDirectories)
+            .Where(static path =>
+                !Path.GetFileName(path).StartsWith("LOG", StringComparison.Ordinal) && UsedBytesOf(path) > 0
+            )
+            .Order(StringComparer.Ordinal)
+            .GroupBy(TypeOf)
+            .ToList();
+        var withData = types.FindAll(static type => type.Key is ".wal" or ".sst");
+        var path = chance.Pick([.. chance.Pick(withData.Count > 0 && chance.Chance(2, 3) ? withData : types)]);
+        var usedBytes = UsedBytesOf(path);
+        var offsets = Enumerable.Range(0, 1 + chance.Below(4)).Select(_ => chance.Below(usedBytes)).Distinct().ToList();
+        using var file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+        Span<byte> one = stackalloc byte[1];
+        foreach (var offset in offsets)
+        {
+            RandomAccess.Read(file, one, offset);
+            one[0] ^= (byte)(1 << chance.Below(8));
+            RandomAccess.Write(file, one, offset);
+        }
+
+        return $"{path} at {string.Join(", ", offsets)} of {usedBytes} bytes";
+    }
+
+    private static string TypeOf(string path) =>
+        Path.HasExtension(path) ? Path.GetExtension(path) : Path.GetFileName(path).Split('-')[0];
+
+    /// <summary>A file of the log ends with zeros, which nobody reads.</summary>
+    private static int UsedBytesOf(string path) => File.ReadAllBytes(path).AsSpan().LastIndexOfAnyExcept((byte)0) + 1;
+}

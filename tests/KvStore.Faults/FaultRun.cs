@@ -1,0 +1,192 @@
+using System.Diagnostics;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Faults;
+
+/// <summary>One run inside the room: it starts members and clients, makes faults, and has the history judged.</summary>
+internal sealed class FaultRun : IAsyncDisposable
+{
+    public const string HistoryName = "history.log";
+
+    /// <summary>A twentieth of what the clients try. A run with fewer answers has tested too little.</summary>
+    private const int AnswersPerSecondMin = 5;
+
+    private readonly RunOptions _options;
+    private readonly HistoryFile _history;
+    private readonly Network _network = new();
+    private readonly RealCluster _cluster;
+    private readonly List<RealClient> _clients = [];
+    private readonly List<Application> _applications = [];
+    private readonly Dictionary<FaultKind, int> _faults;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly CancellationTokenSource _closing = new();
+
+    /// <summary>The task that has ended the run: the first that failed, or else the one that drives it.</summary>
+    private readonly TaskCompletionSource<Task> _end = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public FaultRun(RunOptions options)
+    {
+        _options = options;
+        _history = new HistoryFile(Path.Combine(options.Folder, HistoryName));
+        _cluster = new RealCluster(options);
+        _faults = options.Kinds.Distinct().ToDictionary(static kind => kind, static _ => 0);
+    }
+
+    /// <summary>Prints what was done and found, and returns whether the run has passed.</summary>
+    public async Task<bool> RunAsync()
+    {
+        Guard(DriveAsync(), mayEnd: false);
+        var end = await _end.Task;
+        var judgment = HistoryChecker.Judge(_history.SoFar(), isComplete: end.IsCompletedSuccessfully);
+        Console.WriteLine($"faults: {string.Join(", ", _faults.Select(static kind => $"{kind.Value} {kind.Key}"))}");
+        _applications.ForEach(static application => Console.WriteLine($"answers of {application}"));
+        Console.WriteLine(
+            $"checked: {string.Join(", ", judgment.Reached.Select(static one => $"{one.Value} {one.Key}"))}"
+        );
+        if (end.Exception is { InnerException: not ContradictionException and var failure })
+            Console.WriteLine($"FAILURE: {failure}");
+        if (judgment.Contradiction is not null)
+            Console.WriteLine(judgment.Describe());
+        var missed = Cases.All.Except(judgment.Reached.Keys).ToList();
+        var hasPassed = end.IsCompletedSuccessfully && judgment.Contradiction is null;
+        if (!hasPassed || !_options.IsLong || missed.Count == 0)
+            return hasPassed;
+        Console.WriteLine($"FAILURE: the history has no {string.Join(", and no ", missed)}");
+        return false;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _closing.CancelAsync();
+        _cluster.Dispose();
+        _clients.ForEach(static client => client.Dispose());
+        await _network.DisposeAsync();
+        _history.Dispose();
+        _stopping.Dispose();
+        _closing.Dispose();
+    }
+
+    private async Task DriveAsync()
+    {
+        var chance = new Prng(_options.Seed);
+        await Certificates.MakeAsync();
+        await _cluster.FoundAsync();
+        var witnessClient = new DotNetClient(Entry.Witness, Network.Endpoints, Waits.CallTimeout)
+        {
+            RequiresLeader = true,
+        };
+        _clients.Add(witnessClient);
+        var witness = new WitnessClient(new Caller(witnessClient, _history));
+        Guard(witness.WatchAsync(_closing.Token), mayEnd: true);
+        var loops = await StartApplicationsAsync(witness, chance.Fork());
+        loops.Add(witness.CompactAsync(_stopping.Token));
+        loops.ForEach(loop => Guard(loop, mayEnd: true));
+
+        await InjectFaultsAsync(new FaultInjector(_cluster, _network, _history, witness, _options), chance.Fork());
+
+        await UntilEnoughWasDoneAsync();
+        _history.Note("the clients stop");
+        await _stopping.CancelAsync();
+        await Task.WhenAll(loops);
+        await witness.UntilLeasesHaveEndedAsync();
+        await Task.WhenAll(_cluster.Members.Select(ReadAllKeysAsync));
+        await _cluster.UntilHealthyAsync();
+        await witness.CatchUpAsync();
+    }
+
+    /// <summary>Starts each library on each route.</summary>
+    private async Task<List<Task>> StartApplicationsAsync(WitnessClient witness, Prng chance)
+    {
+        (string Name, string[] Endpoints)[] routes =
+        [
+            ("direct", [.. Network.Endpoints]),
+            ("links", [.. _network.Links.Select(static link => $"https://{link.Endpoint}")]),
+            ("proxy", [RealCluster.ProxyEndpoint]),
+        ];
+        var clients = routes
+            .SelectMany(static route =>
+                new RealClient[]
+                {
+                    new GoClient($"go-{route.Name}", route.Endpoints),
+                    new PythonClient($"python-{route.Name}", route.Endpoints),
+                    new DotNetClient($"dotnet-{route.Name}", route.Endpoints, callTimeout: TimeSpan.FromSeconds(1)),
+                }
+            )
+            .ToList();
+        _clients.AddRange(clients);
+        foreach (var program in clients.OfType<ProgramClient>())
+        {
+            Guard(program.Ended, mayEnd: false);
+            await Waits.ForAsync($"the start of {program.Name}", program.Ready);
+        }
+
+        var loops = new List<Task>();
+        foreach (var client in clients)
+        {
+            var application = new Application(new Caller(client, _history), witness);
+            _applications.Add(application);
+            // Most programs use etcd's Go client, and it retries the most.
+            loops.AddRange(application.Start(keyLoops: client is GoClient ? 4 : 2, chance, _stopping.Token));
+        }
+
+        await Waits.UntilAsync("an answer for each client", () =>
+            _applications.TrueForAll(static one => one.Answers > 0)
+        );
+        return loops;
+    }
+
+    /// <summary>Takes the kinds in shuffled rounds, so that all occur equally often.</summary>
+    private async Task InjectFaultsAsync(FaultInjector injector, Prng chance)
+    {
+        var clock = Stopwatch.StartNew();
+        var nextCheck = TimeSpan.FromSeconds(30);
+        var round = new List<FaultKind>();
+        while (clock.Elapsed < _options.Length || (_options.IsLong && _faults.ContainsValue(0)))
+        {
+            if (round.Count == 0)
+                round.AddRange(_options.Kinds);
+            var kind = chance.Pick(round);
+            round.Remove(kind);
+            await Waits.PassAsync(chance.Milliseconds(500, 2500));
+            await injector.InjectAsync(kind, chance.Fork());
+            _faults[kind]++;
+            if (clock.Elapsed < nextCheck)
+                continue;
+            // A failed run ends early. The intervals double, so that all these checks cost about as much as the last.
+            nextCheck = clock.Elapsed * 2;
+            var judgment = await Task.Run(() => HistoryChecker.Judge(_history.SoFar(), isComplete: false));
+            if (judgment.Contradiction is { } contradiction)
+                throw new ContradictionException(contradiction);
+        }
+    }
+
+    /// <summary>On a busy machine, a short run goes on until each client has had each kind of answer.</summary>
+    private async Task UntilEnoughWasDoneAsync()
+    {
+        foreach (var application in _applications)
+            await Waits.UntilAsync($"answers of all kinds ({application})", () => application.HasHadEachAnswer);
+        var answersMin = AnswersPerSecondMin * _options.Length.TotalSeconds;
+        await Waits.UntilAsync($"{answersMin} answers", () =>
+            _applications.Sum(static one => one.Answers) >= answersMin
+        );
+    }
+
+    private Task ReadAllKeysAsync(Member member) =>
+        Waits.UntilAsync($"all keys of {member}", async () =>
+            await new Caller(member.Client, _history).CallAsync<RangeResponse>(
+                Method.Range,
+                Requests.Range(Requests.All),
+                Waits.CallTimeout
+            )
+                is not null
+        );
+
+    /// <summary>Ends the run when a task fails, or when one ends that may not end before the run.</summary>
+    private void Guard(Task task, bool mayEnd) =>
+        task.ContinueWith(
+            ended => (ended.IsCompletedSuccessfully && mayEnd) || _end.TrySetResult(ended),
+            TaskScheduler.Default
+        );
+}

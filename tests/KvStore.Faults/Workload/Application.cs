@@ -1,0 +1,202 @@
+using KvStore.Grpc;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Faults;
+
+/// <summary>
+/// What one client does until it is stopped: it reads and writes shared keys, watches, holds leases and takes locks.
+/// Each loop has a limited rate, so that the run leaves the machine to others.
+/// </summary>
+internal sealed class Application(Caller caller, WitnessClient witness)
+{
+    /// <summary>So few that the clients meet at each of them.</summary>
+    private const int SharedKeys = 8;
+
+    /// <summary>Most are so short that many calls end at their deadline during a fault.</summary>
+    private static readonly int[] _timeoutsMilliseconds = [30, 50, 100, 100, 200, 200, 500, 2000];
+
+    private static readonly Method[] _methods =
+    [
+        Method.Put,
+        Method.Range,
+        Method.DeleteRange,
+        Method.Txn,
+        Method.LeaseGrant,
+        Method.LeaseKeepAlive,
+        Method.Watch,
+    ];
+
+    private long _writesUnderLock;
+
+    public bool HasHadEachAnswer => Tally.All(static kind => kind.Answers > 0);
+
+    public long Answers => Tally.Sum(static kind => kind.Answers);
+
+    private IEnumerable<(string Name, long Answers)> Tally =>
+        _methods
+            .Select(method => (method.ToString(), caller.AnswersOf(method)))
+            .Append(("Lock", Volatile.Read(ref _writesUnderLock)));
+
+    public IEnumerable<Task> Start(int keyLoops, Prng chance, CancellationToken stop) =>
+        [
+            .. Enumerable.Range(0, keyLoops).Select(_ => UseKeysAsync(chance.Fork(), stop)),
+            WatchAsync(chance.Fork(), stop),
+            HoldLeasesAsync(chance.Fork(), stop),
+            TakeLocksAsync(chance.Fork(), stop),
+        ];
+
+    public override string ToString() =>
+        $"{caller.Client.Name}: {string.Join(", ", Tally.Select(static kind => $"{kind.Answers} {kind.Name}"))}";
+
+    private static string AnyKey(Prng chance) => Keys.Shared + chance.Below(SharedKeys);
+
+    private static TimeSpan AnyTimeout(Prng chance) => TimeSpan.FromMilliseconds(chance.Pick(_timeoutsMilliseconds));
+
+    private async Task UseKeysAsync(Prng chance, CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+            await Task.WhenAll(UseKeyAsync(chance), Waits.PassAsync(chance.Milliseconds(50, 400), stop));
+    }
+
+    private Task UseKeyAsync(Prng chance)
+    {
+        var key = AnyKey(chance);
+        var range = chance.Chance(1, 4) ? Keys.Shared : key;
+        var timeout = AnyTimeout(chance);
+        var paddingBytes = chance.Chance(1, 50) ? chance.Below(4000) : 0;
+        var past = Math.Max(1, witness.Revision - chance.Below(500));
+        return chance.Below(100) switch
+        {
+            < 40 => caller.WriteAsync<PutResponse>(
+                Method.Put,
+                call => Requests.Put(call, key, lease: 0, paddingBytes),
+                timeout
+            ),
+            < 48 => caller.CallAsync<DeleteRangeResponse>(Method.DeleteRange, Requests.Delete(key), timeout),
+            < 62 => SwapAsync(key, timeout),
+            < 85 => ReadAsync(Requests.Range(range), timeout),
+            < 95 => ReadAsync(Requests.Range(range, past), timeout),
+            _ => ReadAsync(Requests.Range(range, isSerializable: true), timeout),
+        };
+    }
+
+    private Task<RangeResponse?> ReadAsync(RangeRequest request, TimeSpan timeout) =>
+        caller.CallAsync<RangeResponse>(Method.Range, request, timeout);
+
+    private async Task SwapAsync(string key, TimeSpan timeout)
+    {
+        if (await ReadAsync(Requests.Range(key), timeout) is not { } read)
+            return;
+        var modified = read.Kvs.FirstOrDefault()?.ModRevision ?? 0;
+        await caller.WriteAsync<TxnResponse>(
+            Method.Txn,
+            call => Requests.PutIfModifiedAt(call, key, modified),
+            timeout
+        );
+    }
+
+    /// <summary>
+    /// Before a watch is stopped, it must catch up with the witness. So a watch that has silently stalled fails the
+    /// run.
+    /// </summary>
+    private async Task WatchAsync(Prng chance, CancellationToken stop)
+    {
+        while (await Waits.PassAsync(chance.Milliseconds(100, 1000), stop))
+        {
+            var key = chance.Chance(1, 2) ? Keys.Shared : AnyKey(chance);
+            var from = Math.Max(2, witness.Revision - chance.Below(chance.Chance(1, 10) ? 1000 : 50));
+            var reached = 0L;
+            using var ending = new CancellationTokenSource();
+            var request = Requests.Watch(key, from, withPrevious: chance.Chance(1, 2));
+            var watching = caller.WatchAsync(request, revision => Volatile.Write(ref reached, revision), ending.Token);
+            await Task.WhenAny(watching, Waits.PassAsync(chance.Milliseconds(2000, 40_000), stop));
+            var goal = witness.Revision;
+            await Waits.UntilAsync($"revision {goal} at the watch of {key} of {caller.Client.Name}", () =>
+                watching.IsCompleted || Volatile.Read(ref reached) >= goal
+            );
+            await ending.CancelAsync();
+            await Waits.ForAsync($"the end of the watch of {caller.Client.Name}", watching);
+        }
+    }
+
+    private async Task HoldLeasesAsync(Prng chance, CancellationToken stop)
+    {
+        while (await Waits.PassAsync(chance.Milliseconds(200, 2000), stop))
+        {
+            var grant = new LeaseGrantRequest { TTL = chance.Between(2, 5) };
+            if (
+                await caller.CallAsync<LeaseGrantResponse>(Method.LeaseGrant, grant, AnyTimeout(chance))
+                is not { ID: var lease }
+            )
+                continue;
+            for (var round = chance.Between(1, 4); round > 0 && !stop.IsCancellationRequested; round--)
+            {
+                var key = Keys.OfLease(lease) + round;
+                await caller.WriteAsync<PutResponse>(
+                    Method.Put,
+                    call => Requests.Put(call, key, lease),
+                    AnyTimeout(chance)
+                );
+                // Some renewals come too late.
+                await Waits.PassAsync(chance.Milliseconds(100, 2500), stop);
+                await caller.CallAsync<LeaseKeepAliveResponse>(
+                    Method.LeaseKeepAlive,
+                    new LeaseKeepAliveRequest { ID = lease },
+                    AnyTimeout(chance)
+                );
+            }
+
+            if (chance.Chance(1, 3))
+                await caller.CallAsync<LeaseRevokeResponse>(
+                    Method.LeaseRevoke,
+                    new LeaseRevokeRequest { ID = lease },
+                    AnyTimeout(chance)
+                );
+        }
+    }
+
+    private async Task TakeLocksAsync(Prng chance, CancellationToken stop)
+    {
+        while (await Waits.PassAsync(chance.Milliseconds(500, 4000), stop))
+        {
+            // The names change with time, so that the checker has few old keys to skip in each queue.
+            var name = $"{Keys.Locks}{witness.Revision / 2000}-{chance.Below(3)}";
+            try
+            {
+                var (key, unlockAsync) = await Waits.ForAsync(
+                    $"the end of a wait of {caller.Client.Name} for a lock",
+                    caller.Client.LockAsync(name, TimeSpan.FromSeconds(5))
+                );
+                await WriteUnderLockAsync(key.ToStringUtf8(), chance, stop);
+                await Waits.ForAsync($"the end of an unlock of {caller.Client.Name}", unlockAsync());
+            }
+            catch (GrpcException)
+            {
+                // The lock was not taken or not released. The end of its lease frees it.
+            }
+        }
+    }
+
+    private async Task WriteUnderLockAsync(string lockKey, Prng chance, CancellationToken stop)
+    {
+        if (
+            await ReadAsync(Requests.Range(lockKey), TimeSpan.FromSeconds(2))
+            is not { Kvs: [{ CreateRevision: var fence }] }
+        )
+            return;
+        for (var writes = 0; writes < 2; writes++)
+        {
+            // A holder may pause for longer than its lease lasts without a renewal.
+            await Waits.PassAsync(chance.Milliseconds(0, chance.Chance(1, 20) ? 4000 : 200), stop);
+            var key = AnyKey(chance);
+            var outcome = await caller.WriteAsync<TxnResponse>(
+                Method.Txn,
+                call => Requests.PutUnderLock(call, key, lockKey, fence),
+                AnyTimeout(chance)
+            );
+            if (outcome is { Succeeded: true })
+                Interlocked.Increment(ref _writesUnderLock);
+        }
+    }
+}

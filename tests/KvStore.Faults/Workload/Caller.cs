@@ -1,0 +1,88 @@
+using System.Collections.Concurrent;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Faults;
+
+/// <summary>Makes calls with one client, and records each of them in the history.</summary>
+internal sealed class Caller(RealClient client, HistoryFile history)
+{
+    private readonly ConcurrentDictionary<Method, long> _answers = [];
+
+    public RealClient Client => client;
+
+    /// <summary>For a watch, the responses with events.</summary>
+    public long AnswersOf(Method method) => _answers.GetValueOrDefault(method);
+
+    /// <summary>Returns null if the call has failed.</summary>
+    public Task<T?> CallAsync<T>(Method method, IMessage request, TimeSpan timeout)
+        where T : class, IMessage => WriteAsync<T>(method, _ => request, timeout);
+
+    /// <summary>The same for a request that contains the number of its call.</summary>
+    public async Task<T?> WriteAsync<T>(Method method, Func<long, IMessage> requestOf, TimeSpan timeout)
+        where T : class, IMessage
+    {
+        var call = history.NextCall();
+        var request = requestOf(call);
+        history.Add(call, client, Step.Asked, method, request);
+        try
+        {
+            var response = await Waits.ForAsync($"the end of call {call}", client.CallAsync(method, request, timeout));
+            history.Add(call, client, Step.Answered, method, response);
+            Count(method);
+            return (T)response;
+        }
+        catch (GrpcException failure)
+        {
+            history.AddFailure(call, client, method, failure);
+            return null;
+        }
+    }
+
+    /// <summary>Watches until the watch fails or is stopped.</summary>
+    /// <param name="request">It must name its first revision.</param>
+    /// <param name="onReached">Gets the revision up to which the watch has delivered everything.</param>
+    /// <param name="stop">Ends the watch without an exception.</param>
+    public async Task WatchAsync(WatchCreateRequest request, Action<long> onReached, CancellationToken stop)
+    {
+        var call = history.NextCall();
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        history.Add(call, client, Step.Asked, Method.Watch, request);
+        try
+        {
+            await client.WatchAsync(request, OnResponse, ending.Token);
+            history.AddFailure(
+                call,
+                client,
+                Method.Watch,
+                new GrpcException(StatusCode.Canceled, "the server has ended the watch")
+            );
+        }
+        catch (GrpcException failure)
+        {
+            history.AddFailure(call, client, Method.Watch, failure);
+        }
+
+        void OnResponse(WatchResponse response)
+        {
+            history.Add(call, client, Step.Answered, Method.Watch, response);
+            if (response.Canceled)
+            {
+                // A bare stream stays open after the end of its watch.
+                ending.CancelAfter(TimeSpan.Zero);
+            }
+            else if (response.Events.Count > 0)
+            {
+                Count(Method.Watch);
+                onReached(response.Events[^1].Kv.ModRevision);
+            }
+            else if (!response.Created)
+            {
+                onReached(response.Header.Revision);
+            }
+        }
+    }
+
+    private void Count(Method method) => _answers.AddOrUpdate(method, 1, static (_, count) => count + 1);
+}
