@@ -17,6 +17,7 @@ docs() {
   rm -rf "$source" "$SITE"
   mkdir -p "$source"
   cp -r docs eng/site/* "$source"
+  eng/moved-pages.sh "$source/docs"
   cp src/Apps/KvStore.Ctl/Console/Page/icon.svg "$source"
   while IFS= read -r page; do
     [ ! -e "$page" ] || stage_page "$page" "$source"

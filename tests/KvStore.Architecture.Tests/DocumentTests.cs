@@ -83,9 +83,7 @@ public sealed partial class DocumentTests
 
     /// <summary>Without the signposts, which only lead on from a path that a release has printed.</summary>
     private static IEnumerable<string> Pages() =>
-        Directory
-            .EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories)
-            .Where(static page => File.ReadLines(page).First() != "# Moved");
+        Directory.EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories);
 
     private static IEnumerable<string> Documents() =>
         new[] { "docs", "src", "deploy" }

@@ -8,6 +8,8 @@ namespace KvStore.Architecture.Tests;
 /// </summary>
 public sealed partial class PrintedLinkTests
 {
+    private static readonly string _docs = Path.Combine(Checkout.Root, "docs");
+
     private static readonly string[] _kinds =
     [
         ".cs",
@@ -51,31 +53,43 @@ public sealed partial class PrintedLinkTests
             ]);
         var wrong =
             from found in links
-            let page = PageOf(found.Link)
-            where page is null || page.StartsWith("# Moved", StringComparison.Ordinal)
+            where found.File != "eng/moved-pages.txt" && !Exists(_docs, found.Link)
             select $"{found.File}: {found.Link}";
         wrong.Should().BeEmpty();
     }
 
     [Fact]
-    public void LinksOfReleases_StillLeadSomewhere()
+    public async Task LinksOfReleases_StillLeadSomewhere()
     {
         var links = File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/released-links.txt"))
             .Where(static line => !line.StartsWith('#'))
             .ToList();
         links.Should().NotBeEmpty();
-        links.Where(static link => PageOf(link) is null).Should().BeEmpty();
+        using var moved = new TestFolder();
+        var made = await ChildProcess.RunAsync(Path.Combine(Checkout.Root, "eng/moved-pages.sh"), [moved.Path]);
+        made.ExitCode.Should().Be(0);
+        links.Where(link => !Exists(_docs, link) && !Exists(moved.Path, link)).Should().BeEmpty();
     }
 
-    /// <summary>The text of the page, or null if the page or its heading is missing.</summary>
-    private static string? PageOf(string link)
+    [Fact]
+    public void MovedPages_LeadToPagesAndHeadings_AndReplaceNone()
+    {
+        var rows = File.ReadLines(Path.Combine(Checkout.Root, "eng/moved-pages.txt"))
+            .Where(static line => !line.StartsWith('#'))
+            .Select(static line => line.Split('|', StringSplitOptions.TrimEntries))
+            .Select(static cells => (Old: cells[0], New: cells[2]))
+            .ToList();
+        rows.Should().OnlyContain(row => Exists(_docs, row.New) && !Exists(_docs, row.Old));
+    }
+
+    /// <summary>Whether the folder has the link's page, and that page the link's heading.</summary>
+    private static bool Exists(string folder, string link)
     {
         var parts = link.Split('#');
-        var path = Path.Combine(Checkout.Root, "docs", parts[0]);
-        var text = File.Exists(path) ? File.ReadAllText(path) : null;
-        return text is not null && parts is [_, var anchor] && !DocumentTests.Headings(text).Contains(anchor)
-            ? null
-            : text;
+        var path = Path.Combine(folder, parts[0]);
+        if (!File.Exists(path))
+            return false;
+        return parts is not [_, var anchor] || DocumentTests.Headings(File.ReadAllText(path)).Contains(anchor);
     }
 
     /// <summary>

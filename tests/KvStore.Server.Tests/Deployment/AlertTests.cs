@@ -34,7 +34,7 @@ public sealed partial class AlertTests
             + "leaderchangesoften logsyncslow memberdown membermissing memberstalled noleader peersslow proposalsfail quorumatrisk requestsfail "
             + "spacelow spacerunsout storewriteslow";
         var links =
-            from Match part in MovedPart().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/OPERATIONS.md")))
+            from Match part in MovedPart().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "eng/moved-pages.txt")))
             select $"{AnchorOf(part.Groups["heading"].Value)} {part.Groups["link"].Value}";
         links
             .Should()
@@ -93,7 +93,7 @@ public sealed partial class AlertTests
     [GeneratedRegex(@"\]\(#([^)]+)\)")]
     private static partial Regex Link();
 
-    [GeneratedRegex(@"^## (?<heading>.+)\n\n\[.+\]\((?<link>.+)\)$", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^OPERATIONS\.md \| (?<heading>.+) \| (?<link>.+)$", RegexOptions.Multiline)]
     private static partial Regex MovedPart();
 
     [GeneratedRegex(@"[^a-z0-9 -]")]
