@@ -39,13 +39,16 @@ public sealed class GrpcHost : IAsyncDisposable
         GrpcKestrelOptions? kestrel = null,
         TlsServerOptions? tls = null,
         int port = 0,
-        RequestDelegate? rest = null
+        RequestDelegate? rest = null,
+        Action<string>? onRefused = null
     )
     {
         var table = new GrpcServiceTable();
         fill(table);
         var limits = kestrel ?? new GrpcKestrelOptions();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        if (onRefused is not null)
+            RefusalLog.AddTo(builder.Logging, limits.Time, (cause, _) => onRefused(cause));
         builder
             .WebHost.UseKestrelCore()
             .ConfigureKestrel(options =>

@@ -97,7 +97,7 @@ public sealed class GrpcMiddleware
                     Timeout = timeout,
                     Outer = outer,
                     Memory = features.Find<ConnectionMemory>(),
-                    HeaderBytes = headerBytes,
+                    HeaderBytes = headerBytes + TargetBytes(request),
                 }
             )
         );
@@ -109,6 +109,7 @@ public sealed class GrpcMiddleware
     private static async Task PassOnAsync(HttpContext context, RequestDelegate next, ConnectionMemory memory)
     {
         TryReadMetadata(context.Request.Headers, out var headerBytes, out _);
+        headerBytes += TargetBytes(context.Features.Find<IHttpRequestFeature>()!);
         memory.BeginCall(headerBytes);
         try
         {
@@ -119,6 +120,9 @@ public sealed class GrpcMiddleware
             memory.EndCall(context.Request.Headers, headerBytes);
         }
     }
+
+    /// <summary>The path and the query, which can be as large as headers.</summary>
+    private static int TargetBytes(IHttpRequestFeature request) => request.RawTarget?.Length ?? 0;
 
     internal void OnReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);
 

@@ -67,6 +67,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             return;
         }
 
+        using var wait = HalfClose.EndsWait(http);
         string? Header(string name) =>
             http.Request.Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
         var remote = http.Connection.RemoteIpAddress is { } address

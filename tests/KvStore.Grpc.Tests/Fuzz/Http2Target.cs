@@ -7,41 +7,26 @@ namespace KvStore.Grpc.Tests;
 
 /// <summary>
 /// The parts are the pieces in which a client's frames arrive. What the web server gets must not depend on the pieces,
-/// and must be those frames, apart from a corrected authority.
+/// and must be those frames, unless one of them is late.
 /// </summary>
 public sealed class Http2Target : FuzzTarget
 {
     private static readonly byte[] _preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
 
-    public override IEnumerable<string> Words => ["http://", "[::1%eth0]:2379"];
-
     public override IEnumerable<byte[]> StartingInputs()
     {
         var (settings, ping) = (Frame(Http2Frame.Settings, 0, 0, []), Frame(Http2Frame.Ping, 0, 0, new byte[8]));
-        byte[][] authorities =
+        var headers = Frame(Http2Frame.Headers, Http2Frame.EndHeaders, 1, Http2Wire.Head("/a"));
+        var data = Frame(Http2Frame.Data, Http2Frame.EndStream, 1, new byte[5]);
+        var next = Frame(Http2Frame.Headers, Http2Frame.EndHeaders, 3, Http2Wire.Head("/b"));
+        byte[][] afterTheEnd =
         [
-            [3, .. "a:1"u8],
-            [10, .. "http://a:1"u8],
-            [10, .. "[::1%e0]:1"u8],
-            [0x82, 0x1D, 0xC7],
+            [],
+            data,
+            headers,
         ];
-        foreach (var authority in authorities)
-        {
-            var headers = Frame(
-                Http2Frame.Headers,
-                Http2Frame.EndHeaders,
-                1,
-                [0x83, 0x86, 0x44, 2, .. "/a"u8, 0x41, .. authority, 0, 1, .. "k"u8, 1, .. "v"u8]
-            );
-            yield return Parts.Join(
-                settings,
-                headers[..12],
-                headers[12..],
-                Frame(Http2Frame.Data, Http2Frame.EndStream, 1, new byte[5]),
-                ping,
-                ping
-            );
-        }
+        foreach (var late in afterTheEnd)
+            yield return Parts.Join(settings, headers[..12], headers[12..], data, late, next, ping, ping);
     }
 
     protected override bool Read(byte[] input)
@@ -53,11 +38,10 @@ public sealed class Http2Target : FuzzTarget
         if (inPieces is null)
             return false;
         Assert.Equal(atOnce, inPieces);
-        Assert.Equal(Frames(sent).Select(WithoutHeaders), Frames(inPieces).Select(WithoutHeaders));
+        var frames = new LateFrames();
+        if (Frames(sent).All(frame => frames.TryPass(FrameHead.Read(frame))))
+            Assert.Equal(Frames(sent), Frames(inPieces));
         return true;
-
-        static string WithoutHeaders(byte[] frame) =>
-            Convert.ToHexString(frame[3] == Http2Frame.Headers ? frame[3..FrameHead.Bytes] : frame);
     }
 
     private static byte[] Frame(byte type, byte flags, byte stream, byte[] payload) =>
@@ -88,7 +72,7 @@ public sealed class Http2Target : FuzzTarget
         var backlog = new CallBacklog(max: 2, time);
         var reading = ReadAllAsync(
             new GuardedInput(
-                new FirstHeadersReader(pipe.Reader),
+                new LateFrameReader(pipe.Reader, new LateFrames()),
                 new ClientPings(TimeSpan.FromSeconds(5), time),
                 backlog,
                 exit

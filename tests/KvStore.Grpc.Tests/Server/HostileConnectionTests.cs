@@ -150,59 +150,6 @@ public sealed class HostileConnectionTests
         MetadataText.TryDecode(seen!, out _).Should().BeFalse();
     }
 
-    [Theory]
-    [InlineData(1)]
-    [InlineData(7)]
-    [InlineData(10_000)]
-    public async Task Authority_WithAScheme_IsServed(int bytesAtOnce)
-    {
-        // etcd's clients of 3.4: the first call carries it, later ones refer to it.
-        var calls = 0;
-        var authorities = new List<string>();
-        await using var host = await GrpcHost.StartAsync(table => table.Unary(TestMethods.Echo, (_, context) =>
-            {
-                lock (authorities)
-                    authorities.Add(GrpcCall.Of(context).Http.Request.Host.Value!);
-                Interlocked.Increment(ref calls);
-                return TestMethods.Answer();
-            }));
-        using var socket = await Http2Wire.ConnectAsync(host.Port);
-        byte[] first =
-        [
-            0x83,
-            0x86,
-            .. Literal(":path", TestMethods.Echo.Path),
-            0x41,
-            16,
-            .. "http://host:2379"u8,
-            .. Literal("content-type", "application/grpc"),
-            .. Literal("te", "trailers"),
-        ];
-        byte[] second =
-        [
-            0x83,
-            0x86,
-            .. Literal(":path", TestMethods.Echo.Path),
-            0xbe,
-            .. Literal("content-type", "application/grpc"),
-            .. Literal("te", "trailers"),
-        ];
-        byte[] all =
-        [
-            .. Http2Wire.Preface,
-            .. Frame(4, 0, 0, []),
-            .. Frame(1, 0x4, 1, first),
-            .. Frame(0, 0x1, 1, RawCall.Frame([])),
-            .. Frame(1, 0x4, 3, second),
-            .. Frame(0, 0x1, 3, RawCall.Frame([])),
-        ];
-        for (var at = 0; at < all.Length; at += bytesAtOnce)
-            await socket.SendAsync(all[at..Math.Min(all.Length, at + bytesAtOnce)]);
-        while (Volatile.Read(ref calls) < 2)
-            await Task.Yield();
-        authorities.Should().Equal("host:2379", "host:2379");
-    }
-
     private static byte[] Frame(byte type, byte flags, int stream, byte[] payload) =>
         Http2Wire.Frame(type, flags, stream, payload);
 

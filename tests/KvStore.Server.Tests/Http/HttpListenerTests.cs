@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.IO.Compression;
 using System.Net;
+using System.Net.Sockets;
+using System.Text;
 using System.Text.Json;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -76,6 +78,24 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
             StatusResponse.Parser,
             new CallOptions()
         );
+    }
+
+    [Theory]
+    [InlineData("store.example:port", HttpStatusCode.OK)]
+    [InlineData("[store.example]:2379", HttpStatusCode.OK)]
+    [InlineData(":2379", HttpStatusCode.MisdirectedRequest)]
+    [InlineData("http://store.example:2379", HttpStatusCode.MisdirectedRequest)]
+    [InlineData("store.example:2379,evil.example:2379", HttpStatusCode.MisdirectedRequest)]
+    [InlineData("~store.example", HttpStatusCode.MisdirectedRequest)]
+    public async Task HostList_JudgesTheValueAsItWasSent(string host, HttpStatusCode expected)
+    {
+        // HttpClient would add a second Host header to a value that it does not understand.
+        using var client = new TcpClient();
+        await client.ConnectAsync(IPAddress.Loopback, shared.Server.ClientPort);
+        var request = $"GET /version HTTP/1.1\r\nHost: {host}\r\n\r\n";
+        await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(request));
+        using var answer = new StreamReader(client.GetStream());
+        (await answer.ReadLineAsync()).Should().StartWith($"HTTP/1.1 {(int)expected} ");
     }
 
     [Fact]

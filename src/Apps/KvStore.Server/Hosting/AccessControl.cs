@@ -37,7 +37,7 @@ internal sealed class AccessControl(
     public Task InvokeAsync(HttpContext http, RequestDelegate next)
     {
         // With TLS, the client has verified that the name belongs to this server.
-        if (!GrpcKestrel.IsEncrypted(http) && !IsAllowedHost(http.Request.Host.Host))
+        if (!GrpcKestrel.IsEncrypted(http) && !IsAllowedHost(HostOf(http.Request)))
             return RefuseHostAsync(http);
         if (IsMistakenForItsName(http))
             return WriteAsync(http, StatusCodes.Status400BadRequest, IgnoredName);
@@ -56,6 +56,20 @@ internal sealed class AccessControl(
         return origin.Length == 0 || IsAllowed(origins, origin)
             ? next(http)
             : WriteAsync(http, StatusCodes.Status403Forbidden, OtherOrigin);
+    }
+
+    /// <summary>
+    /// The host as the client sent it, without its port. As in etcd, a value that is not a host and a port counts as a
+    /// whole.
+    /// </summary>
+    private static string HostOf(HttpRequest request)
+    {
+        var sent = SentHost.Of(request);
+        var colon = sent.LastIndexOf(':');
+        if (colon < 0 || sent.AsSpan(colon).ContainsAny('[', ']'))
+            return sent;
+        var host = sent[..colon];
+        return host is ['[', .., ']'] || !host.AsSpan().ContainsAny(":[]") ? host : sent;
     }
 
     /// <summary>In etcd's --host-whitelist, an IPv6 address has no brackets.</summary>
@@ -83,7 +97,7 @@ internal sealed class AccessControl(
     private static Task RefuseHostAsync(HttpContext http)
     {
         var text =
-            $"The host name \"{http.Request.Host.Host}\" is not allowed over plain HTTP. Use HTTPS, or add the name to --host-whitelist.\n"
+            $"The host name \"{HostOf(http.Request)}\" is not allowed over plain HTTP. Use HTTPS, or add the name to --host-whitelist.\n"
             + "This keeps web pages from reaching the server by DNS rebinding (CVE-2018-5702).\n";
         return WriteAsync(http, StatusCodes.Status421MisdirectedRequest, text);
     }

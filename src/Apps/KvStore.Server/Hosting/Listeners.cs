@@ -42,6 +42,9 @@ internal static class Listeners
         builder.Logging.AddProvider(new SerilogLoggerProvider(logger));
         // If this logger is on at any level, the host creates an Activity and a log scope for every request.
         builder.Logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
+        RefusalLog.AddTo(builder.Logging, limits.Time, (cause, count) =>
+            logger.Warn("rejected HTTP request", ("listener", "--" + options.Flag), ("error", cause), ("count", count))
+        );
         builder.Services.Configure<HostOptions>(host =>
             host.ShutdownTimeout = options.IsForPeers ? StopTime : SnapshotTime
         );

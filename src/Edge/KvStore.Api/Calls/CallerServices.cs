@@ -19,6 +19,11 @@ internal sealed class CallerServices(GrpcCall call)
     /// <summary>Cancelled when the caller disconnects or its deadline passes.</summary>
     public CancellationToken Caller => call.CancellationToken;
 
+    /// <summary>
+    /// Until the result is disposed, a caller over HTTP/1 that closes its sending side counts as gone.
+    /// </summary>
+    public IDisposable? BeginWait() => HalfClose.EndsWait(call.Origin);
+
     public Task<TxnResponse> TxnAsync(TxnRequest request) =>
         ChangeAsync(services => new KV.KVClient(services).TxnAsync(request));
 

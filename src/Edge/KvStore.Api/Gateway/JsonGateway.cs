@@ -28,6 +28,12 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// <summary>The pipes and tasks between a stream and its call in memory.</summary>
     private const int StreamBytes = 32 << 10;
 
+    /// <summary>
+    /// How long an endless stream goes on after its client has closed its sending side. The client may be gone, or it
+    /// may be a script that waits for the first answers.
+    /// </summary>
+    private static readonly TimeSpan _halfClosedStreamTime = TimeSpan.FromSeconds(1);
+
     private static readonly GrpcStatus NotFound = new(StatusCode.NotFound, "Not Found");
     private static readonly GrpcStatus MethodNotAllowed = new(StatusCode.Unimplemented, "Method Not Allowed");
 
@@ -215,6 +221,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         ReadOnlyMemory<byte> request
     )
     {
+        // The other streams end by themselves.
+        using var wait = method.Name is "Watch" or "Observe" ? HalfClose.EndsWait(http, _halfClosedStreamTime) : null;
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         using var call = channel.Invoker.AsyncDuplexStreamingCall(JsonMethod(method), host: null, default);
         var sending = SendAsync(call.RequestStream, method, values, request, ending.Token);

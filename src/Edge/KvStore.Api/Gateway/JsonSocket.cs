@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Net.WebSockets;
 using System.Security.Cryptography;
 using System.Text;
+using KvStore.Grpc.Server;
 using KvStore.Primitives;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -42,6 +43,7 @@ internal static class JsonSocket
     {
         var token = Token(http.Request.Headers);
         using var socket = await AcceptAsync(http, token is not null).ConfigureAwait(false);
+        using var wait = HalfClose.EndsWait(http);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         var requests = new Pipe();
         var receiving = ReceiveAsync(socket, requests.Writer, ended);

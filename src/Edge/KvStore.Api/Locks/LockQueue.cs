@@ -195,6 +195,7 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     /// </summary>
     private async ValueTask UntilDeletedAsync(ByteString key, long from)
     {
+        using var wait = services.BeginWait();
         await foreach (
             var answer in services
                 .WatchAsync(new WatchCreateRequest { Key = key, StartRevision = from })

@@ -24,12 +24,9 @@ internal sealed class ClientGuard : IDuplexPipe
 
     public PipeWriter Output { get; }
 
-    /// <summary>
-    /// Installs the guard on a connection if client pings are limited. Otherwise the transport is used directly.
-    /// </summary>
-    public static void Use(ConnectionContext connection, IDuplexPipe transport, GrpcKestrelOptions options)
+    /// <summary>Installs the guard on a connection if client pings are limited.</summary>
+    public static void Use(ConnectionContext connection, GrpcKestrelOptions options)
     {
-        connection.Transport = transport;
         if (options.ClientPingTimeMin is not { } timeMin)
             return;
         var backlog = new CallBacklog(options.CallsWaitingMax, options.Time)
@@ -39,7 +36,12 @@ internal sealed class ClientGuard : IDuplexPipe
         connection.Features.Set(backlog);
         var answers = new FramedAnswers();
         connection.Features.Set(answers);
-        connection.Transport = new ClientGuard(transport, new ClientPings(timeMin, options.Time), backlog, answers);
+        connection.Transport = new ClientGuard(
+            connection.Transport,
+            new ClientPings(timeMin, options.Time),
+            backlog,
+            answers
+        );
     }
 
     /// <summary>Called when a request has got its thread.</summary>
@@ -234,10 +236,7 @@ internal sealed class GuardedOutput(PipeWriter output, ClientPings pings, Framed
         _isOver = true;
         var length = 8 + Reason.Length;
         var frame = output.GetSpan(FrameHead.Bytes + length);
-        BinaryPrimitives.WriteInt32BigEndian(frame, length << 8);
-        frame[3] = FrameHead.GoAway;
-        frame[4] = 0;
-        BinaryPrimitives.WriteInt32BigEndian(frame[5..], 0);
+        new FrameHead(length, FrameHead.GoAway, 0, 0).WriteTo(frame);
         BinaryPrimitives.WriteInt32BigEndian(frame[9..], exit.LastStream);
         BinaryPrimitives.WriteInt32BigEndian(frame[13..], EnhanceYourCalm);
         Reason.CopyTo(frame[17..]);

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 
 namespace KvStore.Grpc.Server;
@@ -15,6 +16,18 @@ internal struct FrameWalker(int prefaceBytes)
     private HeadBuffer _head;
 
     public readonly bool IsBetweenFrames => _toSkip == 0 && _headBytes == 0;
+
+    /// <summary>How much of an incomplete frame header was read.</summary>
+    public readonly int HeadBytesSeen => _headBytes;
+
+    /// <summary>Removes and returns the bytes before the next frame header.</summary>
+    public ReadOnlySpan<byte> TakePayload(scoped ref ReadOnlySpan<byte> bytes)
+    {
+        var payload = bytes[..Math.Min(_toSkip, bytes.Length)];
+        _toSkip -= payload.Length;
+        bytes = bytes[payload.Length..];
+        return payload;
+    }
 
     /// <summary>
     /// Reads up to the end of the next frame header and removes these bytes. False if there was no complete header;
@@ -35,13 +48,7 @@ internal struct FrameWalker(int prefaceBytes)
             return false;
         }
 
-        ReadOnlySpan<byte> whole = _head;
-        head = new FrameHead(
-            (whole[0] << 16) | (whole[1] << 8) | whole[2],
-            whole[3],
-            whole[4],
-            BinaryPrimitives.ReadInt32BigEndian(whole[5..]) & int.MaxValue
-        );
+        head = FrameHead.Read(_head);
         _toSkip = head.PayloadBytes;
         _headBytes = 0;
         return true;
@@ -60,15 +67,42 @@ internal readonly record struct FrameHead(int PayloadBytes, byte Type, byte Flag
     public const int Bytes = 9;
     public const byte Data = 0;
     public const byte Headers = 1;
+    public const byte Priority = 2;
     public const byte Reset = 3;
+    public const byte Settings = 4;
     public const byte Ping = 6;
     public const byte GoAway = 7;
+    public const byte WindowUpdate = 8;
     public const byte Continuation = 9;
 
-    /// <summary>The flag END_STREAM of DATA and HEADERS, and ACK of PING.</summary>
-    private const byte EndOrAck = 0x1;
+    /// <summary>The flag END_STREAM of DATA and HEADERS, and ACK of PING and SETTINGS.</summary>
+    public const byte EndOrAck = 0x1;
+
+    /// <summary>The flag END_HEADERS of HEADERS and CONTINUATION.</summary>
+    public const byte EndHeaders = 0x4;
 
     public bool EndsStream => Type <= Headers && (Flags & EndOrAck) != 0;
 
     public bool AsksForPong => Type == Ping && (Flags & EndOrAck) == 0;
+
+    public static FrameHead Read(ReadOnlySpan<byte> head) =>
+        new(
+            (head[0] << 16) | (head[1] << 8) | head[2],
+            head[3],
+            head[4],
+            BinaryPrimitives.ReadInt32BigEndian(head[5..]) & int.MaxValue
+        );
+
+    public void WriteTo(Span<byte> head)
+    {
+        BinaryPrimitives.WriteInt32BigEndian(head, (PayloadBytes << 8) | Type);
+        head[4] = Flags;
+        BinaryPrimitives.WriteInt32BigEndian(head[5..], Stream);
+    }
+
+    public void WriteTo(IBufferWriter<byte> output)
+    {
+        WriteTo(output.GetSpan(Bytes));
+        output.Advance(Bytes);
+    }
 }

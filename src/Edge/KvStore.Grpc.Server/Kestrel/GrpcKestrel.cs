@@ -1,4 +1,5 @@
 using System.Text;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -12,13 +13,16 @@ public static class GrpcKestrel
     {
         kestrel.AddServerHeader = false;
         kestrel.AllowAlternateSchemes = true;
+        // As in Go's server, the host in an absolute target counts, whatever the Host header says.
+        kestrel.AllowHostHeaderOverride = true;
         // One character per byte: so a header value that is not valid UTF-8 reaches the handler instead of ending the
         // connection.
-        kestrel.RequestHeaderEncodingSelector = static _ => Encoding.Latin1;
+        kestrel.RequestHeaderEncodingSelector = static name => SentHost.EncodingFor(name) ?? Encoding.Latin1;
 
         var limits = kestrel.Limits;
         limits.RequestHeadersTimeout = options.HeadersTimeout;
         limits.KeepAliveTimeout = options.IdleTimeout;
+        limits.MaxRequestLineSize = options.RequestLineBytesMax;
         limits.MaxRequestHeadersTotalSize = options.RequestHeaderBytesMax;
         limits.MaxRequestHeaderCount = options.RequestHeadersMax;
         limits.MaxResponseBufferSize = options.ResponseBufferBytes;
@@ -56,6 +60,21 @@ public static class GrpcKestrel
     /// <summary>Accepts both on one port, for URLs that differ only in their schemes.</summary>
     public static void UseTlsOrClearText(this ListenOptions listen, TlsServerOptions tls, GrpcKestrelOptions options) =>
         KestrelTls.Use(listen, tls, options, takesClearText: true);
+
+    /// <summary>Hands a connection to Kestrel once its protocol is known, with or without TLS.</summary>
+    internal static Task ServeAsync(
+        ConnectionContext connection,
+        bool isHttp2,
+        GrpcKestrelOptions options,
+        ConnectionDelegate next
+    )
+    {
+        if (!isHttp2)
+            return HalfClose.RunAsync(connection, options.Time, next);
+        connection.Transport = LateFrames.Absorb(connection.Transport);
+        ClientGuard.Use(connection, options);
+        return next(connection);
+    }
 }
 
 /// <summary>Limits for connections. Each one bounds what a client can make the process hold.</summary>
@@ -125,6 +144,12 @@ public sealed record GrpcKestrelOptions
     /// accepts 16 MiB, which each open call could hold.
     /// </summary>
     public int RequestHeaderBytesMax { get; init; } = 128 * 1024;
+
+    /// <summary>
+    /// Maximum size of the method and target of a request; in HTTP/2, with its authority. Well above what nginx (8 KiB)
+    /// and HAProxy (16 KiB) pass on by default. etcd accepts 1 MiB.
+    /// </summary>
+    public int RequestLineBytesMax { get; init; } = 64 * 1024;
 
     /// <summary>
     /// Maximum number of headers of a request; one more ends the connection. Proxies can add several hundred. The web

@@ -48,14 +48,9 @@ internal static class KestrelPreface
             var negotiated = new Negotiated();
             connection.Features.Set<ITlsConnectionFeature>(negotiated);
             connection.Features.Set<ITlsApplicationProtocolFeature>(negotiated);
-            ClientGuard.Use(
-                connection,
-                new Duplex(new FirstHeadersReader(connection.Transport.Input), connection.Transport.Output),
-                options
-            );
         }
 
-        await next(connection).ConfigureAwait(false);
+        await GrpcKestrel.ServeAsync(connection, isHttp2, options, next).ConfigureAwait(false);
     }
 
     /// <summary>

@@ -70,15 +70,9 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         records.Gathers = true;
         try
         {
-            var inside = new Duplex(input, output);
-            connection.Transport = inside;
-            if (ssl.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2)
-                ClientGuard.Use(
-                    connection,
-                    HasZone(connection) ? new Duplex(new FirstHeadersReader(input), output) : inside,
-                    options
-                );
-            await next(connection).ConfigureAwait(false);
+            connection.Transport = new Duplex(input, output);
+            var isHttp2 = ssl.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2;
+            await GrpcKestrel.ServeAsync(connection, isHttp2, options, next).ConfigureAwait(false);
         }
         finally
         {
@@ -87,10 +81,6 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             connection.Transport = clear;
         }
     }
-
-    /// <summary>With TLS, only the clients of such an address send an authority that needs a correction.</summary>
-    private static bool HasZone(ConnectionContext connection) =>
-        connection.LocalEndPoint is System.Net.IPEndPoint { Address.IsIPv6LinkLocal: true };
 
     /// <summary>Null if the other side is accepted, else the reason.</summary>
     private async ValueTask<string?> AuthenticateAsync(SslStream ssl, Attempt attempt, ConnectionContext connection)

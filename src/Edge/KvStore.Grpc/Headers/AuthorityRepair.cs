@@ -5,7 +5,8 @@ namespace KvStore.Grpc;
 /// <summary>
 /// Corrects an invalid header that correct clients send: etcd's 3.4 clients put the whole endpoint into the authority
 /// of some calls (`http://10.0.0.1:2379`), and Go's clients the zone of an IPv6 address. Go's server accepts both, but
-/// Kestrel would refuse them.
+/// Kestrel would refuse them. KvStore's server accepts any authority without this class, which stays because it is part
+/// of the released API.
 /// </summary>
 public static class AuthorityRepair
 {

@@ -1,0 +1,193 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
+using System.IO.Pipelines;
+
+namespace KvStore.Grpc.Server;
+
+/// <summary>
+/// Keeps the late frames of ended calls from costing an HTTP/2 connection. Kestrel forgets a stream five seconds after
+/// it has reset it, and takes DATA or trailers for a forgotten stream for an error of the connection. So this class
+/// knows on which streams the client may still send, and replaces such frames on all others.
+/// </summary>
+/// <remarks>
+/// <para>
+/// Late DATA is dropped, but the client must get its flow-control window back. Only Kestrel may start a write, so it is
+/// given an empty SETTINGS frame instead, and <see cref="LateFrameWriter"/> sends WINDOW_UPDATE in place of the
+/// acknowledgement.
+/// </para>
+/// <para>
+/// Late trailers cannot be dropped, because they may change the table of header compression. Kestrel gets them as a
+/// request on a stream that <see cref="StreamNumbers"/> inserts. It decodes and refuses that request.
+/// </para>
+/// <para>One thread at a time reports the client's frames, and one the server's.</para>
+/// </remarks>
+internal sealed class LateFrames
+{
+    /// <summary>Kestrel frees a reset stream that is no longer among these after five seconds, not at once.</summary>
+    private const int RecentResetsMax = 1024;
+
+    private const int StreamClosedError = 0x5;
+
+    private readonly ConcurrentQueue<int> _newResets = new();
+
+    // Only for the reader, and in the client's numbers: the streams on which it may still send, and those on which it
+    // would if the server had not reset them.
+    private readonly HashSet<int> _open = [];
+    private readonly HashSet<int> _recentResets = [];
+    private int _lastStream;
+
+    /// <summary>The inserted stream, while the CONTINUATION frames of late trailers are expected; else 0.</summary>
+    private int _trailersStream;
+
+    private int _ownSettings;
+    private int _droppedBytes;
+
+    public StreamNumbers Numbers { get; } = new();
+
+    /// <summary>Whether the server's frames can go to the client as they are.</summary>
+    public bool IsOutputUnchanged => Volatile.Read(ref _ownSettings) == 0 && Numbers.AreSame;
+
+    /// <summary>
+    /// The header `content-length: 1` (RFC 7541, section 6.2.2). With it, Kestrel refuses a request without a body even
+    /// if the client has put a method and a path into its trailers.
+    /// </summary>
+    private static ReadOnlySpan<byte> UnmetLength => [0x0f, 0x0d, 1, (byte)'1'];
+
+    public static IDuplexPipe Absorb(IDuplexPipe transport)
+    {
+        var frames = new LateFrames();
+        return new Duplex(new LateFrameReader(transport.Input, frames), new LateFrameWriter(transport.Output, frames));
+    }
+
+    /// <summary>Closes the streams that the server has reset. Call it before the frames of each read.</summary>
+    public void ApplyResets()
+    {
+        while (_newResets.TryDequeue(out var stream))
+        {
+            if (!_open.Remove(stream))
+                continue;
+            if (_recentResets.Count == RecentResetsMax)
+                _recentResets.Clear();
+            _recentResets.Add(stream);
+        }
+    }
+
+    /// <summary>True if Kestrel can get the client's frame as it is. Otherwise call <see cref="Rewrite"/>.</summary>
+    public bool TryPass(in FrameHead frame)
+    {
+        if (!Numbers.AreSame || IsLate(frame))
+            return false;
+        Follow(frame);
+        return true;
+    }
+
+    /// <summary>Writes what Kestrel gets for a frame of the client. That is at least one frame in all.</summary>
+    public void Rewrite(in FrameHead frame, in ReadOnlySequence<byte> payload, ArrayBufferWriter<byte> output)
+    {
+        var isLate = IsLate(frame);
+        if (isLate && frame.Type == FrameHead.Data)
+        {
+            DropData(frame, output);
+        }
+        else if (isLate && _trailersStream == 0 && Numbers.TryInsertAfter(_lastStream, out _trailersStream))
+        {
+            WriteTrailers(frame with { Flags = (byte)(frame.Flags | FrameHead.EndOrAck) }, payload, output);
+        }
+        else if (frame.Type == FrameHead.Continuation && _trailersStream != 0)
+        {
+            WriteTrailers(frame, payload, output);
+        }
+        else
+        {
+            Follow(frame);
+            // Kestrel ignores priorities, except that a stream must not depend on its own number.
+            var stream = frame.Type == FrameHead.Priority ? frame.Stream : Numbers.ToServer(frame.Stream);
+            Write(frame with { Stream = stream }, payload, output);
+        }
+    }
+
+    /// <summary>The server resets a stream, given in the client's number.</summary>
+    public void OnReset(int stream) => _newResets.Enqueue(stream);
+
+    /// <summary>
+    /// True if an acknowledgement of settings must not be sent. They all look the same, so only their number matters.
+    /// </summary>
+    public bool TryTakeOwnSettings()
+    {
+        if (Volatile.Read(ref _ownSettings) == 0)
+            return false;
+        Interlocked.Decrement(ref _ownSettings);
+        return true;
+    }
+
+    /// <summary>The part of the connection's window that has not been given back yet.</summary>
+    public int TakeDroppedBytes() => Interlocked.Exchange(ref _droppedBytes, 0);
+
+    private bool IsLate(in FrameHead frame) =>
+        frame.Type <= FrameHead.Headers
+        && frame.Stream <= _lastStream
+        && int.IsOddInteger(frame.Stream)
+        && !_open.Contains(frame.Stream);
+
+    private void Follow(in FrameHead frame)
+    {
+        if (frame.Type == FrameHead.Headers && frame.Stream > _lastStream)
+        {
+            _lastStream = frame.Stream;
+            if (!frame.EndsStream)
+                _open.Add(frame.Stream);
+        }
+        else if (frame.EndsStream || frame.Type == FrameHead.Reset)
+        {
+            _open.Remove(frame.Stream);
+        }
+    }
+
+    private void DropData(in FrameHead frame, ArrayBufferWriter<byte> output)
+    {
+        if (frame.EndsStream && _recentResets.Remove(frame.Stream))
+        {
+            // Lets Kestrel free the stream now. It ignores the reset if it has forgotten the stream.
+            Span<byte> code = stackalloc byte[sizeof(int)];
+            BinaryPrimitives.WriteInt32BigEndian(code, StreamClosedError);
+            new FrameHead(code.Length, FrameHead.Reset, 0, Numbers.ToServer(frame.Stream)).WriteTo(output);
+            output.Write(code);
+            if (frame.PayloadBytes == 0)
+                return;
+        }
+
+        Interlocked.Add(ref _droppedBytes, frame.PayloadBytes);
+        Interlocked.Increment(ref _ownSettings);
+        new FrameHead(0, FrameHead.Settings, 0, 0).WriteTo(output);
+    }
+
+    private void WriteTrailers(in FrameHead frame, in ReadOnlySequence<byte> payload, ArrayBufferWriter<byte> output)
+    {
+        Write(
+            frame with
+            {
+                Flags = (byte)(frame.Flags & ~FrameHead.EndHeaders),
+                Stream = _trailersStream,
+            },
+            payload,
+            output
+        );
+        if ((frame.Flags & FrameHead.EndHeaders) == 0)
+            return;
+        new FrameHead(UnmetLength.Length, FrameHead.Continuation, FrameHead.EndHeaders, _trailersStream).WriteTo(
+            output
+        );
+        output.Write(UnmetLength);
+        _trailersStream = 0;
+    }
+
+    private static void Write(in FrameHead frame, in ReadOnlySequence<byte> payload, ArrayBufferWriter<byte> output)
+    {
+        frame.WriteTo(output);
+        foreach (var segment in payload)
+            output.Write(segment.Span);
+    }
+
+    private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
+}

@@ -1,0 +1,96 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace KvStore.Grpc.Server;
+
+/// <summary>
+/// Reports why Kestrel itself has refused a request or ended a connection. No handler sees such a request, and Kestrel
+/// tells the cause only in its debug log. Each cause has a <see cref="LogThrottle"/> of its own, so that a frequent one
+/// does not hide the others. Any thread.
+/// </summary>
+public sealed class RefusalLog : ILoggerProvider, ILogger
+{
+    /// <summary>Further causes share one throttle. A cause can contain text that the client has chosen.</summary>
+    private const int ThrottlesMax = 16;
+
+    private const int CauseCharsMax = 200;
+
+    /// <summary>
+    /// Causes that begin with the same letters count as one. Digits are left out: they number streams.
+    /// </summary>
+    private const int KeyLettersMax = 60;
+
+    private static readonly string[] _categories =
+    [
+        "Microsoft.AspNetCore.Server.Kestrel.BadRequests",
+        "Microsoft.AspNetCore.Server.Kestrel.Http2",
+    ];
+
+    private readonly TimeProvider _time;
+    private readonly Action<string, long> _onRefused;
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, LogThrottle> _throttles = [];
+    private readonly LogThrottle _shared;
+
+    private RefusalLog(TimeProvider time, Action<string, long> onRefused)
+    {
+        _time = time;
+        _onRefused = onRefused;
+        _shared = new LogThrottle(time);
+    }
+
+    /// <param name="logging">The logging of a web server.</param>
+    /// <param name="time">The clock of the throttles.</param>
+    /// <param name="onRefused">Called with the cause, and the number of such refusals so far.</param>
+    public static void AddTo(ILoggingBuilder logging, TimeProvider time, Action<string, long> onRefused)
+    {
+        logging.AddProvider(new RefusalLog(time, onRefused));
+        foreach (var category in _categories)
+            logging.AddFilter<RefusalLog>(category, LogLevel.Debug);
+    }
+
+    ILogger ILoggerProvider.CreateLogger(string categoryName) =>
+        _categories.Contains(categoryName) ? this : NullLogger.Instance;
+
+    IDisposable? ILogger.BeginScope<TState>(TState state) => null;
+
+    bool ILogger.IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Debug;
+
+    void ILogger.Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
+    {
+        var isRefusal = eventId.Name switch
+        {
+            "ConnectionBadRequest" or "Http2ConnectionError" or "Http2StreamError" or "HPackDecodingError" => true,
+            // Handlers reset streams too, but with other codes.
+            "Http2StreamResetAbort" => formatter(state, null).Contains("PROTOCOL_ERROR", StringComparison.Ordinal),
+            _ => false,
+        };
+        if (!isRefusal || exception is not { Message: var message })
+            return;
+        var cause = message[..Math.Min(message.Length, CauseCharsMax)];
+        if (ThrottleOf(cause).IsToBeTold(out var count))
+            _onRefused(cause, count);
+    }
+
+    public void Dispose()
+    {
+        // It holds only memory.
+    }
+
+    private LogThrottle ThrottleOf(string cause)
+    {
+        var key = string.Concat(cause.Where(char.IsAsciiLetter).Take(KeyLettersMax));
+        lock (_lock)
+        {
+            if (_throttles.TryGetValue(key, out var known))
+                return known;
+            return _throttles.Count < ThrottlesMax ? _throttles[key] = new LogThrottle(_time) : _shared;
+        }
+    }
+}
