@@ -1,6 +1,4 @@
-using System.Security.Cryptography;
 using KvStore.Api;
-using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.StateMachine;
 using Serilog;

@@ -1,5 +1,4 @@
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.RocksDb;

@@ -1,8 +1,6 @@
 using System.Security.Cryptography;
 using KvStore.Api;
 using KvStore.Grpc;
-using KvStore.Grpc.Server;
-using KvStore.StateMachine;
 using Serilog;
 
 namespace KvStore.Server;
