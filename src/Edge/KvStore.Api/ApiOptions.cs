@@ -46,7 +46,7 @@ public sealed record ApiOptions
     /// Memory of all calls that a limit has refused and whose answers wait: about 8,000 small calls, or 40 of the
     /// largest size. Further refusals are answered at once.
     /// </summary>
-    public long PausedRefusalBytesMax { get; init; } = 64 * 1024 * 1024;
+    public long DelayedRefusalBytesMax { get; init; } = 64 * 1024 * 1024;
 
     /// <summary>
     /// Reads of clients that may wait for the disk at once. The pool has a thread for each core, and gets 64 more while

@@ -24,7 +24,7 @@ public sealed class HttpEndpoints(
     private const string PlainText = "text/plain; charset=utf-8";
 
     /// <summary>The paths of all checks and of each single one.</summary>
-    private static readonly HashSet<string> Checks =
+    private static readonly HashSet<string> _checkPaths =
     [
         "/livez",
         "/readyz",
@@ -121,14 +121,14 @@ public sealed class HttpEndpoints(
         return output.ToArray();
     }
 
-    private static bool IsKnownToMetrics(string path) => path is "/health" or "/metrics" || Checks.Contains(path);
+    private static bool IsKnownToMetrics(string path) => path is "/health" or "/metrics" || _checkPaths.Contains(path);
 
     private async Task WriteAsync(HttpContext http, HttpAnswer answer)
     {
         http.Response.StatusCode = answer.StatusCode;
         http.Response.ContentType = answer.ContentType;
         // etcd sends this header with errors and with the checks.
-        if (answer.StatusCode != StatusCodes.Status200OK || Checks.Contains(http.Request.Path.Value ?? ""))
+        if (answer.StatusCode != StatusCodes.Status200OK || _checkPaths.Contains(http.Request.Path.Value ?? ""))
             http.Response.Headers.XContentTypeOptions = "nosniff";
         var body = Encoding.UTF8.GetBytes(answer.Body);
         if (IsMetrics(http.Request.Path.Value) && TakesGzip(http.Request))

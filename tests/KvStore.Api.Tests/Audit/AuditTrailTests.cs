@@ -109,7 +109,7 @@ public sealed class AuditTrailTests
                 MemberID = 255,
             }
         );
-        await host.Api.Services.Calls.ProposeForNobodyAsync(
+        await host.Api.Services.Calls.ProposeWithoutUserAsync(
             call: null,
             CommandKind.Compaction,
             new CompactionRequest { Revision = 2 }.ToByteArray()
@@ -142,7 +142,7 @@ public sealed class AuditTrailTests
         var options = new ApiOptions
         {
             Time = new FakeTimeProvider(),
-            PausedRefusalBytesMax = 0,
+            DelayedRefusalBytesMax = 0,
             Audit = audit.Trail,
         };
         var calls = new PendingCalls(options);

@@ -5,8 +5,8 @@ using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.PrefixLimits;
 using KvStore.StateMachine;
-using Microsoft.AspNetCore.Http;
 using KvStore.Testing;
+using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Api.Tests;
 
@@ -21,7 +21,7 @@ public sealed class LimitTests : IAsyncLifetime
     /// Without memory for pauses, every refusal is answered at once. A pause would never end with this clock.
     /// </summary>
     public async ValueTask InitializeAsync() =>
-        _host = await ApiHost.StartAsync(new ApiOptions { Time = _time, PausedRefusalBytesMax = 0 });
+        _host = await ApiHost.StartAsync(new ApiOptions { Time = _time, DelayedRefusalBytesMax = 0 });
 
     public ValueTask DisposeAsync() => _host.DisposeAsync();
 

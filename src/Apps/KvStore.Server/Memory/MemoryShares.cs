@@ -95,7 +95,7 @@ internal static class MemoryShares
     public static ApiOptions Limit(this MemoryBudget budget, ApiOptions api, EntryLimits entries) =>
         api with
         {
-            PausedRefusalBytesMax = Math.Min(api.PausedRefusalBytesMax, budget.WorkBytes / 8),
+            DelayedRefusalBytesMax = Math.Min(api.DelayedRefusalBytesMax, budget.WorkBytes / 8),
             Memory = new MemoryOptions
             {
                 KeyBytesMax = budget.KeyBytes,

@@ -12,10 +12,10 @@ public sealed class AuditQueue : IDisposable
     private const int BatchBytes = 64 * 1024;
 
     /// <summary>The thread collects lines for this time after a write. Otherwise each call would wake it.</summary>
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan _batchDelay = TimeSpan.FromMilliseconds(5);
 
     /// <summary>More syncs would slow down the write-ahead log if it is on the same disk.</summary>
-    private static readonly TimeSpan SyncInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _syncInterval = TimeSpan.FromSeconds(1);
 
     private readonly AuditOptions _options;
     private readonly IAuditFile _file;
@@ -159,7 +159,7 @@ public sealed class AuditQueue : IDisposable
             if (!isWritten)
                 Thread.Sleep(_options.RetryInterval);
             else if (!hasMore)
-                Thread.Sleep(Pause);
+                Thread.Sleep(_batchDelay);
         }
     }
 
@@ -173,7 +173,7 @@ public sealed class AuditQueue : IDisposable
             if (_counts.QueuedBytes == 0)
                 EndGap();
             if (_counts.QueuedBytes == 0)
-                Monitor.Wait(_lock, _unsyncedSince is null ? Timeout.InfiniteTimeSpan : SyncInterval);
+                Monitor.Wait(_lock, _unsyncedSince is null ? Timeout.InfiniteTimeSpan : _syncInterval);
             for (; _batch.WrittenCount < BatchBytes && _lines.TryDequeue(out var line); _batchLines++)
                 _batch.Write(line);
             _busySince = _options.Time.GetTimestamp();
@@ -187,7 +187,7 @@ public sealed class AuditQueue : IDisposable
         {
             if (_batchLines > 0)
                 AppendBatch();
-            if (_unsyncedSince is { } since && (mustSync || _options.Time.GetElapsedTime(since) >= SyncInterval))
+            if (_unsyncedSince is { } since && (mustSync || _options.Time.GetElapsedTime(since) >= _syncInterval))
             {
                 _file.Sync();
                 _unsyncedSince = null;

@@ -60,7 +60,7 @@ internal static class AuditedKeys
     private ref struct TxnWalk(AuditLine line, ReadOnlySpan<bool> branches, bool listsCompares)
     {
         private readonly ReadOnlySpan<bool> _branches = branches;
-        private int _place;
+        private int _nextBranch;
 
         public void Visit(ReadOnlySpan<byte> request, int depth)
         {
@@ -76,7 +76,7 @@ internal static class AuditedKeys
                     line.Range(compare.Key, compare.End);
             }
 
-            bool? succeeded = _place < _branches.Length ? _branches[_place++] : null;
+            bool? succeeded = _nextBranch < _branches.Length ? _branches[_nextBranch++] : null;
             if (succeeded != false)
                 Visit(txn.Success, depth);
             if (succeeded != true)

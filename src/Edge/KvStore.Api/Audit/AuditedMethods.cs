@@ -10,7 +10,7 @@ namespace KvStore.Api;
 /// <summary>Which calls the audit trail records. Every rpc needs a row; a test checks that.</summary>
 internal static class AuditedMethods
 {
-    private static readonly Dictionary<string, AuditedMethod> ByPath = new AuditedMethod[]
+    private static readonly Dictionary<string, AuditedMethod> _byPath = new AuditedMethod[]
     {
         new("/etcdserverpb.KV/Range", ChosenRange, RangeRequest.Parser),
         new("/etcdserverpb.KV/RangeStream", ChosenRange, RangeRequest.Parser),
@@ -72,11 +72,11 @@ internal static class AuditedMethods
         new("/grpc.health.v1.Health/Watch", Never),
     }.ToDictionary(static method => method.Path, StringComparer.Ordinal);
 
-    public static IEnumerable<AuditedMethod> All => ByPath.Values;
+    public static IEnumerable<AuditedMethod> All => _byPath.Values;
 
     /// <summary>A method without a row is always recorded: a line too many is better than a missing one.</summary>
     public static AuditedMethod Of(RpcMethod method) =>
-        ByPath.GetValueOrDefault(method.Path) ?? new AuditedMethod(method.Path, Always);
+        _byPath.GetValueOrDefault(method.Path) ?? new AuditedMethod(method.Path, Always);
 }
 
 /// <summary>One row of <see cref="AuditedMethods"/>.</summary>

@@ -25,7 +25,7 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
     /// Maximum number of characters of a user name in the log. A login needs no rights, and log lines wait in memory
     /// for the disk.
     /// </summary>
-    private const int ToldNameMax = 128;
+    private const int LoggedNameLengthMax = 128;
 
     private readonly CallerSecurity _security = calls.Identity.Security;
 
@@ -74,7 +74,10 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
 
     private EtcdError Refused(string user, AuthRefusalReason reason, EtcdError error)
     {
-        _security.OnRefused?.Invoke(user.Length <= ToldNameMax ? user : user[..ToldNameMax] + "…", reason);
+        _security.OnRefused?.Invoke(
+            user.Length <= LoggedNameLengthMax ? user : user[..LoggedNameLengthMax] + "…",
+            reason
+        );
         return error;
     }
 
@@ -87,7 +90,7 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
                 User = user,
                 TokenPrefix = RandomNumberGenerator.GetString(TokenLetters, TokenPrefixLength),
             };
-            return calls.ProposeForNobodyAsync(call, CommandKind.Authenticate, grant.ToByteArray());
+            return calls.ProposeWithoutUserAsync(call, CommandKind.Authenticate, grant.ToByteArray());
         }
 
         var token = _security.Tokens.Sign(user, table.Revision);

@@ -12,7 +12,7 @@ internal sealed class PasswordHasher(CallerSecurity security, LoadRefusals refus
     /// <summary>bcrypt ignores further bytes. Go's bcrypt refuses longer passwords with this error.</summary>
     private const int BytesMax = 72;
 
-    private readonly SemaphoreSlim _places = new(security.PasswordsAtOnceMax);
+    private readonly SemaphoreSlim _permits = new(security.PasswordsAtOnceMax);
     private int _waiting;
 
     /// <summary>Why a new password is refused; null if it is valid.</summary>
@@ -51,7 +51,7 @@ internal sealed class PasswordHasher(CallerSecurity security, LoadRefusals refus
             .ConfigureAwait(false);
     }
 
-    public void Dispose() => _places.Dispose();
+    public void Dispose() => _permits.Dispose();
 
     private async ValueTask<(EtcdError? Error, T? Result)> RunAsync<T>(
         Func<T> work,
@@ -67,14 +67,14 @@ internal sealed class PasswordHasher(CallerSecurity security, LoadRefusals refus
 
         try
         {
-            await _places.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await _permits.WaitAsync(cancellationToken).ConfigureAwait(false);
             try
             {
                 return (null, await Task.Run(work, cancellationToken).ConfigureAwait(false));
             }
             finally
             {
-                _places.Release();
+                _permits.Release();
             }
         }
         finally

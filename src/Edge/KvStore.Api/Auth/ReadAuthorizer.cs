@@ -13,11 +13,11 @@ namespace KvStore.Api;
 internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
 {
     /// <summary>While authentication is off, this only reads the auth state.</summary>
-    public ValueTask<ReadAuthorization> PermitAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
+    public ValueTask<ReadAuthorization> AuthorizeAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
     {
         var table = identities.Table;
         return table.IsEnabled
-            ? AuthorizeAsync(call, kind, request)
+            ? IdentifyAndAuthorizeAsync(call, kind, request)
             : new ValueTask<ReadAuthorization>(new ReadAuthorization(table, Error: null));
     }
 
@@ -35,7 +35,7 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
         authorization.Table.IsEnabled && !IsCurrent(authorization);
 
     /// <summary>For a read that returns several parts: null if the latest part may be returned, too.</summary>
-    public async ValueTask<EtcdError?> StillPermitsAsync(
+    public async ValueTask<EtcdError?> RecheckAsync(
         GrpcCall call,
         ReadAuthorization authorization,
         ReadKind kind,
@@ -46,10 +46,10 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
             return null;
         return IsOutdated(authorization)
             ? EtcdErrors.AuthOldRevision
-            : (await PermitAsync(call, kind, request).ConfigureAwait(false)).Error;
+            : (await AuthorizeAsync(call, kind, request).ConfigureAwait(false)).Error;
     }
 
-    private async ValueTask<ReadAuthorization> AuthorizeAsync(
+    private async ValueTask<ReadAuthorization> IdentifyAndAuthorizeAsync(
         GrpcCall call,
         ReadKind kind,
         ReadOnlyMemory<byte> request

@@ -24,7 +24,7 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
     // A full table drops a sixteenth of its tokens at once, so that the search for the oldest runs seldom.
     private const int EvictedShare = 16;
 
-    private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _sweepInterval = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<string, Token> _tokens = new(StringComparer.Ordinal);
     private readonly TimeProvider _time;
@@ -52,8 +52,8 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
         _sweep ??= _time.CreateTimer(
             static tokens => ((SimpleTokens)tokens!).RemoveExpired(),
             this,
-            SweepInterval,
-            SweepInterval
+            _sweepInterval,
+            _sweepInterval
         );
         _tokens[token] = new Token(user) { UsedAt = _time.GetTimestamp() };
     }

@@ -21,7 +21,7 @@ internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
     /// </summary>
     public uint FailedBranches { get; set; }
 
-    public CallMarks Marks { get; set; }
+    public CallTimestamps Timestamps { get; set; }
 
     /// <summary>Null unless the call still needs its line in the audit trail.</summary>
     public AuditedCall? Audited { get; set; }

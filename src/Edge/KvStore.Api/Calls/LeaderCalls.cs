@@ -16,7 +16,7 @@ namespace KvStore.Api;
 internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges changes, ApiOptions options)
 {
     /// <summary>Pause before the next attempt when no leader answers (etcd's value).</summary>
-    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _retryInterval = TimeSpan.FromMilliseconds(50);
 
     /// <summary>False if there is no leader, or if it runs a release without this feature.</summary>
     public bool LeaderKnows(PeerFeatures feature) =>
@@ -54,7 +54,7 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges 
             if (!IsAboutLeadership(reply.Error))
                 return reply;
             if (!changes.HasSuccessor(status))
-                await Task.Delay(RetryInterval, options.Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(_retryInterval, options.Time, cancellationToken).ConfigureAwait(false);
         }
 
         return new Reply { Error = EtcdErrors.Timeout };

@@ -11,7 +11,7 @@ namespace KvStore.Api;
 internal sealed class LeaderChanges : IDisposable
 {
     /// <summary>How often the status is read while calls wait. It is a small part of the shortest election.</summary>
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly IKvNode _node;
     private readonly ITimer _timer;
@@ -19,13 +19,13 @@ internal sealed class LeaderChanges : IDisposable
     private CancellationTokenSource _changed = new();
     private (MemberId Leader, Term Term) _seen;
     private int _waiting;
-    private bool _isLooking;
+    private bool _isPolling;
 
     public LeaderChanges(IKvNode node, TimeProvider time)
     {
         _node = node;
         _timer = time.CreateTimer(
-            static changes => ((LeaderChanges)changes!).Look(),
+            static changes => ((LeaderChanges)changes!).Poll(),
             this,
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan
@@ -69,13 +69,13 @@ internal sealed class LeaderChanges : IDisposable
     {
         lock (_lock)
         {
-            if (!_isLooking)
-                _isLooking = _timer.Change(LookInterval, Timeout.InfiniteTimeSpan);
+            if (!_isPolling)
+                _isPolling = _timer.Change(_pollInterval, Timeout.InfiniteTimeSpan);
             return _changed.Token;
         }
     }
 
-    private void Look()
+    private void Poll()
     {
         lock (_lock)
         {
@@ -88,7 +88,7 @@ internal sealed class LeaderChanges : IDisposable
                 _changed = new CancellationTokenSource();
             }
 
-            _isLooking = Volatile.Read(ref _waiting) > 0 && _timer.Change(LookInterval, Timeout.InfiniteTimeSpan);
+            _isPolling = Volatile.Read(ref _waiting) > 0 && _timer.Change(_pollInterval, Timeout.InfiniteTimeSpan);
         }
     }
 }

@@ -70,7 +70,7 @@ public sealed class NodeCalls
     /// <param name="call">The call whose deadline ends the waiting; null if no caller waits.</param>
     /// <param name="kind">The kind of command.</param>
     /// <param name="request">The encoded request.</param>
-    public ValueTask<Reply> ProposeForNobodyAsync(GrpcCall? call, CommandKind kind, ReadOnlySpan<byte> request) =>
+    public ValueTask<Reply> ProposeWithoutUserAsync(GrpcCall? call, CommandKind kind, ReadOnlySpan<byte> request) =>
         Propose(call, Caller.None, kind, request);
 
     private async ValueTask<Reply> ProposeLaterAsync(GrpcCall call, CommandKind kind, byte[] request)

@@ -58,18 +58,18 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// <summary>
     /// Adds the call to the table. Must come before the request is passed to the node, or the reply might be missed.
     /// </summary>
-    public ValueTask<Reply> Begin(RequestId request) => Begin(request, marked: null, isCommand: false);
+    public ValueTask<Reply> Begin(RequestId request) => Begin(request, clientCall: null, isCommand: false);
 
     /// <summary>
-    /// As <see cref="Begin(RequestId)"/>. The reply also sets the <see cref="EtcdCall.Marks"/> of a client's call.
+    /// As <see cref="Begin(RequestId)"/>. The reply also sets the <see cref="EtcdCall.Timestamps"/> of a client's call.
     /// </summary>
-    internal ValueTask<Reply> Begin(RequestId request, EtcdCall? marked, bool isCommand)
+    internal ValueTask<Reply> Begin(RequestId request, EtcdCall? clientCall, bool isCommand)
     {
         var now = _options.Time.GetTimestamp();
         var limit = (_options.RequestTimeout + _options.TimeoutSlack).TotalSeconds;
         var call = new PendingCall(request, now, now + (long)(limit * _options.Time.TimestampFrequency))
         {
-            Marked = marked,
+            ClientCall = clientCall,
             IsCommand = isCommand,
         };
         StripeOf(request).Add(call);
@@ -185,7 +185,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         {
             lock (_lock)
                 return _calls.TryGetValue(request, out var call)
-                    ? call.Marked?.CommandAnswerBytesFree ?? long.MaxValue
+                    ? call.ClientCall?.CommandAnswerBytesFree ?? long.MaxValue
                     : 0;
         }
 
@@ -241,7 +241,7 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
 
     public long Started => started;
 
-    public EtcdCall? Marked { get; init; }
+    public EtcdCall? ClientCall { get; init; }
 
     public bool IsCommand { get; init; }
 
@@ -251,11 +251,11 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
 
     public void Complete(in Reply reply, StageClock? stages)
     {
-        if (Marked is { } call && stages is not null)
-            call.Marks = stages.OnReplied(call.Marks, Started, IsCommand);
+        if (ClientCall is { } call && stages is not null)
+            call.Timestamps = stages.OnReplied(call.Timestamps, Started, IsCommand);
         // At once, because the next batch may be applied before the handler runs.
         if (IsCommand)
-            Marked?.HoldCommandAnswer(reply.Body.Length);
+            ClientCall?.HoldCommandAnswer(reply.Body.Length);
         _source.SetResult(reply);
     }
 

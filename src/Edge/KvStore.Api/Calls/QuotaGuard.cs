@@ -57,7 +57,7 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
         request.WriteInt64Field(AlarmRequest.AlarmFieldNumber, (long)AlarmType.Nospace);
         request.WriteInt64Field(AlarmRequest.IsOfMemoryFieldNumber, Keys.IsFull ? 1 : 0);
         // If this proposal fails, the next refusal repeats it.
-        await calls.ProposeForNobodyAsync(call: null, CommandKind.Alarm, request.WrittenSpan).ConfigureAwait(false);
+        await calls.ProposeWithoutUserAsync(call: null, CommandKind.Alarm, request.WrittenSpan).ConfigureAwait(false);
         return EtcdErrors.NoSpace;
     }
 }

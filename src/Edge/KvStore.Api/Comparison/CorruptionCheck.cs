@@ -77,14 +77,14 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         // The alarms come first, because the search for the records takes time.
         var raised = new List<MemberId>();
         var differing = new List<MemberId>();
-        var areAllTold = true;
+        var areAllNotified = true;
         foreach (var corrupt in verdict?.Corrupt ?? [])
         {
             if (corrupt.IsNone && !verdict!.DoVotersDiffer)
                 continue;
             if (comparison.CanSuspend(corrupt))
             {
-                areAllTold &= await comparison.TellAsync(corrupt, stopping).ConfigureAwait(false);
+                areAllNotified &= await comparison.NotifyDiffersAsync(corrupt, stopping).ConfigureAwait(false);
                 differing.Add(corrupt);
             }
             else if (
@@ -100,7 +100,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         // It counts as done only if another member could be compared, or if there is none.
         if (
             atCompaction
-            && areAllTold
+            && areAllNotified
             && verdict is { Corrupt: not [{ IsNone: true }] }
             && (compared > 0 || others == 0)
         )

@@ -26,10 +26,10 @@ public sealed class MemberComparison(
     /// Minimum time to wait for an answer. A starting member waits no longer than this for a peer that is not
     /// connected.
     /// </summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _timeoutMin = TimeSpan.FromSeconds(5);
 
     /// <summary>Only a last limit: this member's own time decides how long the others may take.</summary>
-    private static readonly TimeSpan CallTimeMax = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _timeoutMax = TimeSpan.FromHours(1);
 
     /// <summary>
     /// A connected peer may take this many times longer than this member. It also serves calls, perhaps with a slower
@@ -47,7 +47,7 @@ public sealed class MemberComparison(
 
     /// <summary>True if a connected member is of a release that does not compare the tables.</summary>
     public bool HasOlderMember =>
-        node.Status.Members.Any(member => !Knows(member.Id) && peers.ConnectedFor(member.Id) is not null);
+        node.Status.Members.Any(member => !ComparesTables(member.Id) && peers.ConnectedFor(member.Id) is not null);
 
     /// <summary>
     /// Compares only the keys, which needs no leader. Members that are behind or have compacted elsewhere are left out.
@@ -59,11 +59,11 @@ public sealed class MemberComparison(
         if (await KeysAsync(node.Status.Self, at.Value, stopping).ConfigureAwait(false) is not { } own)
             return null;
         var states = new Dictionary<MemberId, StateHash> { [node.Status.Self] = own };
-        var patience = Task.FromResult(PatienceSince(started));
-        await GatherAsync(states, AskAsync, patience, stopping).ConfigureAwait(false);
+        var peerTimeout = Task.FromResult(PeerTimeoutSince(started));
+        await GatherAsync(states, AskAsync, peerTimeout, stopping).ConfigureAwait(false);
         // A member that was only a moment behind may now decide who is right.
         if (new Verdict(node.Status, states).Corrupt is [{ IsNone: true }])
-            await GatherAsync(states, AskAsync, patience, stopping).ConfigureAwait(false);
+            await GatherAsync(states, AskAsync, peerTimeout, stopping).ConfigureAwait(false);
         return new Verdict(node.Status, states);
 
         async Task<StateHash?> AskAsync(MemberId member, CancellationToken limit) =>
@@ -118,7 +118,7 @@ public sealed class MemberComparison(
         return !clears || await SetAlarmAsync(MemberId.None, isRaised: false).ConfigureAwait(false) ? verdict : null;
 
         async Task<TimeSpan> AfterOwnAsync() =>
-            await own.ConfigureAwait(false) is null ? TimeSpan.Zero : PatienceSince(started);
+            await own.ConfigureAwait(false) is null ? TimeSpan.Zero : PeerTimeoutSince(started);
 
         async Task<StateHash?> AskAsync(MemberId member, CancellationToken limit)
         {
@@ -129,7 +129,7 @@ public sealed class MemberComparison(
                             StateAnswers.StateMethod,
                             new StateHash { Id = entry.HashState },
                             StateHash.Parser,
-                            CallTimeMax,
+                            _timeoutMax,
                             limit
                         )
                         .ConfigureAwait(false)
@@ -148,7 +148,7 @@ public sealed class MemberComparison(
     public async Task<Difference> FindAsync(Verdict verdict, MemberId corrupt, CancellationToken stopping)
     {
         var found = verdict.Between(corrupt);
-        await UntilIntroducedAsync(found.Member == node.Status.Self ? found.Other : found.Member, stopping)
+        await UntilFeaturesKnownAsync(found.Member == node.Status.Self ? found.Other : found.Member, stopping)
             .ConfigureAwait(false);
         for (
             var from = 0L;
@@ -180,8 +180,8 @@ public sealed class MemberComparison(
         );
 
     /// <summary>Tells a member without a vote that its data differs. False if that failed.</summary>
-    internal async Task<bool> TellAsync(MemberId learner, CancellationToken stopping) =>
-        await CallAsync(learner, NonVoterGuard.DiffersMethod, new StateHash(), StateHash.Parser, Patience, stopping)
+    internal async Task<bool> NotifyDiffersAsync(MemberId learner, CancellationToken stopping) =>
+        await CallAsync(learner, NonVoterGuard.DiffersMethod, new StateHash(), StateHash.Parser, _timeoutMin, stopping)
             .ConfigureAwait(false)
             is not null;
 
@@ -231,12 +231,13 @@ public sealed class MemberComparison(
     }
 
     /// <summary>
-    /// Adds the answers of the members that are missing. Their time begins when <paramref name="patience"/> is known.
+    /// Adds the answers of the members that are missing. Their time begins when <paramref name="peerTimeout"/> is
+    /// known.
     /// </summary>
     private async Task GatherAsync(
         Dictionary<MemberId, StateHash> states,
         Func<MemberId, CancellationToken, Task<StateHash?>> ask,
-        Task<TimeSpan> patience,
+        Task<TimeSpan> peerTimeout,
         CancellationToken stopping
     )
     {
@@ -245,7 +246,7 @@ public sealed class MemberComparison(
             .Status.Members.Select(static member => member.Id)
             .Except(states.Keys)
             .ToDictionary(static member => member, member => ask(member, limit.Token));
-        limit.CancelAfter(await patience.ConfigureAwait(false));
+        limit.CancelAfter(await peerTimeout.ConfigureAwait(false));
         foreach (var (member, answer) in asked)
         {
             if (await answer.ConfigureAwait(false) is { } state)
@@ -258,21 +259,21 @@ public sealed class MemberComparison(
     /// <summary>
     /// A peer says what it knows when it connects. A member that has just started may have got its hash before that.
     /// </summary>
-    private async Task UntilIntroducedAsync(MemberId member, CancellationToken stopping)
+    private async Task UntilFeaturesKnownAsync(MemberId member, CancellationToken stopping)
     {
         var started = time.GetTimestamp();
         while (
             peers.FeaturesOf(member) == PeerFeatures.None
-            && (peers.ConnectedFor(member) ?? time.GetElapsedTime(started)) < Patience
+            && (peers.ConnectedFor(member) ?? time.GetElapsedTime(started)) < _timeoutMin
         )
-            await Task.Delay(Patience / 100, time, stopping).ConfigureAwait(false);
+            await Task.Delay(_timeoutMin / 100, time, stopping).ConfigureAwait(false);
     }
 
-    private TimeSpan PatienceSince(long started) => Patience + (SlownessMax * time.GetElapsedTime(started));
+    private TimeSpan PeerTimeoutSince(long started) => _timeoutMin + (SlownessMax * time.GetElapsedTime(started));
 
     private async Task<StateHash?> KeysAsync(MemberId member, long revision, CancellationToken limit)
     {
-        var timeout = peers.ConnectedFor(member) is null ? Patience : CallTimeMax;
+        var timeout = peers.ConnectedFor(member) is null ? _timeoutMin : _timeoutMax;
         var keys = await CallAsync(
                 member,
                 StateAnswers.KeysMethod,
@@ -296,7 +297,7 @@ public sealed class MemberComparison(
     {
         var pages = await Task.WhenAll(
                 members
-                    .Where(Knows)
+                    .Where(ComparesTables)
                     .Select(member =>
                     {
                         var state = verdict.States[member];
@@ -313,7 +314,7 @@ public sealed class MemberComparison(
                             StateAnswers.RecordsMethod,
                             request,
                             StateRecords.Parser,
-                            SlownessMax * Patience,
+                            SlownessMax * _timeoutMin,
                             stopping
                         );
                     })
@@ -362,10 +363,10 @@ public sealed class MemberComparison(
         }
     }
 
-    private bool Knows(MemberId member) =>
+    private bool ComparesTables(MemberId member) =>
         member == node.Status.Self || peers.FeaturesOf(member).HasFlag(PeerFeatures.ComparedTables);
 
     private async Task<bool> ProposeAsync(CommandKind kind, IMessage command) =>
-        (await calls.ProposeForNobodyAsync(call: null, kind, command.ToByteArray()).ConfigureAwait(false)).Error
+        (await calls.ProposeWithoutUserAsync(call: null, kind, command.ToByteArray()).ConfigureAwait(false)).Error
             is null;
 }

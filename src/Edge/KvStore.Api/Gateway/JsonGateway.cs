@@ -34,8 +34,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// </summary>
     private static readonly TimeSpan _halfClosedStreamTime = TimeSpan.FromSeconds(1);
 
-    private static readonly GrpcStatus NotFound = new(StatusCode.NotFound, "Not Found");
-    private static readonly GrpcStatus MethodNotAllowed = new(StatusCode.Unimplemented, "Method Not Allowed");
+    private static readonly GrpcStatus _notFound = new(StatusCode.NotFound, "Not Found");
+    private static readonly GrpcStatus _methodNotAllowed = new(StatusCode.Unimplemented, "Method Not Allowed");
 
     private static readonly ConcurrentDictionary<MethodDescriptor, Method<Request, ByteWriter>> _methods = new();
 
@@ -51,14 +51,14 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     {
         if (!GatewayRoutes.All.TryGetValue(path, out var method))
         {
-            await WriteErrorAsync(http, NotFound).ConfigureAwait(false);
+            await WriteErrorAsync(http, _notFound).ConfigureAwait(false);
             return;
         }
 
         var replaces = TryReplaceMethod(http.Request, out var named);
         if (!HttpMethods.IsPost(named))
         {
-            await WriteErrorAsync(http, MethodNotAllowed).ConfigureAwait(false);
+            await WriteErrorAsync(http, _methodNotAllowed).ConfigureAwait(false);
             return;
         }
 

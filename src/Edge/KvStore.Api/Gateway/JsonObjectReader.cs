@@ -111,8 +111,8 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
                 return false;
             }
 
-            reader.TryPeek(out var mark);
-            if (mark == (byte)'\\')
+            reader.TryPeek(out var delimiter);
+            if (delimiter == (byte)'\\')
             {
                 // Skip both characters of an escape. If the second one is missing, continue here when more data has
                 // arrived.
@@ -123,9 +123,9 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
             }
 
             reader.Advance(1);
-            if (mark == (byte)'"')
+            if (delimiter == (byte)'"')
                 _isInString = !_isInString;
-            else if (mark == (byte)'{')
+            else if (delimiter == (byte)'{')
                 _depth++;
             else if (--_depth == 0)
                 return true;

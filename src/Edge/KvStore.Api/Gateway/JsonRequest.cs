@@ -22,7 +22,7 @@ internal static class JsonRequest
     /// </summary>
     internal const int DepthMax = (2 * RequestValidator.NestedTxnsMax) + 8;
 
-    private static readonly JsonReaderOptions Options = new() { MaxDepth = 4 * DepthMax };
+    private static readonly JsonReaderOptions _options = new() { MaxDepth = 4 * DepthMax };
 
     /// <summary>
     /// The encoded message. Throws <see cref="GatewayException"/> with InvalidArgument if the JSON is invalid.
@@ -34,7 +34,7 @@ internal static class JsonRequest
             throw Refuse("syntax error: invalid UTF-8 in string");
         try
         {
-            var reader = new Utf8JsonReader(json, Options);
+            var reader = new Utf8JsonReader(json, _options);
             reader.Read();
             var message = new ByteWriter(json.Length);
             WriteMessage(ref reader, type, message, depth: 0);

@@ -15,11 +15,14 @@ namespace KvStore.Api;
 internal static class JsonResponse
 {
     // Escapes only what JSON requires, as other JSON writers do. The output is not meant for HTML.
-    private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    private static readonly JsonWriterOptions _options = new()
+    {
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+    };
 
     public static void Write(IBufferWriter<byte> output, MessageDescriptor type, in ReadOnlySequence<byte> message)
     {
-        using var json = new Utf8JsonWriter(output, Options);
+        using var json = new Utf8JsonWriter(output, _options);
         WriteMessage(json, Read(type, message));
     }
 
@@ -30,7 +33,7 @@ internal static class JsonResponse
         in ReadOnlySequence<byte> message
     )
     {
-        using (var json = new Utf8JsonWriter(output, Options))
+        using (var json = new Utf8JsonWriter(output, _options))
         {
             json.WriteStartObject();
             json.WritePropertyName("result");
@@ -67,14 +70,14 @@ internal static class JsonResponse
 
     public static void WriteError(IBufferWriter<byte> output, in GrpcStatus status)
     {
-        using var json = new Utf8JsonWriter(output, Options);
+        using var json = new Utf8JsonWriter(output, _options);
         WriteStatus(json, status);
     }
 
     /// <summary>Writes the error that ended a stream on its own line.</summary>
     public static void WriteStreamError(IBufferWriter<byte> output, in GrpcStatus status)
     {
-        using (var json = new Utf8JsonWriter(output, Options))
+        using (var json = new Utf8JsonWriter(output, _options))
         {
             json.WriteStartObject();
             json.WritePropertyName("error");

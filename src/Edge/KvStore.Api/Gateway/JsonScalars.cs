@@ -108,13 +108,13 @@ internal static partial class JsonScalars
     private static bool TryInteger(string text, out BigInteger value)
     {
         value = default;
-        var mark = text.IndexOfAny(['e', 'E']);
+        var exponentAt = text.IndexOfAny(['e', 'E']);
         var exponent = 0;
         if (
-            mark >= 0
+            exponentAt >= 0
             && (
                 !int.TryParse(
-                    text.AsSpan(mark + 1),
+                    text.AsSpan(exponentAt + 1),
                     NumberStyles.AllowLeadingSign,
                     CultureInfo.InvariantCulture,
                     out exponent
@@ -122,7 +122,7 @@ internal static partial class JsonScalars
             )
         )
             return false;
-        var mantissa = mark < 0 ? text : text[..mark];
+        var mantissa = exponentAt < 0 ? text : text[..exponentAt];
         var point = mantissa.IndexOf('.', StringComparison.Ordinal);
         var scale = exponent - (point < 0 ? 0 : mantissa.Length - point - 1);
         var isNegative = mantissa[0] == '-';

@@ -7,7 +7,7 @@ namespace KvStore.Api;
 /// <summary>The fields of a message by their names in JSON: the original proto name and its camel-case form.</summary>
 internal sealed class JsonShape
 {
-    private static readonly ConcurrentDictionary<MessageDescriptor, JsonShape> Known = new();
+    private static readonly ConcurrentDictionary<MessageDescriptor, JsonShape> _byMessage = new();
 
     private readonly FrozenDictionary<string, FieldDescriptor> _fields;
 
@@ -24,7 +24,7 @@ internal sealed class JsonShape
     }
 
     public static JsonShape Of(MessageDescriptor message) =>
-        Known.GetOrAdd(message, static message => new JsonShape(message));
+        _byMessage.GetOrAdd(message, static message => new JsonShape(message));
 
     /// <summary>Null if the message has no such field.</summary>
     public FieldDescriptor? Find(string name) => _fields.GetValueOrDefault(name);

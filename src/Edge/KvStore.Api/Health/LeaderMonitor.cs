@@ -28,7 +28,7 @@ public sealed class LeaderMonitor : IDisposable
     private CancellationTokenSource _lostForRenewals = new();
     private CancellationTokenSource _suspended = new();
     private int _misses;
-    private int _isLooking;
+    private int _isPolling;
 
     public LeaderMonitor(IKvNode node, ApiOptions options)
     {
@@ -116,9 +116,9 @@ public sealed class LeaderMonitor : IDisposable
     private CancellationToken LeaderLost(GrpcCall call)
     {
         // The timer starts with the first client that requires a leader, because most members never have one.
-        if (Interlocked.Exchange(ref _isLooking, 1) == 0)
+        if (Interlocked.Exchange(ref _isPolling, 1) == 0)
             _timer = _options.Time.CreateTimer(
-                static monitor => ((LeaderMonitor)monitor!).Look(),
+                static monitor => ((LeaderMonitor)monitor!).Poll(),
                 this,
                 _options.ElectionTimeout,
                 _options.ElectionTimeout
@@ -130,7 +130,7 @@ public sealed class LeaderMonitor : IDisposable
         ).Token;
     }
 
-    private void Look()
+    private void Poll()
     {
         var status = _node.Status;
         _misses = status.HasLeader ? 0 : _misses + 1;

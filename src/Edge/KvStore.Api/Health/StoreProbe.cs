@@ -18,17 +18,17 @@ internal sealed class StoreProbe
     /// Neighbouring keys often share a block, which is read from the file as a whole. Skipping some keys reaches
     /// another block.
     /// </summary>
-    private const int KeysPassedMax = 100;
+    private const int KeysSkippedMax = 100;
 
     /// <summary>A longer read means that the disk hangs. Later checks then fail at once.</summary>
-    private static readonly TimeSpan _readMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _readTimeout = TimeSpan.FromSeconds(1);
 
     private static readonly byte[] _beginning = [0];
 
     private readonly BackgroundRead<Outcome> _probe;
 
     public StoreProbe(IKvNode node) =>
-        _probe = new(last => Read(node, last!.Next), _readMax) { Last = new Outcome(_beginning, Failure: null) };
+        _probe = new(last => Read(node, last!.Next), _readTimeout) { Last = new Outcome(_beginning, Failure: null) };
 
     /// <summary>Why the store cannot be read; null when it can.</summary>
     public async ValueTask<string?> ReadAsync() =>
@@ -53,7 +53,7 @@ internal sealed class StoreProbe
         var cursor = view.Seek(from, [0], Revision.Zero);
         var last = default(KeyVersion?);
         var next = from;
-        for (var left = Random.Shared.Next(KeysPassedMax); left >= 0; left--)
+        for (var left = Random.Shared.Next(KeysSkippedMax); left >= 0; left--)
         {
             if (!cursor.MoveNext())
             {

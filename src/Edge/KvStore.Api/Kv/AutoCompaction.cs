@@ -44,7 +44,7 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
         var request = new ByteWriter(16);
         request.WriteInt64Field(CompactionRequest.RevisionFieldNumber, revision.Value);
         var reply = await calls
-            .ProposeForNobodyAsync(call: null, CommandKind.Compaction, request.WrittenSpan)
+            .ProposeWithoutUserAsync(call: null, CommandKind.Compaction, request.WrittenSpan)
             .ConfigureAwait(false);
         // After any other error, the next turn tries again.
         if (reply.Error is not null && reply.Error != EtcdErrors.Compacted)
@@ -94,22 +94,22 @@ public abstract class CompactionSchedule
 
     private sealed class TimeSchedule : CompactionSchedule
     {
-        private const int NotesInPeriod = 10;
+        private const int SamplesPerPeriod = 10;
 
-        private static readonly TimeSpan LongestPeriod = TimeSpan.FromHours(1);
+        private static readonly TimeSpan _longestPeriod = TimeSpan.FromHours(1);
 
         private readonly TimeSpan _period;
-        private readonly Queue<Revision> _notes = new();
-        private readonly int _notesMax;
+        private readonly Queue<Revision> _samples = new();
+        private readonly int _samplesMax;
         private TimeSpan _wait;
         private TimeSpan _lastDone;
         private Revision _last;
 
         public TimeSchedule(TimeSpan period, TimeSpan now)
         {
-            _period = period < LongestPeriod ? period : LongestPeriod;
-            Interval = _period / NotesInPeriod;
-            _notesMax = (int)(period / Interval) + 1;
+            _period = period < _longestPeriod ? period : _longestPeriod;
+            Interval = _period / SamplesPerPeriod;
+            _samplesMax = (int)(period / Interval) + 1;
             // The first compaction comes when some data is older than the period.
             _wait = period;
             _lastDone = now;
@@ -119,10 +119,10 @@ public abstract class CompactionSchedule
 
         public override Revision? Due(TimeSpan now, Revision current, bool isLeader)
         {
-            var oldest = _notes.Count > 0 ? _notes.Peek() : current;
-            _notes.Enqueue(current);
-            if (_notes.Count > _notesMax)
-                _notes.Dequeue();
+            var oldest = _samples.Count > 0 ? _samples.Peek() : current;
+            _samples.Enqueue(current);
+            if (_samples.Count > _samplesMax)
+                _samples.Dequeue();
             if (!isLeader || now - _lastDone < _wait || oldest == _last)
                 return null;
             return oldest;

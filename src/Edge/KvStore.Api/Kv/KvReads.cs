@@ -24,7 +24,7 @@ internal sealed class KvReads(
     /// <summary>The largest message that gRPC's libraries take.</summary>
     private const int MessageBytesMax = int.MaxValue;
 
-    private readonly DiskTurns _disk = new(options);
+    private readonly DiskReadPermits _diskPermits = new(options);
 
     public ReadAuthorizer Authorizer { get; } = new(node, calls.Identity);
 
@@ -41,7 +41,7 @@ internal sealed class KvReads(
         var call = GrpcCall.Of(context);
         if (!isSerializable && await ConfirmAsync(call).ConfigureAwait(false) is { Error: { } unconfirmed })
             return context.Refuse(unconfirmed);
-        var authorization = await Authorizer.PermitAsync(call, kind, request).ConfigureAwait(false);
+        var authorization = await Authorizer.AuthorizeAsync(call, kind, request).ConfigureAwait(false);
         if (authorization.Error is { } denied)
             return context.Refuse(denied);
 
@@ -57,10 +57,7 @@ internal sealed class KvReads(
         }
 
         if (
-            (
-                read.Error
-                ?? await Authorizer.StillPermitsAsync(call, authorization, kind, request).ConfigureAwait(false)
-            ) is
+            (read.Error ?? await Authorizer.RecheckAsync(call, authorization, kind, request).ConfigureAwait(false)) is
             { } error
         )
             return context.Refuse(error);
@@ -87,9 +84,9 @@ internal sealed class KvReads(
             : EtcdErrors.TooManyRequests;
 
     /// <summary>Reads a part of a response when it has its turn at the disk.</summary>
-    public async ValueTask<EtcdError?> ReadInTurnAsync(GrpcCall call, Func<EtcdError?> read)
+    public async ValueTask<EtcdError?> ReadWithPermitAsync(GrpcCall call, Func<EtcdError?> read)
     {
-        if (!await _disk.TakeAsync(call).ConfigureAwait(false))
+        if (!await _diskPermits.TakeAsync(call).ConfigureAwait(false))
             return EtcdErrors.Timeout;
         try
         {
@@ -97,7 +94,7 @@ internal sealed class KvReads(
         }
         finally
         {
-            _disk.GiveBack();
+            _diskPermits.Release();
         }
     }
 
@@ -136,7 +133,7 @@ internal sealed class KvReads(
         }
 
         var range = new LargeRange(pieces, Bodies, pieceBytes, piece =>
-            ReadInTurnAsync(call, () => view.Next(piece, pieceBytes))
+            ReadWithPermitAsync(call, () => view.Next(piece, pieceBytes))
         )
         {
             Head = head,
@@ -201,11 +198,11 @@ internal sealed class KvReads(
     }
 
     private ValueTask<Read> BuildAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, int bytesMax) =>
-        _disk.TryTake()
-            ? new(BuildInTurn(kind, request.Span, bytesMax))
-            : BuildWithoutTurnAsync(call, kind, request, bytesMax);
+        _diskPermits.TryTake()
+            ? new(BuildWithPermit(kind, request.Span, bytesMax))
+            : BuildWithoutPermitAsync(call, kind, request, bytesMax);
 
-    private Read BuildInTurn(ReadKind kind, ReadOnlySpan<byte> request, int bytesMax)
+    private Read BuildWithPermit(ReadKind kind, ReadOnlySpan<byte> request, int bytesMax)
     {
         try
         {
@@ -213,12 +210,12 @@ internal sealed class KvReads(
         }
         finally
         {
-            _disk.GiveBack();
+            _diskPermits.Release();
         }
     }
 
     /// <summary>The disk is slow or hangs. Only a read that needs it waits for a turn.</summary>
-    private async ValueTask<Read> BuildWithoutTurnAsync(
+    private async ValueTask<Read> BuildWithoutPermitAsync(
         GrpcCall call,
         ReadKind kind,
         ReadOnlyMemory<byte> request,
@@ -231,8 +228,8 @@ internal sealed class KvReads(
         }
         catch (StorageException missed) when (missed.Failure == StorageFailure.NotInMemory)
         {
-            return await _disk.TakeAsync(call).ConfigureAwait(false)
-                ? BuildInTurn(kind, request.Span, bytesMax)
+            return await _diskPermits.TakeAsync(call).ConfigureAwait(false)
+                ? BuildWithPermit(kind, request.Span, bytesMax)
                 : new Read(EtcdErrors.Timeout);
         }
     }

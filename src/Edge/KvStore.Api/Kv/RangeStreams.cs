@@ -30,7 +30,7 @@ internal sealed class RangeStreams(
         if (!isSerializable)
             (await reads.ConfirmAsync(call).ConfigureAwait(false)).OrThrow();
         var authorization = await reads
-            .Authorizer.PermitAsync(call, ReadKind.Range, request.Bytes)
+            .Authorizer.AuthorizeAsync(call, ReadKind.Range, request.Bytes)
             .ConfigureAwait(false);
         (
             authorization.Error ?? await reads.HoldAsync(call, ChunkBytesOf(request.Bytes.Span)).ConfigureAwait(false)
@@ -71,14 +71,16 @@ internal sealed class RangeStreams(
             while (!stream.IsFinished)
             {
                 chunk.Clear();
-                var refused = await reads.ReadInTurnAsync(call, () => NextChunk(stream, chunk)).ConfigureAwait(false);
+                var refused = await reads
+                    .ReadWithPermitAsync(call, () => NextChunk(stream, chunk))
+                    .ConfigureAwait(false);
                 await sending.ConfigureAwait(false);
                 // The stream lasts as long as the client keeps reading, so each chunk is authorized again if users or
                 // roles changed.
                 (
                     refused
                     ?? await reads
-                        .Authorizer.StillPermitsAsync(call, authorization, ReadKind.Range, request)
+                        .Authorizer.RecheckAsync(call, authorization, ReadKind.Range, request)
                         .ConfigureAwait(false)
                 ).ThrowIfRefused();
                 options.Audit?.OnRead(call, stream.HeaderRevision);

@@ -13,7 +13,7 @@ namespace KvStore.Api;
 /// </summary>
 internal sealed class RangeView : IDisposable
 {
-    private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _renewalInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>At 4 MB of writes a second, a store grows by 240 MB while its sweep waits so long.</summary>
     private static readonly TimeSpan _sweepDelayMax = TimeSpan.FromMinutes(1);
@@ -38,7 +38,12 @@ internal sealed class RangeView : IDisposable
         _time = time;
         _renewed = time.GetTimestamp();
         lock (_lock)
-            _timer = time.CreateTimer(static view => ((RangeView)view!).OnTimer(), this, _period, _period);
+            _timer = time.CreateTimer(
+                static view => ((RangeView)view!).OnTimer(),
+                this,
+                _renewalInterval,
+                _renewalInterval
+            );
     }
 
     /// <summary>Appends the next piece, and closes the view after the last one. May wait for the disk.</summary>
@@ -47,7 +52,7 @@ internal sealed class RangeView : IDisposable
         lock (_lock)
         {
             // The timer does not wait for the lock, which a quick client holds most of the time.
-            if (_time.GetElapsedTime(_renewed) >= _period)
+            if (_time.GetElapsedTime(_renewed) >= _renewalInterval)
                 Renew();
             if (_view is null)
                 return EtcdErrors.Compacted;
@@ -98,7 +103,7 @@ internal sealed class RangeView : IDisposable
 
         newest.Dispose();
         var delay = _time.GetElapsedTime(_compactedSince ??= _renewed, _renewed);
-        if (delay >= _sweepDelayMax || (delay >= _period / 2 && IsSweepUrgent))
+        if (delay >= _sweepDelayMax || (delay >= _renewalInterval / 2 && IsSweepUrgent))
             Close();
     }
 

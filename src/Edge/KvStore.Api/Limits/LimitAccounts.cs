@@ -19,12 +19,12 @@ internal sealed class LimitAccounts(TimeProvider time)
     /// <summary>
     /// The maximum pause of a refusal. It is well below the usual time limits of clients and of a stopping server.
     /// </summary>
-    public static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan DelayMax = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// How long a prefix counts as full after a refusal. Longer than a pause, so that a loop keeps it full.
     /// </summary>
-    private static readonly TimeSpan FullFor = 5 * PauseMax;
+    private static readonly TimeSpan _fullFor = 5 * DelayMax;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<ByteString, Account> _accounts = [];
@@ -101,13 +101,13 @@ internal sealed class LimitAccounts(TimeProvider time)
             var now = Now;
             account.Refusals[(int)kind]++;
             if (kind is LimitKind.Keys or LimitKind.Bytes)
-                account.FullUntil = now + FullFor;
-            var pause = account.NextRefusal > now ? account.NextRefusal - now : TimeSpan.Zero;
+                account.FullUntil = now + _fullFor;
+            var delay = account.NextRefusal > now ? account.NextRefusal - now : TimeSpan.Zero;
             // All steps are taken. Further callers are spread at random.
-            if (pause > PauseMax)
-                return PauseMax * (0.5 + (Random.Shared.NextDouble() / 2));
-            account.NextRefusal = now + pause + RefusalInterval;
-            return pause;
+            if (delay > DelayMax)
+                return DelayMax * (0.5 + (Random.Shared.NextDouble() / 2));
+            account.NextRefusal = now + delay + RefusalInterval;
+            return delay;
         }
     }
 

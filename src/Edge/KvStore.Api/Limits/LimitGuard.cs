@@ -15,7 +15,7 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     /// <summary>A guess of the memory of a waiting call without its request.</summary>
     private const int CallBytes = 8 * 1024;
 
-    private long _pausedBytes;
+    private long _delayedBytes;
 
     /// <summary>
     /// The puts of a request, by the limits that they fall under. Null if no limit applies; nothing is allocated then.
@@ -53,7 +53,7 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     /// <see cref="GrpcCall.Request"/> has the request.
     /// </summary>
     public ValueTask DelayRefusalAsync(GrpcCall call, EtcdError error, Dictionary<PrefixLimit, PutCost> puts) =>
-        PauseAsync(call, Count(error, puts), CallBytes + (long)call.Request.Length);
+        DelayAsync(call, Count(error, puts), CallBytes + (long)call.Request.Length);
 
     private static bool IsPermitted(KeyAccess access, CommandKind kind, ReadOnlySpan<byte> request) =>
         kind == CommandKind.Put
@@ -97,21 +97,21 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
         return TimeSpan.Zero;
     }
 
-    private async ValueTask PauseAsync(GrpcCall call, TimeSpan pause, long bytes)
+    private async ValueTask DelayAsync(GrpcCall call, TimeSpan delay, long bytes)
     {
         // The caller should get the limit's error, not a timeout.
-        if (call.RemainingTime / 2 is { } half && half < pause)
-            pause = half;
-        if (pause <= TimeSpan.Zero)
+        if (call.RemainingTime / 2 is { } half && half < delay)
+            delay = half;
+        if (delay <= TimeSpan.Zero)
             return;
         try
         {
-            if (Interlocked.Add(ref _pausedBytes, bytes) <= options.PausedRefusalBytesMax)
-                await call.DelayAnswerAsync(pause, options.Time).ConfigureAwait(false);
+            if (Interlocked.Add(ref _delayedBytes, bytes) <= options.DelayedRefusalBytesMax)
+                await call.DelayAnswerAsync(delay, options.Time).ConfigureAwait(false);
         }
         finally
         {
-            Interlocked.Add(ref _pausedBytes, -bytes);
+            Interlocked.Add(ref _delayedBytes, -bytes);
         }
     }
 }

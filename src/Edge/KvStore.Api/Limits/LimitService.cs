@@ -23,7 +23,7 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
     public const string ByteRateSupportMethod = "limits/byte-rate-supported";
 
     /// <summary>Below kvctl's time limit of 5 s, so that the operator learns which member does not answer.</summary>
-    private static readonly TimeSpan SupportTimeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _supportTimeout = TimeSpan.FromSeconds(3);
 
     public override async Task<LimitSetResponse> LimitSet(LimitSetRequest request, ServerCallContext context)
     {
@@ -97,7 +97,7 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
     {
         try
         {
-            await peers.CallAsync(member.Id, method, default, SupportTimeout, cancellationToken).ConfigureAwait(false);
+            await peers.CallAsync(member.Id, method, default, _supportTimeout, cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (Grpc.GrpcException failed)

@@ -14,7 +14,7 @@ namespace KvStore.Api;
 /// </summary>
 internal sealed class ElectionService : ElectionBase
 {
-    private static readonly Status MissingLeader = new(StatusCode.Unknown, "\"leader\" field must be provided");
+    private static readonly Status _missingLeader = new(StatusCode.Unknown, "\"leader\" field must be provided");
 
     public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
     {
@@ -46,7 +46,7 @@ internal sealed class ElectionService : ElectionBase
 
     public override async Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context)
     {
-        var leader = request.Leader ?? throw new RpcException(MissingLeader);
+        var leader = request.Leader ?? throw new RpcException(_missingLeader);
         var queue = new LockQueue(new CallerServices(GrpcCall.Of(context)), leader.Name);
         var header = await queue
             .ChangeAsync(leader.Key, new Revision(leader.Rev), request.Value, new LeaseId(leader.Lease))
@@ -56,7 +56,7 @@ internal sealed class ElectionService : ElectionBase
 
     public override async Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context)
     {
-        var leader = request.Leader ?? throw new RpcException(MissingLeader);
+        var leader = request.Leader ?? throw new RpcException(_missingLeader);
         var queue = new LockQueue(new CallerServices(GrpcCall.Of(context)), leader.Name);
         return new ResignResponse
         {
@@ -82,25 +82,25 @@ internal sealed class ElectionService : ElectionBase
         var call = GrpcCall.Of(context);
         var services = new CallerServices(call);
         var queue = new LockQueue(services, request.Name);
-        KeyValue? told = null;
+        KeyValue? lastSent = null;
         while (true)
         {
             services.Caller.ThrowIfCancellationRequested();
             var (leader, header) = await queue.FirstAsync().ConfigureAwait(false);
             if (leader is null)
-                (leader, header) = await UntilSomebodyComesAsync(queue, header.Revision).ConfigureAwait(false);
+                (leader, header) = await UntilFirstCandidateAsync(queue, header.Revision).ConfigureAwait(false);
             if (leader is null)
                 continue;
             // The loop starts again when the watch falls behind a compaction. Do not send the same value twice.
-            if (told is null || told.Key != leader.Key || told.ModRevision < leader.ModRevision)
-                await TellAsync(new LeaderResponse { Header = header, Kv = leader }).ConfigureAwait(false);
-            told = await FollowAsync(services, TellAsync, leader, header.Revision).ConfigureAwait(false);
+            if (lastSent is null || lastSent.Key != leader.Key || lastSent.ModRevision < leader.ModRevision)
+                await SendAsync(new LeaderResponse { Header = header, Kv = leader }).ConfigureAwait(false);
+            lastSent = await FollowAsync(services, SendAsync, leader, header.Revision).ConfigureAwait(false);
         }
 
-        Task TellAsync(LeaderResponse response) => call.WriteFrameAsync(responses, response);
+        Task SendAsync(LeaderResponse response) => call.WriteFrameAsync(responses, response);
     }
 
-    private static async ValueTask<(KeyValue? Leader, ResponseHeader Header)> UntilSomebodyComesAsync(
+    private static async ValueTask<(KeyValue? Leader, ResponseHeader Header)> UntilFirstCandidateAsync(
         LockQueue queue,
         long from
     )
@@ -122,12 +122,12 @@ internal sealed class ElectionService : ElectionBase
     /// <summary>Sends the leader's new values until the leader's key is deleted. Returns the last value sent.</summary>
     private static async ValueTask<KeyValue> FollowAsync(
         CallerServices services,
-        Func<LeaderResponse, Task> tellAsync,
+        Func<LeaderResponse, Task> sendAsync,
         KeyValue leader,
         long seenAt
     )
     {
-        var told = leader;
+        var lastSent = leader;
         await foreach (
             var answer in services
                 .WatchAsync(new WatchCreateRequest { Key = leader.Key, StartRevision = seenAt + 1 })
@@ -138,13 +138,13 @@ internal sealed class ElectionService : ElectionBase
             foreach (var change in answer.Events)
             {
                 if (change.Type == Event.Types.EventType.Delete)
-                    return told;
-                await tellAsync(new LeaderResponse { Header = answer.Header, Kv = change.Kv }).ConfigureAwait(false);
-                told = change.Kv;
+                    return lastSent;
+                await sendAsync(new LeaderResponse { Header = answer.Header, Kv = change.Kv }).ConfigureAwait(false);
+                lastSent = change.Kv;
             }
         }
 
-        return told;
+        return lastSent;
     }
 
     private static void ThrowIfRefused(WatchResponse answer)

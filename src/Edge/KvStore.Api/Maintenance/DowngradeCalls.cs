@@ -68,7 +68,7 @@ internal sealed class DowngradeCalls(IKvNode node, NodeCalls calls, ResponseHead
     private async ValueTask<EtcdError?> ProposeAsync(GrpcCall call, Downgrade downgrade) =>
         (
             await calls
-                .ProposeForNobodyAsync(call, CommandKind.Downgrade, downgrade.ToByteArray())
+                .ProposeWithoutUserAsync(call, CommandKind.Downgrade, downgrade.ToByteArray())
                 .ConfigureAwait(false)
         ).Error
         ?? (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).Error;

@@ -13,7 +13,7 @@ public sealed class MemberMetrics
     /// RocksDB reports its size under a lock, which a thread may hold that waits for the disk. A scrape then gets the
     /// last size.
     /// </summary>
-    private static readonly TimeSpan SizeTimeMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _sizeTimeout = TimeSpan.FromSeconds(1);
 
     private readonly BackgroundRead<StrongBox<long>> _fileBytes;
     private readonly IKvNode _node;
@@ -36,7 +36,7 @@ public sealed class MemberMetrics
         Func<long> renewals
     )
     {
-        _fileBytes = new(_ => new(node.Sizes.TotalBytes), SizeTimeMax) { Last = new(0) };
+        _fileBytes = new(_ => new(node.Sizes.TotalBytes), _sizeTimeout) { Last = new(0) };
         _node = node;
         _calls = calls;
         _table = table;

@@ -189,12 +189,12 @@ public static class MetricTable
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
     ];
 
-    private static readonly Dictionary<string, Metric> ByName = All.ToDictionary(
+    private static readonly Dictionary<string, Metric> _byName = All.ToDictionary(
         metric => metric.Name,
         StringComparer.Ordinal
     );
 
-    internal static Metric Find(string name) => ByName[name];
+    internal static Metric Find(string name) => _byName[name];
 }
 
 /// <summary>One metric family of /metrics.</summary>

@@ -42,7 +42,7 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
         if (!Slowest.Accepts(now, now - call.Arrived) || WaitsByDesign(call, status))
             return;
 
-        var slow = stages.Divide(call.Arrived, EtcdCall.Of(call).Marks, now);
+        var slow = stages.Divide(call.Arrived, EtcdCall.Of(call).Timestamps, now);
         slow.EndedUnixMillis = options.Time.GetUtcNow().ToUnixTimeMilliseconds();
         slow.Method = call.Method.Name;
         slow.Key = Google.Protobuf.ByteString.CopyFrom(key[..Math.Min(key.Length, TopOptions.NameBytesMax)]);

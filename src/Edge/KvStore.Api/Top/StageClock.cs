@@ -46,13 +46,13 @@ public sealed class StageClock(TimeProvider time)
     }
 
     /// <summary>The marks of a call whose reply has just come.</summary>
-    internal CallMarks OnReplied(CallMarks earlier, long asked, bool isCommand)
+    internal CallTimestamps OnReplied(CallTimestamps earlier, long asked, bool isCommand)
     {
         var now = time.GetTimestamp();
         var batch = Volatile.Read(ref _batchBegan);
         // Everything before a command is its preparation. A login first reads, and then checks the password for a long
         // time.
-        return new CallMarks(
+        return new CallTimestamps(
             isCommand || earlier.Asked == 0 ? asked : earlier.Asked,
             !isCommand ? 0
                 : batch == 0 ? now
@@ -61,13 +61,13 @@ public sealed class StageClock(TimeProvider time)
         );
     }
 
-    internal SlowCall Divide(long arrived, CallMarks marks, long ended)
+    internal SlowCall Divide(long arrived, CallTimestamps timestamps, long ended)
     {
         ended = Math.Max(arrived, ended);
-        var asked = Math.Clamp(marks.Asked, arrived, ended);
-        var replied = Math.Clamp(marks.Replied, asked, ended);
-        var applying = marks.Applying == 0 ? replied : Math.Clamp(marks.Applying, asked, replied);
-        var synced = asked + (marks.Applying == 0 ? 0 : SyncTime(asked, applying));
+        var asked = Math.Clamp(timestamps.Asked, arrived, ended);
+        var replied = Math.Clamp(timestamps.Replied, asked, ended);
+        var applying = timestamps.Applying == 0 ? replied : Math.Clamp(timestamps.Applying, asked, replied);
+        var synced = asked + (timestamps.Applying == 0 ? 0 : SyncTime(asked, applying));
         return new SlowCall
         {
             ReceiveMicros = Micros(arrived, asked),

@@ -22,7 +22,7 @@ internal sealed class TopService(
     /// <summary>
     /// Reports are made one after another, which limits their memory and their share of the processors.
     /// </summary>
-    private readonly SemaphoreSlim _turn = new(1);
+    private readonly SemaphoreSlim _permit = new(1);
     private readonly WatchLaneSender _watchLane = new(node, options);
 
     public override async Task<TopResponse> Report(TopRequest request, ServerCallContext context)
@@ -31,7 +31,7 @@ internal sealed class TopService(
         (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
         if (ProblemOf(request) is { } problem)
             throw new RpcException(new Status(StatusCode.InvalidArgument, "kvstore: " + problem));
-        if (!await _turn.WaitAsync(options.RequestTimeout, context.CancellationToken).ConfigureAwait(false))
+        if (!await _permit.WaitAsync(options.RequestTimeout, context.CancellationToken).ConfigureAwait(false))
         {
             options.Refusals.Count(Overload.Top);
             throw Protocol.EtcdErrors.TooManyRequests.ToException();
@@ -52,11 +52,11 @@ internal sealed class TopService(
         }
         finally
         {
-            _turn.Release();
+            _permit.Release();
         }
     }
 
-    public void Dispose() => _turn.Dispose();
+    public void Dispose() => _permit.Dispose();
 
     private static string? ProblemOf(TopRequest request) =>
         request switch

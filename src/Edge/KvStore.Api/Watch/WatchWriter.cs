@@ -128,9 +128,9 @@ internal struct SentFrames
     }
 
     /// <summary>Records the time, divided equally among the frames.</summary>
-    public readonly void Measure(ServiceMeasures measures, TimeSpan turn)
+    public readonly void Measure(ServiceMeasures measures, TimeSpan elapsed)
     {
-        var each = turn / Credit.Frames;
+        var each = elapsed / Credit.Frames;
         measures.SendEvents.Observe(each, _withEvents);
         measures.SendEachEvent.Observe(each * _withEvents / Math.Max(_events, 1), _withEvents);
         measures.SendProgress.Observe(each, _progress);

@@ -7,23 +7,23 @@ namespace KvStore.Api;
 /// without a limit, a store that hangs would stop all calls, the health checks and the peers. Further reads wait
 /// without a thread. Any thread.
 /// </summary>
-internal sealed class DiskTurns(ApiOptions options)
+internal sealed class DiskReadPermits(ApiOptions options)
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<TaskCompletionSource> _waiting = [];
 
     /// <summary>The turns that are taken, and the calls that wait for one.</summary>
-    private int _wanted;
+    private int _takenAndWaiting;
 
     /// <summary>Takes a turn if one is free.</summary>
     public bool TryTake()
     {
-        if (Volatile.Read(ref _wanted) >= options.DiskReadsMax)
+        if (Volatile.Read(ref _takenAndWaiting) >= options.DiskReadsMax)
             return false;
         lock (_lock)
         {
-            var isFree = _wanted < options.DiskReadsMax;
-            _wanted += isFree ? 1 : 0;
+            var isFree = _takenAndWaiting < options.DiskReadsMax;
+            _takenAndWaiting += isFree ? 1 : 0;
             return isFree;
         }
     }
@@ -33,33 +33,33 @@ internal sealed class DiskTurns(ApiOptions options)
     /// </summary>
     public async ValueTask<bool> TakeAsync(GrpcCall call)
     {
-        LinkedListNode<TaskCompletionSource> place;
+        LinkedListNode<TaskCompletionSource> waiter;
         lock (_lock)
         {
-            if (_wanted++ < options.DiskReadsMax)
+            if (_takenAndWaiting++ < options.DiskReadsMax)
                 return true;
-            place = _waiting.AddLast(new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+            waiter = _waiting.AddLast(new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
         }
 
-        await place
+        await waiter
             .Value.Task.WaitAsync(options.RequestTimeout, options.Time, call.CancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         lock (_lock)
         {
-            if (place.List is null)
+            if (waiter.List is null)
                 return true;
-            _waiting.Remove(place);
-            _wanted--;
+            _waiting.Remove(waiter);
+            _takenAndWaiting--;
             return false;
         }
     }
 
     /// <summary>Ends a turn, and passes it to the call that has waited longest.</summary>
-    public void GiveBack()
+    public void Release()
     {
         lock (_lock)
         {
-            _wanted--;
+            _takenAndWaiting--;
             if (_waiting.First is not { } next)
                 return;
             _waiting.RemoveFirst();
