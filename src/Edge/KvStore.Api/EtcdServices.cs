@@ -37,7 +37,8 @@ public sealed class EtcdServices : IDisposable
     {
         var headers = new ResponseHeaders(node);
         var nodeCalls = new NodeCalls(node, calls, ids, peers, options, security);
-        var quota = _quota = new QuotaGuard(node, nodeCalls, options);
+        var quota = new QuotaGuard(node, nodeCalls, options);
+        _quota = quota;
         var accounts = new LimitAccounts(options.Time);
         _leaderChanges = new LeaderChanges(node, options.Time);
         var leader = new LeaderCalls(node, peers, _leaderChanges, options);

@@ -140,7 +140,13 @@ internal sealed class AuditLine
     public AuditLine Flag(string name, bool isSet) => isSet ? Bool(name, value: true) : this;
 
     /// <summary>Begins a list of objects. Lists cannot be nested, and an empty one is left out.</summary>
-    public void BeginList(string name) => (_list, _listStart, _items, _omitted) = (name, Length, 0, 0);
+    public void BeginList(string name)
+    {
+        _list = name;
+        _listStart = Length;
+        _items = 0;
+        _omitted = 0;
+    }
 
     /// <summary>
     /// Begins the next object of the list. False if the list is full; the item then counts in NAME_omitted.

@@ -76,7 +76,8 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
     {
         if (EtcdCall.Of(call).Audited is not { } audited)
             return;
-        (audited.User, audited.Proposal) = (EtcdCall.Of(call).User, request);
+        audited.User = EtcdCall.Of(call).User;
+        audited.Proposal = request;
         lock (_lock)
             _proposed[request] = audited;
     }

@@ -33,12 +33,8 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
                     var request = AuthenticateRequest.Parser.ParseFrom(
                         NameText.In(encoded.Bytes.Span, AuthenticateRequest.NameFieldNumber)
                     );
-                    return new EncodedAnswer
-                    {
-                        Body = (
-                            await _logIn.AuthenticateAsync(GrpcCall.Of(context), request).ConfigureAwait(false)
-                        ).ToByteArray(),
-                    };
+                    var response = await _logIn.AuthenticateAsync(GrpcCall.Of(context), request).ConfigureAwait(false);
+                    return new EncodedAnswer { Body = response.ToByteArray() };
                 }
             )
             .Build();

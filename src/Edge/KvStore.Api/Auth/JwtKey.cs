@@ -126,7 +126,9 @@ public sealed class JwtKey : IDisposable
     )
         where T : AsymmetricAlgorithm
     {
-        var (pem, other) = privateKey is { Length: > 0 } ? (privateKey, publicKey) : (publicKey, null);
+        var hasPrivateKey = privateKey is { Length: > 0 };
+        var pem = hasPrivateKey ? privateKey : publicKey;
+        var other = hasPrivateKey ? publicKey : null;
         if (pem is not { Length: > 0 })
             throw new ArgumentException("auth: missing key data");
         var text = KeyText(pem);
@@ -146,7 +148,7 @@ public sealed class JwtKey : IDisposable
                 throw new ArgumentException("auth: sign and verify keys don't match");
         }
 
-        return new JwtKey(method, canSign: privateKey is { Length: > 0 }, secret: null, Make);
+        return new JwtKey(method, canSign: hasPrivateKey, secret: null, Make);
     }
 
     /// <summary>

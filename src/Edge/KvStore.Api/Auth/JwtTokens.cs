@@ -38,9 +38,10 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
         caller = default;
         var key = _key;
         var parts = token.Split('.');
+        if (parts.Length != 3)
+            return false;
         if (
-            parts.Length != 3
-            || !TryDecode(parts[0], out var header)
+            !TryDecode(parts[0], out var header)
             || !TryDecode(parts[1], out var claims)
             || !TryDecode(parts[2], out var signature)
         )
@@ -113,12 +114,9 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
         caller = default;
         if (claims.ValueKind != JsonValueKind.Object || !IsText(claims, "username", out var user))
             return false;
-        if (
-            !claims.TryGetProperty("revision", out var number)
-            || !TryReadNumber(number, out var revision)
-            || revision < 1
-            || revision >= ulong.MaxValue
-        )
+        if (!claims.TryGetProperty("revision", out var number) || !TryReadNumber(number, out var revision))
+            return false;
+        if (revision < 1 || revision >= ulong.MaxValue)
             return false;
         var now = _time.GetUtcNow().ToUnixTimeMilliseconds() / 1000.0;
         if (claims.TryGetProperty("exp", out var end) && !(TryReadNumber(end, out var expires) && now < expires))

@@ -61,14 +61,12 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
 
     private static EtcdError? Authorize(in Identity identity, ReadKind kind, ReadOnlyMemory<byte> request)
     {
-        var refused =
-            kind == ReadKind.Range
-                ? RangeFields.TryRead(request.Span, out var range)
-                    ? identity.Access.Check(range)
-                    : EtcdErrors.MalformedRequest
-                : TxnFields.TryRead(request.Span, out var txn)
-                    ? identity.Access.Check(txn, leases: null)
-                    : EtcdErrors.MalformedRequest;
+        var refused = kind switch
+        {
+            ReadKind.Range when RangeFields.TryRead(request.Span, out var range) => identity.Access.Check(range),
+            ReadKind.Txn when TxnFields.TryRead(request.Span, out var txn) => identity.Access.Check(txn, leases: null),
+            _ => EtcdErrors.MalformedRequest,
+        };
         if (refused is not null || identity.Caller.IsNone)
             return refused;
         // The token was signed by a member that has newer users and roles, so this member cannot authorize the read

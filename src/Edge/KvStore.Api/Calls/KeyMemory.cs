@@ -48,13 +48,9 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
             // An expiry cannot be refused, so the largest lease must always be a deletion that this member would
             // accept.
             double lease = DeletionPerLeaseByte * applied.LargestLeaseBytes;
-            return Math.Max(
-                all,
-                Math.Min(
-                    (used + lease) / options.DeletionBytesMax,
-                    lease / (options.DeletionBytesMax / SmallestDeletionShare)
-                )
-            );
+            var leaseWithKeys = (used + lease) / options.DeletionBytesMax;
+            var leaseAlone = lease / (options.DeletionBytesMax / SmallestDeletionShare);
+            return Math.Max(all, Math.Min(leaseWithKeys, leaseAlone));
         }
     }
 

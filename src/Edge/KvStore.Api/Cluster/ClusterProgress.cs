@@ -30,14 +30,9 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
         var asked = await leader
             .AskAsync(Method, question: true, Encode, AnswerAsync, cancellationToken)
             .ConfigureAwait(false);
-        return (
-            ProgressResponse
-                .Parser.ParseFrom(asked.Body.Span)
-                .Members.Where(static one => one.Active)
-                .Select(static one => new MemberId(one.Member.ID))
-                .ToHashSet(),
-            asked.Error
-        );
+        var progress = ProgressResponse.Parser.ParseFrom(asked.Body.Span);
+        var active = progress.Members.Where(static one => one.Active).Select(static one => new MemberId(one.Member.ID));
+        return (active.ToHashSet(), asked.Error);
     }
 
     public ValueTask<Reply> AnswerAsync(ReadOnlyMemory<byte> request) => AnswerAsync(!request.IsEmpty);

@@ -75,11 +75,8 @@ internal sealed class MembershipService(
                 PeerUrls = urls!,
             }
             : new MembershipRequest { Kind = MembershipRequestKind.Adopt, Member = known.Id };
-        (
-            await proposals
-                .ProposeAsync(call, change with { IsReadReplica = request.IsReadReplica })
-                .ConfigureAwait(false)
-        ).OrThrow();
+        change = change with { IsReadReplica = request.IsReadReplica };
+        (await proposals.ProposeAsync(call, change).ConfigureAwait(false)).OrThrow();
         (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
         return Response(Find() ?? throw EtcdErrors.MemberNotFound.ToException());
     }

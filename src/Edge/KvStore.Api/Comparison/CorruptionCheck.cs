@@ -34,10 +34,13 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
     {
         var verdict = await comparison.CompareKeysAsync(Revision.Zero, stopping).ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
-        return
-            verdict?.Corrupt.Any(member =>
-                (member.IsNone && (verdict.DoVotersDiffer || node.Status.IsLearner)) || member == node.Status.Self
-            ) == true
+        if (verdict is null)
+            return null;
+
+        var mayBeCorrupt = verdict.Corrupt.Any(member =>
+            (member.IsNone && (verdict.DoVotersDiffer || node.Status.IsLearner)) || member == node.Status.Self
+        );
+        return mayBeCorrupt
             ? await comparison.FindAsync(verdict, node.Status.Self, stopping).ConfigureAwait(false)
             : null;
     }
@@ -98,12 +101,8 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
 
         // The alarm forbids further compactions, so this one must be compared again until a majority agrees.
         // It counts as done only if another member could be compared, or if there is none.
-        if (
-            atCompaction
-            && areAllNotified
-            && verdict is { Corrupt: not [{ IsNone: true }] }
-            && (compared > 0 || others == 0)
-        )
+        var isAnyCompared = compared > 0 || others == 0;
+        if (atCompaction && areAllNotified && isAnyCompared && verdict is { Corrupt: not [{ IsNone: true }] })
             _checkedCompaction = verdict.Revision;
         foreach (var corrupt in raised)
             OnCorrupt?.Invoke(corrupt, await comparison.FindAsync(verdict!, corrupt, stopping).ConfigureAwait(false));

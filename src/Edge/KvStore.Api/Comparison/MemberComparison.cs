@@ -122,18 +122,12 @@ public sealed class MemberComparison(
 
         async Task<StateHash?> AskAsync(MemberId member, CancellationToken limit)
         {
-            var state =
-                member == node.Status.Self || peers.ConnectedFor(member) is not null
-                    ? await CallAsync(
-                            member,
-                            StateAnswers.StateMethod,
-                            new StateHash { Id = entry.HashState },
-                            StateHash.Parser,
-                            _timeoutMax,
-                            limit
-                        )
-                        .ConfigureAwait(false)
-                    : null;
+            if (member != node.Status.Self && peers.ConnectedFor(member) is null)
+                return null;
+
+            var request = new StateHash { Id = entry.HashState };
+            var state = await CallAsync(member, StateAnswers.StateMethod, request, StateHash.Parser, _timeoutMax, limit)
+                .ConfigureAwait(false);
             state?.Copied &= !countsCopies;
             return state?.Id == entry.HashState ? state : null;
         }
@@ -196,7 +190,8 @@ public sealed class MemberComparison(
         var members = verdict.Groups[0];
         var users = new List<string>();
         var revisions = verdict.States.Values.Select(static state => state.AuthRevision).ToHashSet();
-        for (var (from, count) = (0L, 1); count > 0; from += count)
+        var count = 1;
+        for (var from = 0L; count > 0; from += count)
         {
             if (
                 await PagesAsync(verdict, members, ComparedTables.Passwords, from, stopping).ConfigureAwait(false)
@@ -321,9 +316,8 @@ public sealed class MemberComparison(
             )
             .ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
-        return pages.OfType<StateRecords>().ToArray() is var answered && answered.Length == members.Length
-            ? answered
-            : null;
+        var answered = pages.OfType<StateRecords>().ToArray();
+        return answered.Length == members.Length ? answered : null;
     }
 
     /// <summary>
@@ -342,13 +336,12 @@ public sealed class MemberComparison(
         try
         {
             if (member != node.Status.Self)
-                return parser.ParseFrom(
-                    (
-                        await peers
-                            .CallAsync(member, method, request.ToByteArray(), timeout, limit)
-                            .ConfigureAwait(false)
-                    ).Span
-                );
+            {
+                var body = await peers
+                    .CallAsync(member, method, request.ToByteArray(), timeout, limit)
+                    .ConfigureAwait(false);
+                return parser.ParseFrom(body.Span);
+            }
             var reply = await answers
                 .AnswerAsync(method, request.ToByteArray(), limit)
                 .AsTask()

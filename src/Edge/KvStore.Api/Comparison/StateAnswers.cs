@@ -77,8 +77,8 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
             await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false);
         if (Mark(question.Id) is not { } mark)
             return null;
-        var last = _last =
-            _last is { } known && known.Item1 == mark.Id ? known : Tuple.Create(mark.Id, HashAsync(mark));
+        var last = _last is { } known && known.Item1 == mark.Id ? known : Tuple.Create(mark.Id, HashAsync(mark));
+        _last = last;
         if ((await last.Item2.ConfigureAwait(false))?.Clone() is not { } state)
             return null;
         // The store is marked as a copy before it is replaced, and that is read after the hash. So no hash of a copy
@@ -86,15 +86,15 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
         state.Copied = IsCopy();
         // An earlier release asks with its own state, and compares the whole answer. Its hash of the tables covers what
         // may rightly differ, so it gets that one back, and compares only the keys.
-        return question.Revision == 0
-            ? state
-            : new StateHash(question)
-            {
-                Revision = state.Revision,
-                Compacted = state.Compacted,
-                Keys = state.Keys,
-                Copied = state.Copied,
-            };
+        if (question.Revision == 0)
+            return state;
+        return new StateHash(question)
+        {
+            Revision = state.Revision,
+            Compacted = state.Compacted,
+            Keys = state.Keys,
+            Copied = state.Copied,
+        };
     }
 
     /// <summary>Null after a later compaction.</summary>

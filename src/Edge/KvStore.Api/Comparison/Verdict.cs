@@ -92,7 +92,8 @@ public sealed class Verdict
     /// <param name="corrupt">One of <see cref="Corrupt"/>.</param>
     internal Difference Between(MemberId corrupt)
     {
-        var (member, other) = Majority is null ? (Groups[0][0], Groups[1][0]) : (corrupt, Majority[0]);
+        var member = Majority is null ? Groups[0][0] : corrupt;
+        var other = Majority is null ? Groups[1][0] : Majority[0];
         return new Difference(member, other, PartsOf(member).Except(PartsOf(other)).First().Table, Record: null);
     }
 

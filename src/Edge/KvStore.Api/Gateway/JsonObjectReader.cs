@@ -47,7 +47,10 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
                 throw refusal;
             var arrived = value?.Length ?? _scanned;
             if (arrived > RequestBudget.SmallBytes && Hold is not null)
-                (_held ??= await Hold(cancellationToken).ConfigureAwait(false)).OnArriving(arrived);
+            {
+                _held ??= await Hold(cancellationToken).ConfigureAwait(false);
+                _held.OnArriving(arrived);
+            }
             if (value is not null)
             {
                 _held?.OnArrived();

@@ -110,18 +110,14 @@ internal static partial class JsonScalars
         value = default;
         var exponentAt = text.IndexOfAny(['e', 'E']);
         var exponent = 0;
-        if (
-            exponentAt >= 0
-            && (
-                !int.TryParse(
-                    text.AsSpan(exponentAt + 1),
-                    NumberStyles.AllowLeadingSign,
-                    CultureInfo.InvariantCulture,
-                    out exponent
-                ) || exponent is < -ExponentMax or > ExponentMax
-            )
-        )
-            return false;
+        if (exponentAt >= 0)
+        {
+            var exponentText = text.AsSpan(exponentAt + 1);
+            if (!int.TryParse(exponentText, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out exponent))
+                return false;
+            if (exponent is < -ExponentMax or > ExponentMax)
+                return false;
+        }
         var mantissa = exponentAt < 0 ? text : text[..exponentAt];
         var point = mantissa.IndexOf('.', StringComparison.Ordinal);
         var scale = exponent - (point < 0 ? 0 : mantissa.Length - point - 1);

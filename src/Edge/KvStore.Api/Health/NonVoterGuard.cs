@@ -65,8 +65,11 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
             : null;
         if (wanted != (status.Suspension == Suspension.ForDisk ? null : status.Suspension))
             node.TryAsk(RequestId.None, new NodeRequest.Suspend(wanted));
-        if (status.Suspension != _shown)
-            OnChanged?.Invoke(_shown = status.Suspension);
+        if (status.Suspension != _shown && OnChanged is { } onChanged)
+        {
+            _shown = status.Suspension;
+            onChanged(_shown);
+        }
     }
 
     internal Reply AnswerDiffers()

@@ -56,10 +56,9 @@ internal sealed class KvReads(
                 : await BuildLargeAsync(call, kind, request).ConfigureAwait(false);
         }
 
-        if (
-            (read.Error ?? await Authorizer.RecheckAsync(call, authorization, kind, request).ConfigureAwait(false)) is
-            { } error
-        )
+        var error = read.Error
+            ?? await Authorizer.RecheckAsync(call, authorization, kind, request).ConfigureAwait(false);
+        if (error is not null)
             return context.Refuse(error);
         if (kind == ReadKind.Txn)
             EtcdCall.Of(call).FailedBranches = TxnBranches.Failed(read.Answer.Body.Span);
@@ -158,11 +157,9 @@ internal sealed class KvReads(
         var mayFit = kind != ReadKind.Range || BytesAtLeast(request.Span) <= bytesMax;
         for (var bytes = 0; mayFit && bytes < bytesMax; call.DropAnswer())
         {
-            bytes = (int)
-                Math.Min(
-                    Math.Max(BytesToBuild(kind, request.Span) / 8 * 9, 2L * Math.Max(bytes, GrpcCall.SmallAnswerBytes)),
-                    bytesMax
-                );
+            var estimate = BytesToBuild(kind, request.Span) / 8 * 9;
+            var doubled = 2L * Math.Max(bytes, GrpcCall.SmallAnswerBytes);
+            bytes = (int)Math.Min(Math.Max(estimate, doubled), bytesMax);
             if (await HoldAsync(call, bytes).ConfigureAwait(false) is { } refused)
                 return new Read(refused);
             var read = await BuildAsync(call, kind, request, bytes).ConfigureAwait(false);

@@ -32,9 +32,8 @@ internal sealed class RangeStreams(
         var authorization = await reads
             .Authorizer.AuthorizeAsync(call, ReadKind.Range, request.Bytes)
             .ConfigureAwait(false);
-        (
-            authorization.Error ?? await reads.HoldAsync(call, ChunkBytesOf(request.Bytes.Span)).ConfigureAwait(false)
-        ).ThrowIfRefused();
+        authorization.Error.ThrowIfRefused();
+        (await reads.HoldAsync(call, ChunkBytesOf(request.Bytes.Span)).ConfigureAwait(false)).ThrowIfRefused();
         measures.OnRead(1);
         await WriteStreamAsync(call, authorization, request.Bytes, stream!, responses).ConfigureAwait(false);
     }
@@ -77,12 +76,10 @@ internal sealed class RangeStreams(
                 await sending.ConfigureAwait(false);
                 // The stream lasts as long as the client keeps reading, so each chunk is authorized again if users or
                 // roles changed.
-                (
-                    refused
-                    ?? await reads
-                        .Authorizer.RecheckAsync(call, authorization, ReadKind.Range, request)
-                        .ConfigureAwait(false)
-                ).ThrowIfRefused();
+                refused ??= await reads
+                    .Authorizer.RecheckAsync(call, authorization, ReadKind.Range, request)
+                    .ConfigureAwait(false);
+                refused.ThrowIfRefused();
                 options.Audit?.OnRead(call, stream.HeaderRevision);
                 sending = responses.WriteAsync(
                     new EncodedAnswer { Head = ChunkHead(stream, chunk), Body = chunk.WrittenMemory }

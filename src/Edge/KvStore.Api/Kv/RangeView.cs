@@ -102,7 +102,8 @@ internal sealed class RangeView : IDisposable
         }
 
         newest.Dispose();
-        var delay = _time.GetElapsedTime(_compactedSince ??= _renewed, _renewed);
+        _compactedSince ??= _renewed;
+        var delay = _time.GetElapsedTime(_compactedSince.Value, _renewed);
         if (delay >= _sweepDelayMax || (delay >= _renewalInterval / 2 && IsSweepUrgent))
             Close();
     }

@@ -32,14 +32,10 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
         limits.CheckSet(request, out _).ThrowIfRefused();
         var hasByteRates = limits.All.Any(static limit => limit.BytesPerSecond > 0);
         if (request.BytesPerSecond > 0 && !hasByteRates)
-            (
-                await CheckMembersAsync(ByteRateSupportMethod, "limits of bytes per second", call.CancellationToken)
-                    .ConfigureAwait(false)
-            ).ThrowIfRefused();
+            await RequireSupportAsync(ByteRateSupportMethod, "limits of bytes per second", call.CancellationToken)
+                .ConfigureAwait(false);
         else if (limits.IsEmpty)
-            (
-                await CheckMembersAsync(SupportMethod, "limits", call.CancellationToken).ConfigureAwait(false)
-            ).ThrowIfRefused();
+            await RequireSupportAsync(SupportMethod, "limits", call.CancellationToken).ConfigureAwait(false);
         var kind =
             request.BytesPerSecond > 0 || (request.HasBytesPerSecond && hasByteRates)
                 ? CommandKind.LimitSetWithByteRate
@@ -78,14 +74,15 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
         return node.Limits;
     }
 
-    private async Task<EtcdError?> CheckMembersAsync(string method, string feature, CancellationToken cancellationToken)
+    private async Task RequireSupportAsync(string method, string feature, CancellationToken cancellationToken)
     {
         var status = node.Status;
         // Every release with read replicas has both kinds of limits, so one that is away holds nothing up.
         var asked = status
             .Members.Where(member => member.Id != status.Self && !member.IsReadReplica)
             .Select(member => CheckMemberAsync(member, method, feature, cancellationToken));
-        return Array.Find(await Task.WhenAll(asked).ConfigureAwait(false), static error => error is not null);
+        var errors = await Task.WhenAll(asked).ConfigureAwait(false);
+        Array.Find(errors, static error => error is not null).ThrowIfRefused();
     }
 
     private async Task<EtcdError?> CheckMemberAsync(

@@ -65,13 +65,13 @@ internal sealed class DowngradeCalls(IKvNode node, NodeCalls calls, ResponseHead
     /// <summary>
     /// Proposes the change, then waits until the member's status shows it, so that the caller's next request sees it.
     /// </summary>
-    private async ValueTask<EtcdError?> ProposeAsync(GrpcCall call, Downgrade downgrade) =>
-        (
-            await calls
-                .ProposeWithoutUserAsync(call, CommandKind.Downgrade, downgrade.ToByteArray())
-                .ConfigureAwait(false)
-        ).Error
-        ?? (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).Error;
+    private async ValueTask<EtcdError?> ProposeAsync(GrpcCall call, Downgrade downgrade)
+    {
+        var reply = await calls
+            .ProposeWithoutUserAsync(call, CommandKind.Downgrade, downgrade.ToByteArray())
+            .ConfigureAwait(false);
+        return reply.Error ?? (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).Error;
+    }
 
     /// <summary>Reads major.minor or a semantic version. Only the first two numbers count.</summary>
     private static bool TryReadVersion(string text, out (uint Major, uint Minor) version)

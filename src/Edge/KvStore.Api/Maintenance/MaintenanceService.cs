@@ -82,11 +82,10 @@ internal sealed class MaintenanceService(
         var isRaised = node.Applied.Alarms.Contains(
             new Alarm((AlarmKind)request.Alarm, new MemberId(request.MemberID))
         );
-        (
-            refused
-            ?? RequestValidator.CheckAlarmAction((int)request.Action)
-            ?? (isRaised ? null : RequestValidator.CheckAlarmKind((int)request.Alarm))
-        ).ThrowIfRefused();
+        refused.ThrowIfRefused();
+        RequestValidator.CheckAlarmAction((int)request.Action).ThrowIfRefused();
+        if (!isRaised)
+            RequestValidator.CheckAlarmKind((int)request.Alarm).ThrowIfRefused();
         var reply = (
             await calls.ProposeAsync(call, CommandKind.Alarm, request.ToByteArray()).ConfigureAwait(false)
         ).OrThrow();
@@ -142,11 +141,8 @@ internal sealed class MaintenanceService(
         (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
         if (!node.Status.IsLeader)
             throw EtcdErrors.NotLeader.ToException();
-        (
-            await calls
-                .AskAsync(call, new NodeRequest.TransferLeadership(new MemberId(request.TargetID)))
-                .ConfigureAwait(false)
-        ).OrThrow();
+        var transfer = new NodeRequest.TransferLeadership(new MemberId(request.TargetID));
+        (await calls.AskAsync(call, transfer).ConfigureAwait(false)).OrThrow();
         return new MoveLeaderResponse();
     }
 

@@ -58,12 +58,8 @@ internal ref struct CallUses(
 
         // Otherwise a loop of failing compare-and-swaps would have no prefix.
         var compares = txn.Compares;
-        if (
-            nesting == 0
-            && !_hasAdded
-            && compares.MoveNext()
-            && CompareFields.TryRead(compares.Current, out var compare)
-        )
+        var isUncounted = nesting == 0 && !_hasAdded;
+        if (isUncounted && compares.MoveNext() && CompareFields.TryRead(compares.Current, out var compare))
             AddRead(compare.Key);
     }
 

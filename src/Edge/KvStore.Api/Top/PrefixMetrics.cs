@@ -40,9 +40,12 @@ public sealed class PrefixMetrics(IKvNode node, TopOptions options)
     {
         var label = new StringBuilder();
         foreach (var each in name)
-            _ = (char)each is >= ' ' and <= '~' and not '%'
-                ? label.Append((char)each)
-                : label.Append(CultureInfo.InvariantCulture, $"%{each:X2}");
+        {
+            if ((char)each is >= ' ' and <= '~' and not '%')
+                label.Append((char)each);
+            else
+                label.Append(CultureInfo.InvariantCulture, $"%{each:X2}");
+        }
         return label.ToString();
     }
 }

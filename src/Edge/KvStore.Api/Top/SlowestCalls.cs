@@ -24,7 +24,8 @@ internal sealed class SlowestCalls(TimeProvider time)
         {
             if (ended >= _currentEnd)
             {
-                _seconds.Enqueue(_current = []);
+                _current = [];
+                _seconds.Enqueue(_current);
                 if (_seconds.Count > TopOptions.WindowSecondsMax + 1)
                     _seconds.Dequeue();
                 Volatile.Write(ref _tookMin, 0);

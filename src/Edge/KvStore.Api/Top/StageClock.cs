@@ -52,13 +52,9 @@ public sealed class StageClock(TimeProvider time)
         var batch = Volatile.Read(ref _batchBegan);
         // Everything before a command is its preparation. A login first reads, and then checks the password for a long
         // time.
-        return new CallTimestamps(
-            isCommand || earlier.Asked == 0 ? asked : earlier.Asked,
-            !isCommand ? 0
-                : batch == 0 ? now
-                : batch,
-            now
-        );
+        var firstAsked = isCommand || earlier.Asked == 0 ? asked : earlier.Asked;
+        var applying = batch == 0 ? now : batch;
+        return new CallTimestamps(firstAsked, isCommand ? applying : 0, now);
     }
 
     internal SlowCall Divide(long arrived, CallTimestamps timestamps, long ended)

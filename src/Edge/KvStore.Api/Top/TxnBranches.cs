@@ -25,12 +25,8 @@ internal static class TxnBranches
         {
             if (field == TxnResponse.SucceededFieldNumber && number != 0)
                 own = 0;
-            else if (
-                field == TxnResponse.ResponsesFieldNumber
-                && next != 0
-                && OpFields.TryRead(bytes, out var op)
-                && op.Kind == OpKind.Txn
-            )
+            var mayNest = field == TxnResponse.ResponsesFieldNumber && next != 0;
+            if (mayNest && OpFields.TryRead(bytes, out var op) && op.Kind == OpKind.Txn)
                 nested |= Failed(op.Request, ref next);
         }
 

@@ -73,7 +73,8 @@ internal sealed class UseBuffer
     {
         lock (_lock)
         {
-            var earliest = from = Math.Max(from, _completeFrom);
+            from = Math.Max(from, _completeFrom);
+            var earliest = from;
             List<ReadOnlyMemory<byte>> blocks =
             [
                 .. _full
@@ -99,11 +100,15 @@ internal sealed class UseBuffer
             if (stripe.Open is { } filled)
                 _full.Enqueue(filled);
             if (!_full.TryPeek(out var oldest) || (_full.Count <= _blocksMax && now - oldest.Newest <= _ageMax))
-                return stripe.Open = new Block();
+            {
+                stripe.Open = new Block();
+                return stripe.Open;
+            }
             _full.Dequeue();
             _completeFrom = Math.Max(_completeFrom, oldest.Newest + 1);
             oldest.Length = 0;
-            return stripe.Open = _readers == 0 ? oldest : new Block();
+            stripe.Open = _readers == 0 ? oldest : new Block();
+            return stripe.Open;
         }
     }
 

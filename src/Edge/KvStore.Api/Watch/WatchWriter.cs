@@ -61,7 +61,9 @@ internal sealed class WatchWriter(
             await call.FlushAsync().ConfigureAwait(false);
             // The lane stops counting these events, so an idle stream must not keep them. The next header may also have
             // another term.
-            (_content, _answer.Body, _answer.Rest) = (null, default, default);
+            _content = null;
+            _answer.Body = default;
+            _answer.Rest = default;
             if (!queue.TryKeepCredit(sent.Credit))
                 await lane.PostAsync(WatchMessage.Credit(stream, sent.Credit), cancellationToken).ConfigureAwait(false);
         }
@@ -91,12 +93,10 @@ internal sealed class WatchWriter(
         {
             if (content.HeaderRevision != _content?.HeaderRevision)
                 _headerBytes = headers.Write(_header, content.HeaderRevision);
-            (_content, _answer.Body, _answer.Rest, _answer.RestBytes) = (
-                content,
-                content.Head,
-                content.Events,
-                content.EventsBytes
-            );
+            _content = content;
+            _answer.Body = content.Head;
+            _answer.Rest = content.Events;
+            _answer.RestBytes = content.EventsBytes;
         }
 
         _answer.Head = _header.AsMemory(0, _headerBytes + frame.WriteId(_header.AsSpan(_headerBytes)));
