@@ -5,12 +5,11 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Api;
 
 /// <summary>
-/// Redirects a request whose path has empty or dotted parts to the clean path, as Go's router does. Kestrel cleans the
-/// path itself, so the original one is read from the request line.
+/// Redirects a path with empty, "." or ".." segments to the clean path, as Go's router does. Kestrel cleans paths
+/// itself, so the original is read from the request line.
 /// </summary>
 internal static class CleanPaths
 {
-    /// <summary>True if the client was redirected.</summary>
     public static bool TryRedirect(HttpContext http)
     {
         var target = http.Features.Get<IHttpRequestFeature>()?.RawTarget ?? "";
@@ -29,7 +28,7 @@ internal static class CleanPaths
         return true;
     }
 
-    /// <summary>Writes Go's page for clients that do not follow the redirect.</summary>
+    /// <summary>Writes the HTML body that Go sends with a redirect.</summary>
     public static Task ExplainAsync(HttpContext http) =>
         HttpMethods.IsGet(http.Request.Method)
             ? http.Response.WriteAsync(

@@ -20,12 +20,10 @@ public sealed class EtcdServices : IDisposable
     private readonly QuotaGuard _quota;
     private readonly PasswordHasher _passwords;
 
-    /// <param name="node">The node. It sends its replies to <paramref name="calls"/>.</param>
-    /// <param name="calls">The table of waiting calls, the one that the node was started with.</param>
-    /// <param name="ids">Request IDs for this run of the process.</param>
-    /// <param name="peers">Calls to the leader.</param>
-    /// <param name="options">Limits and names.</param>
-    /// <param name="security">How callers are authenticated. The server owns the objects in it.</param>
+    /// <summary>
+    /// The node must have been started with <paramref name="calls"/>, which gets its replies. The server owns the
+    /// objects in <paramref name="security"/>.
+    /// </summary>
     public EtcdServices(
         IKvNode node,
         PendingCalls calls,
@@ -131,7 +129,6 @@ public sealed class EtcdServices : IDisposable
 
     public NodeCalls Calls { get; }
 
-    /// <summary>Answers the calls of other members, which the peer transport passes on.</summary>
     public PeerCalls PeerCalls { get; }
 
     public MemberComparison Comparison { get; }
@@ -152,7 +149,6 @@ public sealed class EtcdServices : IDisposable
 
     public MemberMetrics Metrics { get; }
 
-    /// <summary>For <see cref="GrpcMiddlewareOptions.Admit"/>.</summary>
     public GrpcStatus Admit(GrpcCall call) => _rules.Admit(call);
 
     /// <summary>For <see cref="GrpcMiddlewareOptions.OnFinished"/>: records the call for the Top service.</summary>

@@ -7,12 +7,9 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Answers HTTP requests as etcd does: the JSON gateway, /health, /livez, /readyz, /version, /metrics and /debug/vars.
+/// <paramref name="variables"/> is null without /debug/vars, and <paramref name="gateway"/> with
+/// --enable-grpc-gateway=false. <paramref name="answers"/> limits the memory of unread responses.
 /// </summary>
-/// <param name="services">Answers the checks and /version.</param>
-/// <param name="metrics">Writes the page of /metrics.</param>
-/// <param name="variables">Writes the page of /debug/vars. Null: there is no such page.</param>
-/// <param name="gateway">Null with --enable-grpc-gateway=false.</param>
-/// <param name="answers">The memory limit for answers that clients have not read yet.</param>
 public sealed class HttpEndpoints(
     EtcdServices services,
     Func<Task<string>> metrics,
@@ -23,7 +20,7 @@ public sealed class HttpEndpoints(
 {
     private const string PlainText = "text/plain; charset=utf-8";
 
-    /// <summary>The paths of all checks and of each single one.</summary>
+    /// <summary>The paths of /livez, /readyz and their individual checks.</summary>
     private static readonly HashSet<string> _checkPaths =
     [
         "/livez",
@@ -107,7 +104,7 @@ public sealed class HttpEndpoints(
 
     private static bool IsMetrics(string? path) => path == "/metrics";
 
-    /// <summary>As in Prometheus' library, the weight in the header is ignored.</summary>
+    /// <summary>Ignores the q-value in Accept-Encoding, as Prometheus' library does.</summary>
     private static bool TakesGzip(HttpRequest request) =>
         request
             .Headers.AcceptEncoding.SelectMany(static value => (value ?? "").Split(',', StringSplitOptions.TrimEntries))
@@ -127,7 +124,7 @@ public sealed class HttpEndpoints(
     {
         http.Response.StatusCode = answer.StatusCode;
         http.Response.ContentType = answer.ContentType;
-        // etcd sends this header with errors and with the checks.
+        // etcd sends this header with errors, /livez and /readyz.
         if (answer.StatusCode != StatusCodes.Status200OK || _checkPaths.Contains(http.Request.Path.Value ?? ""))
             http.Response.Headers.XContentTypeOptions = "nosniff";
         var body = Encoding.UTF8.GetBytes(answer.Body);

@@ -2,27 +2,23 @@ using KvStore.Node;
 
 namespace KvStore.Api;
 
-/// <summary>
-/// The parts of a member's memory budget that the services keep to, in bytes. By default there is no limit.
-/// </summary>
+/// <summary>The services' shares of the member's memory budget, in bytes. Unlimited by default.</summary>
 public sealed record MemoryOptions
 {
     private const long NoLimit = long.MaxValue / 4;
 
-    /// <summary>The index of keys with all versions, and the leases. Above it, the NOSPACE alarm is raised.</summary>
+    /// <summary>Limit for the key index with all versions, plus the leases. Above it, NOSPACE is raised.</summary>
     public long KeyBytesMax { get; init; } = NoLimit;
 
     /// <summary>
-    /// The keys, together with what the end of the largest lease needs. Above it, the NOSPACE alarm is raised.
+    /// Limit for the keys plus the memory needed to revoke the largest lease. Above it, NOSPACE is raised.
     /// </summary>
     public long DeletionBytesMax { get; init; } = NoLimit;
 
-    /// <summary>
-    /// The keys, together with what the deletion of all of them would need. Above it, the NOSPACE alarm is raised.
-    /// </summary>
+    /// <summary>Limit for the keys plus the memory needed to delete them all. Above it, NOSPACE is raised.</summary>
     public long WholeDeletionBytesMax { get; init; } = NoLimit;
 
-    /// <summary>Larger transactions and deletions are refused.</summary>
+    /// <summary>Memory limits above which a transaction or deletion is refused.</summary>
     public EntryLimits Entries { get; init; } = new();
 
     /// <summary>
@@ -31,15 +27,13 @@ public sealed record MemoryOptions
     public int PieceBytes { get; init; } = 256 << 10;
 
     /// <summary>
-    /// The largest response to a read that is built in memory: one that is sorted, a transaction's, or JSON.
+    /// Limit for read responses that are built whole in memory: sorted ranges, transactions and JSON.
     /// </summary>
     public int BuiltResponseBytesMax { get; init; } = int.MaxValue;
 
     /// <summary>The largest target size for the chunks of a RangeStream.</summary>
     public int ChunkBytesMax { get; init; } = int.MaxValue;
 
-    /// <summary>
-    /// The number of snapshots that are sent to clients at once. The node must allow as many copies of its store.
-    /// </summary>
+    /// <summary>How many snapshots may be sent to clients at once. The node must allow as many store copies.</summary>
     public int SnapshotsMax { get; init; } = NodeOptions.StoreCopiesDefault;
 }

@@ -14,7 +14,6 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
     private const string LeaderHeader = "hasleader";
     private const string ClientVersionHeader = "client-api-version";
 
-    /// <summary>For <see cref="GrpcMiddlewareOptions.Admit"/>.</summary>
     public GrpcStatus Admit(GrpcCall call)
     {
         var status = node.Status;
@@ -32,9 +31,9 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
     internal static bool WantsLeader(GrpcCall call) => call.Header(LeaderHeader) == "true";
 
     /// <summary>
-    /// C15: a member whose data may be wrong does not show it. The KV service checks this itself, after it has waited
-    /// for the leader. While no member is named, each gives its snapshot, because the operator needs them to find the
-    /// right data.
+    /// A member whose data may be corrupt must not serve it (C15). The KV service checks this itself, after waiting for
+    /// the leader. Snapshots are refused only if the alarm names this member, because the operator needs them to find
+    /// the right data.
     /// </summary>
     private bool IsRefusedAsCorrupt(RpcMethod method, MemberId self) =>
         node.Applied is { Alarms.Count: > 0 } applied

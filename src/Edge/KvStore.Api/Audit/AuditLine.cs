@@ -19,16 +19,16 @@ namespace KvStore.Api;
 )]
 internal sealed class AuditLine
 {
-    /// <summary>A key may have megabytes. Those of Kubernetes stay below this length.</summary>
+    /// <summary>Longer keys and texts are truncated. A key may have megabytes, but those of Kubernetes fit.</summary>
     public const int TextBytesMax = 1024;
 
-    /// <summary>Twice the default of --max-txn-ops.</summary>
+    /// <summary>Items per list: twice the default of --max-txn-ops.</summary>
     public const int ListItemsMax = 256;
 
-    /// <summary>A list ends with the item that exceeds this size.</summary>
+    /// <summary>A list ends after the item that takes it above this size.</summary>
     public const int ListBytesMax = 64 * 1024;
 
-    /// <summary>A thread keeps its builder up to this size.</summary>
+    /// <summary>A thread reuses its builder unless the buffer has grown beyond this size.</summary>
     private const int KeptBytesMax = 4 * ListBytesMax;
 
     [ThreadStatic]
@@ -62,8 +62,8 @@ internal sealed class AuditLine
     }
 
     /// <summary>
-    /// Lists all comparisons and operations, for a request that had an effect or may have one. Anybody can cause a
-    /// refusal, so its line stays short.
+    /// Lifts the list limits for comparisons and operations if the request had or may have an effect. Lines of refusals
+    /// stay short, because anybody can cause them.
     /// </summary>
     public AuditLine CompleteIf(bool hasEffect)
     {
@@ -71,7 +71,7 @@ internal sealed class AuditLine
         return this;
     }
 
-    /// <summary>Always with seven decimals, so that times can be sorted as text.</summary>
+    /// <summary>Writes a time with seven decimals, so that times sort as text.</summary>
     public AuditLine Time(string name, DateTimeOffset time)
     {
         Span<byte> text = stackalloc byte[32];
@@ -80,7 +80,7 @@ internal sealed class AuditLine
         return this;
     }
 
-    /// <summary>Leaves out an empty text.</summary>
+    /// <summary>Omits the field if the text is empty.</summary>
     public AuditLine Text(string name, string? text)
     {
         const int bytesOfCharacterMax = 3;
@@ -92,14 +92,14 @@ internal sealed class AuditLine
     }
 
     /// <summary>
-    /// Writes UTF-8 as NAME and other bytes as NAME_base64. If they are cut, NAME_length has their full length.
+    /// Writes valid UTF-8 as field NAME, and other bytes as NAME_base64. If truncated, NAME_length has the full length.
     /// </summary>
     public AuditLine Bytes(string name, ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty)
             return this;
         var shown = bytes[..Math.Min(bytes.Length, TextBytesMax)];
-        // A cut inside a character would make a text look binary.
+        // Drop a partial last character, which would make truncated text look binary.
         if (
             shown.Length < bytes.Length
             && Rune.DecodeLastFromUtf8(shown, out _, out var partial) == OperationStatus.NeedMoreData
@@ -122,11 +122,11 @@ internal sealed class AuditLine
 
     public AuditLine NumberUnlessZero(string name, long number) => number == 0 ? this : Number(name, number);
 
-    /// <summary>In hexadecimal, because many readers of JSON round numbers of 64 bits. Leaves out zero.</summary>
+    /// <summary>Writes a nonzero ID in hexadecimal, because many JSON readers round 64-bit numbers.</summary>
     public AuditLine Id(string name, ulong id) =>
         id == 0 ? this : Text(name, id.ToString("x", CultureInfo.InvariantCulture));
 
-    /// <summary>With 16 digits, as kvctl shows leases.</summary>
+    /// <summary>Writes a lease ID with 16 hex digits, as kvctl does.</summary>
     public AuditLine Lease(long lease) =>
         lease == 0 ? this : Text("lease", lease.ToString("x16", CultureInfo.InvariantCulture));
 
@@ -136,7 +136,6 @@ internal sealed class AuditLine
         return this;
     }
 
-    /// <summary>Leaves out false.</summary>
     public AuditLine Flag(string name, bool isSet) => isSet ? Bool(name, value: true) : this;
 
     /// <summary>Begins a list of objects. Lists cannot be nested, and an empty one is left out.</summary>
@@ -154,7 +153,8 @@ internal sealed class AuditLine
     public bool TryBeginItem() => TryBeginItem(HasRoom(share: 1));
 
     /// <summary>
-    /// As <see cref="TryBeginItem()"/>, for a part of a transaction. Reads leave half of a limited list to the writes.
+    /// Like <see cref="TryBeginItem()"/>, for a part of a transaction. Reads may fill only half of a limited list, to
+    /// leave room for writes.
     /// </summary>
     public bool TryBeginStep(bool isWrite) => TryBeginItem(_isComplete || HasRoom(share: isWrite ? 1 : 2));
 

@@ -1,6 +1,5 @@
 namespace KvStore.Api;
 
-/// <summary>The choices and limits of the audit trail.</summary>
 public sealed record AuditOptions
 {
     /// <summary>The member's name, so that the lines of several members can be merged.</summary>
@@ -9,7 +8,8 @@ public sealed record AuditOptions
     public required AuditPolicy Policy { get; init; }
 
     /// <summary>
-    /// True: audited calls are refused while the file fails or is behind. False: they go on, and lines may be dropped.
+    /// If true, audited calls are refused while the audit file fails or lags. If false, they proceed, and lines may be
+    /// dropped.
     /// </summary>
     public required bool RefusesCalls { get; init; }
 
@@ -21,30 +21,30 @@ public sealed record AuditOptions
     public int QueueBytesMax { get; init; } = 32 * 1024 * 1024;
 
     /// <summary>
-    /// The file is behind from this size on. The rest of the queue is for logins, calls that have begun, and expiring
-    /// leases.
+    /// From this queue size on, the file counts as lagging. The remaining space is for logins, calls in flight, and
+    /// lease expiries.
     /// </summary>
     public int BehindBytes => QueueBytesMax / 8;
 
     /// <summary>
-    /// Logins pass up to this size. Anybody can try to log in, so they must not take the room for changes.
+    /// Logins are admitted up to this queue size. Anybody can try one, so they must leave room for the lines of writes.
     /// </summary>
     public int LoginBytes => QueueBytesMax / 2;
 
     /// <summary>
-    /// The file is also behind while one write or sync takes longer than this: about the time limit of a request.
+    /// The file counts as lagging while one write or sync takes longer than this, which is about the request timeout.
     /// </summary>
     public TimeSpan StallTime { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The pause after a failed write.</summary>
+    /// <summary>Backoff after a failed write.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
     /// <summary>How long a stopping member waits for a file that hangs. The whole stop may take 9 s.</summary>
     public TimeSpan StopTime { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Callers that are remembered after they gave up on a command. A guess: several times the calls that wait on a
-    /// busy member.
+    /// How many abandoned proposals are remembered, to attribute them if they are applied later. A guess: several times
+    /// the calls pending on a busy member.
     /// </summary>
     public int AbandonedCallsMax { get; init; } = 16_384;
 }
@@ -56,8 +56,7 @@ public sealed record AuditOptions
 public interface IAuditFile
 {
     /// <summary>
-    /// Appends whole lines. If it fails, the next call begins with the same lines, and none of them may be stored
-    /// twice.
+    /// Appends whole lines. After a failure, the next call starts with the same lines, which must not be stored twice.
     /// </summary>
     void Append(ReadOnlySpan<byte> lines);
 

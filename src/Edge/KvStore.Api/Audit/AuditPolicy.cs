@@ -12,7 +12,8 @@ public sealed class AuditPolicy(IEnumerable<byte[]> prefixes)
     public static AuditPolicy NoReads { get; } = new([]);
 
     /// <summary>
-    /// As in requests, an empty <paramref name="end"/> means one key, and one zero byte means all later keys.
+    /// True if the range may contain an audited key. An empty <paramref name="end"/> means one key, and one zero byte
+    /// means all later keys.
     /// </summary>
     public bool Covers(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {
@@ -33,8 +34,8 @@ public sealed class AuditPolicy(IEnumerable<byte[]> prefixes)
         RangeFields.TryRead(request, out var range) && Covers(range.Key, range.End);
 
     /// <summary>
-    /// True if any branch writes or reads a chosen key. A comparison is a read, because its result tells about the
-    /// value.
+    /// True if any branch writes, or reads an audited key. A comparison counts as a read, because its result reveals
+    /// something about the value.
     /// </summary>
     internal bool CoversTxn(ReadOnlySpan<byte> request, int depth)
     {

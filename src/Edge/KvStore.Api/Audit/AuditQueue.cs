@@ -3,18 +3,17 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// The lines that wait for the audit file, and the thread that writes them in order. Any thread adds lines, and never
-/// waits for the file. A failed write is repeated. If the queue is full, lines are dropped, and a "gap" line takes
-/// their place.
+/// Queues audit lines, and writes them in order on its own thread. Adding a line is thread-safe and never waits for the
+/// file. A failed write is retried. If the queue is full, lines are dropped and a "gap" line records that.
 /// </summary>
 public sealed class AuditQueue : IDisposable
 {
     private const int BatchBytes = 64 * 1024;
 
-    /// <summary>The thread collects lines for this time after a write. Otherwise each call would wake it.</summary>
+    /// <summary>The writer sleeps this long after a write, to batch lines. Otherwise each call would wake it.</summary>
     private static readonly TimeSpan _batchDelay = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>More syncs would slow down the write-ahead log if it is on the same disk.</summary>
+    /// <summary>More frequent syncs would slow down a write-ahead log on the same disk.</summary>
     private static readonly TimeSpan _syncInterval = TimeSpan.FromSeconds(1);
 
     private readonly AuditOptions _options;
@@ -79,7 +78,7 @@ public sealed class AuditQueue : IDisposable
 
     /// <summary>False if an audited call must be refused. It then counts in the next "gap" line.</summary>
     /// <param name="isLogin">
-    /// Logins pass for longer, because a client without a valid token cannot renew its leases.
+    /// Logins are admitted for longer, because a client needs a token to renew its leases.
     /// </param>
     internal bool TryAdmit(bool isLogin = false)
     {
@@ -99,8 +98,8 @@ public sealed class AuditQueue : IDisposable
     {
         lock (_lock)
         {
-            // The line of a very large transaction may exceed the queue by itself. It is not dropped while the file
-            // keeps up.
+            // Drop the line only if the file also lags, because a huge transaction's line may exceed the queue by
+            // itself.
             if (
                 _counts.QueuedBytes + line.Length > _options.QueueBytesMax
                 && _counts.QueuedBytes >= _options.BehindBytes
@@ -197,7 +196,7 @@ public sealed class AuditQueue : IDisposable
         }
         catch (IOException)
         {
-            // The file logs the cause.
+            // The IAuditFile logs the cause.
             return false;
         }
     }

@@ -9,9 +9,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Decides when a call gets its line in the audit trail (ADR 0035). A command gets it when this member applies it, so
-/// changes are in the order of the log, even if their caller has left. A read gets it before its data is sent. Any
-/// other call gets it when it ends. Any thread.
+/// Decides when a call's audit line is written (ADR 0035). For a command: when this member applies it, so changes are
+/// in log order even if their caller has left. For a read: before its data is sent. For any other call: when it ends.
+/// Thread-safe.
 /// </summary>
 public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
 {
@@ -19,7 +19,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
     private readonly Dictionary<RequestId, AuditedCall> _proposed = [];
 
     /// <summary>
-    /// Proposals for which no call waits, oldest first. Raft may have lost them, so they must be forgotten some time.
+    /// Proposals for which no call waits, oldest first. Raft may have lost them, so the oldest are eventually evicted.
     /// </summary>
     private readonly Queue<RequestId> _abandoned = new();
 
@@ -28,7 +28,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
 
     internal bool RefusesCalls => queue.RefusesCalls;
 
-    /// <summary>The options of a middleware whose calls this trail records.</summary>
+    /// <summary>Adds the audit hooks to a middleware's options.</summary>
     public GrpcMiddlewareOptions Observe(GrpcMiddlewareOptions middleware) =>
         middleware with
         {
@@ -36,7 +36,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
             OnFinished = middleware.OnFinished + OnFinished,
         };
 
-    /// <summary>For <see cref="NodePlatform.OnApplied"/>.</summary>
+    /// <summary>Writes the audit line of an applied entry; for <see cref="NodePlatform.OnApplied"/>.</summary>
     public void OnApplied(AppliedEntry applied)
     {
         var reply = applied.Reply;
@@ -51,14 +51,12 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         queue.Add(End(line.Id("resolves", call.IsPending ? reply.Request.Value : 0), reply.Error.ToStatus()));
     }
 
-    /// <summary>
-    /// Call this before a command goes to the node. Without a call, the member proposes it by itself.
-    /// </summary>
+    /// <summary>Call this before a command goes to the node. A null call means the member's own proposal.</summary>
     internal void OnProposing(GrpcCall? call, RequestId request, CommandKind kind)
     {
         if (call is not null)
         {
-            // A login may need several commands or none. It gets one line at its end.
+            // A login may need several commands or none, so its one line is written when its call ends.
             if (kind != CommandKind.Authenticate)
                 OnProposing(call, request);
             return;
@@ -83,7 +81,8 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
     }
 
     /// <summary>
-    /// Call this before data is sent. The end of the call would be too late, because a client can delay it for ever.
+    /// Writes a read's audit line. Call this before sending data, because a client can delay the end of the call
+    /// forever.
     /// </summary>
     internal void OnRead(GrpcCall call, Revision revision)
     {
@@ -150,7 +149,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
                 Abandon(audited.Proposal);
             else
                 _proposed.Remove(audited.Proposal);
-            // Under the lock, so that a pending line comes before the line that resolves it.
+            // Add the line under the lock, so that a "pending" line precedes the line that resolves it.
             queue.Add(line);
         }
     }
@@ -180,7 +179,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         }
     }
 
-    /// <summary>A change without a request is recorded by the leader that proposed it.</summary>
+    /// <summary>Describes a change that no client requested. Null except on the leader that proposed it.</summary>
     private static AuditedCall? OfLeader(in AppliedEntry applied)
     {
         var entry = applied.Entry;

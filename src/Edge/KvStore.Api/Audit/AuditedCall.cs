@@ -2,9 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Api;
 
-/// <summary>
-/// A call that needs a line in the audit trail. It has no part of the request, so it may outlive the call.
-/// </summary>
+/// <summary>A call that needs an audit line. It references no request bytes, so it may outlive the call.</summary>
 internal sealed class AuditedCall(string method)
 {
     public string Method => method;

@@ -9,7 +9,7 @@ namespace KvStore.Api;
 /// </summary>
 internal static class AuditedKeys
 {
-    /// <summary>A transaction is shown with both branches.</summary>
+    /// <summary>Adds the operation's keys and options; for a transaction, those of both branches.</summary>
     public static AuditLine Operation(this AuditLine line, OpKind kind, ReadOnlySpan<byte> request) =>
         kind switch
         {
@@ -44,7 +44,7 @@ internal static class AuditedKeys
         return line.EndList();
     }
 
-    /// <summary>Names the deleted keys, because neither a range nor a lease shows them.</summary>
+    /// <summary>Lists the deleted keys, which a range deletion or lease revocation does not name.</summary>
     public static AuditLine Changes(this AuditLine line, ReadOnlySpan<KeyEvent> changes)
     {
         line.NumberUnlessZero("changed", changes.Length).BeginList("deleted");

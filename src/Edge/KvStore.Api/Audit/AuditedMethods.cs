@@ -74,7 +74,7 @@ internal static class AuditedMethods
 
     public static IEnumerable<AuditedMethod> All => _byPath.Values;
 
-    /// <summary>A method without a row is always recorded: a line too many is better than a missing one.</summary>
+    /// <summary>A method without a row is always audited, because an extra line is better than a missing one.</summary>
     public static AuditedMethod Of(RpcMethod method) =>
         _byPath.GetValueOrDefault(method.Path) ?? new AuditedMethod(method.Path, Always);
 }
@@ -85,7 +85,7 @@ internal static class AuditedMethods
 /// <param name="Request">The type of its request, if <see cref="AuditedRequests"/> shows fields of it.</param>
 internal sealed record AuditedMethod(string Path, AuditRule Rule, MessageParser? Request = null)
 {
-    /// <summary>Without the package: "KV/Put".</summary>
+    /// <summary>The path without its package, such as "KV/Put".</summary>
     public string Name { get; } = Path[(Path.LastIndexOf('.') + 1)..];
 }
 
@@ -99,6 +99,6 @@ internal enum AuditRule
     WritingOrChosenTxn,
     ChangedAlarm,
 
-    /// <summary>The method works by calling other methods. Their lines name it in the field "via".</summary>
+    /// <summary>The method calls other methods, whose audit lines name it in the field "via".</summary>
     NestedCalls,
 }

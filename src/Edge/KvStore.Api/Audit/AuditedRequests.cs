@@ -36,7 +36,7 @@ internal static class AuditedRequests
         };
 
     /// <summary>
-    /// The request as it is in the log, where it has the ID that the server chose for a lease or a member.
+    /// Adds the request from the log entry, which includes the lease or member ID that the server chose.
     /// </summary>
     public static AuditLine Request(this AuditLine line, in AppliedEntry applied)
     {
@@ -52,7 +52,6 @@ internal static class AuditedRequests
             );
     }
 
-    /// <summary>Null for a malformed request.</summary>
     public static IMessage? Parse(MessageParser type, ReadOnlySpan<byte> request)
     {
         try
@@ -136,7 +135,7 @@ internal static class AuditedRequests
         return line.EndList();
     }
 
-    /// <summary>Leaves out the text before an '@', which may be a password.</summary>
+    /// <summary>Adds the URLs without the text before an '@', which may be a password.</summary>
     private static AuditLine Urls(this AuditLine line, IEnumerable<string> urls) =>
         line.Text("peer_urls", string.Join(',', urls.Select(static url => url[(url.LastIndexOf('@') + 1)..])));
 

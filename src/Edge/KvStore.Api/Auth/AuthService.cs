@@ -22,7 +22,10 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
 
     private readonly LogIn _logIn = new(node, calls, passwords, headers);
 
-    /// <summary>A user from etcd may have a name that is not UTF-8, which the generated parser refuses.</summary>
+    /// <summary>
+    /// Binds Authenticate with an encoded request, because a user imported from etcd may have a non-UTF-8 name, which
+    /// the generated parser rejects.
+    /// </summary>
     public ServerServiceDefinition BindLogIn() =>
         ServerServiceDefinition
             .CreateBuilder()
@@ -169,7 +172,7 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
         return new AuthRoleListResponse { Header = headers.Current(), Roles = { identity.Table.RoleNames } };
     }
 
-    /// <summary>Checks the caller first, because hashing costs as much as a hundred other calls.</summary>
+    /// <summary>Authorizes the caller before hashing, which costs as much as a hundred other calls.</summary>
     private async ValueTask<string> HashAsync(string password, ServerCallContext context)
     {
         passwords.Check(password).ThrowIfRefused();
@@ -182,7 +185,7 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
         return Convert.ToBase64String(System.Text.Encoding.ASCII.GetBytes(hash));
     }
 
-    /// <summary>Proposes the request with its secrets removed.</summary>
+    /// <summary>The request must no longer contain a plain password.</summary>
     private async Task<T> ProposeAsync<T>(
         CommandKind kind,
         IMessage request,

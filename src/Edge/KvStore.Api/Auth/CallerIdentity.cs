@@ -25,12 +25,11 @@ internal sealed class CallerIdentity(
     private const string AuthorizationHeader = "authorization";
     private const string BearerPrefix = "Bearer ";
 
-    // etcd's gateway sends a certificate of its own, which does not identify its caller (CVE-2018-16886).
+    // Marks calls from etcd's gateway, whose own certificate must not identify the caller (CVE-2018-16886).
     private const string GatewayHeader = "grpcgateway-accept";
 
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
 
-    /// <summary>The current auth state of this member.</summary>
     public AuthTable Table => node.Auth;
 
     public CallerSecurity Security => security;
@@ -61,7 +60,8 @@ internal sealed class CallerIdentity(
             return true;
         }
 
-        // Read before the token is looked up. Otherwise a token assigned in between would count as unknown.
+        // Read the applied index before looking up the token. Otherwise a token assigned in between would count as
+        // unknown.
         var applied = node.Status.AppliedIndex;
         if (security.Tokens.TryIdentify(token, table.Revision, out var caller))
         {
@@ -88,12 +88,12 @@ internal sealed class CallerIdentity(
     public async ValueTask<EtcdError?> CheckRootAsync(GrpcCall call) =>
         (await IdentifyAsync(call).ConfigureAwait(false)).CheckRoot();
 
-    /// <summary>Null if the caller is any user or authentication is off.</summary>
+    /// <summary>Null if the caller is an authenticated user or authentication is off.</summary>
     public async ValueTask<EtcdError?> CheckKnownAsync(GrpcCall call) =>
         (await IdentifyAsync(call).ConfigureAwait(false)).CheckKnown();
 
     /// <summary>
-    /// The user's name for a report, even if the call was refused before it was identified. Does not log invalid
+    /// The user's name for reports, even if the call was refused before identification. Does not log invalid
     /// credentials.
     /// </summary>
     public string? UserOf(GrpcCall call)

@@ -64,19 +64,20 @@ public enum AuthRefusalReason
     CertificateWithoutName,
 }
 
-/// <summary>The tokens of --auth-token. Any thread.</summary>
+/// <summary>The tokens of --auth-token. Thread-safe.</summary>
 public interface ICallerTokens
 {
-    /// <summary>True: a log entry assigns the token. False: the member that checked the password signs it.</summary>
+    /// <summary>
+    /// True if a log entry assigns each token; false if the member that checked the password signs it.
+    /// </summary>
     bool AreAssignedByTheLog { get; }
 
-    /// <summary>Number of stored tokens.</summary>
     int Count { get; }
 
-    /// <summary>Finds the user of a token. False if the token is unknown, expired or invalid.</summary>
-    /// <param name="token">The token as the caller sent it.</param>
-    /// <param name="current">The member's auth revision, used for a token that contains none.</param>
-    /// <param name="caller">The user.</param>
+    /// <summary>
+    /// Finds the user of a token. False if the token is unknown, expired or invalid. A token without an auth revision
+    /// gets <paramref name="current"/>, the member's own.
+    /// </summary>
     bool TryIdentify(string token, AuthRevision current, out Caller caller);
 
     /// <summary>

@@ -13,7 +13,7 @@ internal sealed class Ed25519 : AsymmetricAlgorithm
 {
     private const string Algorithm = "1.3.101.112";
 
-    /// <summary>The head of an octet string of 32 bytes in DER.</summary>
+    /// <summary>The DER tag and length of a 32-byte octet string.</summary>
     private static readonly byte[] _seedHead = [0x04, 0x20];
 
     private Ed25519PrivateKeyParameters? _private;

@@ -6,7 +6,7 @@ using KvStore.Grpc;
 namespace KvStore.Api;
 
 /// <summary>
-/// The key of signed tokens and its signing method: EdDSA, or RS, PS, ES and HS with 256, 384 or 512 bits. Any thread.
+/// The key of signed tokens and its signing method: EdDSA, or RS, PS, ES and HS with 256, 384 or 512 bits. Thread-safe.
 /// .NET's algorithm objects can be used by one thread at a time, so each use borrows one from a pool.
 /// </summary>
 public sealed class JwtKey : IDisposable
@@ -152,7 +152,7 @@ public sealed class JwtKey : IDisposable
     }
 
     /// <summary>
-    /// If a file contains only certificates, the key of the first one, as in etcd. Otherwise the text itself.
+    /// The key's PEM text. As in etcd, a file with only certificates yields the first certificate's key.
     /// </summary>
     private static string KeyText(byte[] pem)
     {

@@ -10,7 +10,7 @@ namespace KvStore.Api;
 /// Signed tokens (RFC 7519) with etcd's claims: username, revision, exp. No member stores them. The revision is the
 /// state of users and roles at the login: after a change, <see cref="KeyAccess"/> refuses access to keys. Requests that
 /// depend only on the user (leases, administration) use that user's current rights until the token expires. Like etcd,
-/// KvStore cannot revoke a signed token. Any thread.
+/// KvStore cannot revoke a signed token. Thread-safe.
 /// </summary>
 public sealed class JwtTokens : ICallerTokens, IDisposable
 {
@@ -49,7 +49,7 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
         try
         {
             using var head = JsonDocument.Parse(header);
-            // The server chooses the method. A method that only the token names must not be used.
+            // Accept only the configured signing method, whatever the token's header claims.
             if (!IsText(head.RootElement, "alg", out var method) || method != _method)
                 return false;
             if (!key.Verifies(Encoding.ASCII.GetBytes($"{parts[0]}.{parts[1]}"), signature))

@@ -18,12 +18,11 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
 {
     private const string TokenLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-    /// <summary>91 random bits, in etcd's format.</summary>
+    /// <summary>Letters in a token's random part: 91 bits, as in etcd.</summary>
     private const int TokenPrefixLength = 16;
 
     /// <summary>
-    /// Maximum number of characters of a user name in the log. A login needs no rights, and log lines wait in memory
-    /// for the disk.
+    /// Longer user names are truncated in log lines, because anyone can try to log in, and log lines queue in memory.
     /// </summary>
     private const int LoggedNameLengthMax = 128;
 
@@ -32,9 +31,9 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
     public async Task<AuthenticateResponse> AuthenticateAsync(GrpcCall call, AuthenticateRequest request)
     {
         (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
-        // A token is valid only for the users and roles at its login. If they change meanwhile, the login is repeated.
-        // The slow password check is repeated only if this user's password changed. Otherwise nobody could log in
-        // during changes of other users.
+        // A token is valid only for the auth revision of its login, so retry if users or roles change meanwhile. Repeat
+        // the slow password check only if this user's password changed; otherwise changes to other users would starve
+        // logins.
         var checkedHash = ReadOnlyMemory<byte>.Empty;
         while (true)
         {
@@ -60,8 +59,7 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
             return Refused(request.Name, AuthRefusalReason.UnknownUser, EtcdErrors.AuthFailed);
         if (user.HasNoPassword)
             return Refused(request.Name, AuthRefusalReason.UserWithoutPassword, EtcdErrors.PasswordForNoPasswordUser);
-        // Users that log in with a certificate may have an empty password. etcd accepts a login for them with the name
-        // alone.
+        // Refuse an empty password, which certificate users may have. etcd lets them log in with the name alone.
         if (request.Password.Length == 0)
             return Refused(request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed);
         var hash = Encoding.UTF8.GetString(user.PasswordHash.Span);

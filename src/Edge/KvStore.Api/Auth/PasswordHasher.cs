@@ -9,7 +9,9 @@ namespace KvStore.Api;
 /// </summary>
 internal sealed class PasswordHasher(CallerSecurity security, LoadRefusals refusals) : IDisposable
 {
-    /// <summary>bcrypt ignores further bytes. Go's bcrypt refuses longer passwords with this error.</summary>
+    /// <summary>
+    /// The longest password. bcrypt ignores further bytes, and Go's bcrypt refuses them with the same error.
+    /// </summary>
     private const int BytesMax = 72;
 
     private readonly SemaphoreSlim _permits = new(security.PasswordsAtOnceMax);

@@ -6,13 +6,11 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Authorizes reads by the auth state of the view that they read. The check comes before the view is opened, and counts
-/// only if the auth state is still current afterwards. So a user who lost a permission never sees data that was written
-/// later.
+/// Authorizes a read before its view is opened, and checks afterwards that the auth state is unchanged. So a user who
+/// lost a permission never sees data written later.
 /// </summary>
 internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
 {
-    /// <summary>While authentication is off, this only reads the auth state.</summary>
     public ValueTask<ReadAuthorization> AuthorizeAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
     {
         var table = identities.Table;
@@ -21,20 +19,19 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
             : new ValueTask<ReadAuthorization>(new ReadAuthorization(table, Error: null));
     }
 
-    /// <summary>
-    /// Whether the auth state of the authorization is still current, so that the data can be returned.
-    /// </summary>
+    /// <summary>True if users and roles have not changed since the authorization.</summary>
     public bool IsCurrent(in ReadAuthorization authorization) => node.IsCurrent(authorization.Table);
 
     /// <summary>
-    /// Whether users or roles changed during an authorized read. As in etcd, the caller must then repeat it. If
-    /// authentication was only now enabled, nothing had been authorized yet, so the result is false and the read is
-    /// authorized now.
+    /// True if users or roles changed during an authorized read; as in etcd, the client must retry. False if
+    /// authentication was only just enabled: the read is then authorized for the first time.
     /// </summary>
     public bool IsOutdated(in ReadAuthorization authorization) =>
         authorization.Table.IsEnabled && !IsCurrent(authorization);
 
-    /// <summary>For a read that returns several parts: null if the latest part may be returned, too.</summary>
+    /// <summary>
+    /// Checks the authorization again after a read, or after each part of one. Null if the data may be sent.
+    /// </summary>
     public async ValueTask<EtcdError?> RecheckAsync(
         GrpcCall call,
         ReadAuthorization authorization,
@@ -69,16 +66,14 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
         };
         if (refused is not null || identity.Caller.IsNone)
             return refused;
-        // The token was signed by a member that has newer users and roles, so this member cannot authorize the read
-        // yet.
+        // If the revisions differ, the token comes from a member with newer users and roles, so this member cannot
+        // authorize the read yet.
         return identity.Caller.Revision == identity.Table.Revision ? null : EtcdErrors.AuthOldRevision;
     }
 }
 
-/// <summary>The type of a read request.</summary>
 internal enum ReadKind
 {
-    /// <summary>A RangeRequest.</summary>
     Range,
 
     /// <summary>A TxnRequest that only reads.</summary>

@@ -17,11 +17,11 @@ namespace KvStore.Api;
 public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
 {
     /// <summary>
-    /// About 16 MiB. Each token needed a password check of 50 ms processor time, so normal use stays far below.
+    /// The most tokens kept: about 16 MiB. Each costs a 50 ms password check, so normal use stays far below.
     /// </summary>
     public const int CountMaxDefault = 65_536;
 
-    // A full table drops a sixteenth of its tokens at once, so that the search for the oldest runs seldom.
+    // A full table evicts 1/16 of its tokens at once, so that the search for the oldest is rare.
     private const int EvictedShare = 16;
 
     private static readonly TimeSpan _sweepInterval = TimeSpan.FromSeconds(1);
@@ -122,7 +122,7 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
     {
         public readonly string User = user;
 
-        /// <summary>A timestamp. Every call that uses the token updates it.</summary>
+        /// <summary>The timestamp of the token's last use.</summary>
         public long UsedAt;
     }
 }

@@ -7,7 +7,7 @@ namespace KvStore.Api;
 /// <summary>Reusable buffers for response bodies. A very large buffer returns its memory to the shared pool.</summary>
 internal sealed class ByteWriterPool
 {
-    /// <summary>About as many as calls are answered at the same moment.</summary>
+    /// <summary>The pool's size: about the number of calls that are answered at once.</summary>
     private const int KeptMax = 64;
 
     private readonly DefaultObjectPool<ByteWriter> _spare = new(new Policy(), KeptMax);

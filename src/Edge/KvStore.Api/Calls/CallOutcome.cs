@@ -14,7 +14,6 @@ internal static class CallOutcome
             throw error.ToException();
     }
 
-    /// <summary>Returns the reply, or ends the call with the reply's error.</summary>
     public static Reply OrThrow(this Reply reply)
     {
         reply.Error.ThrowIfRefused();
@@ -23,9 +22,7 @@ internal static class CallOutcome
 
     public static RpcException ToException(this EtcdError error) => new(error.ToPackageStatus());
 
-    /// <summary>
-    /// Ends the call with the error, without the cost of an exception. For errors that clients cause in large numbers.
-    /// </summary>
+    /// <summary>Ends the call with the error, without the cost of an exception. Use it for frequent errors.</summary>
     public static EncodedAnswer Refuse(this ServerCallContext context, EtcdError error)
     {
         context.Status = error.ToPackageStatus();

@@ -62,8 +62,8 @@ internal sealed class CallerServices(GrpcCall call)
         ChangeAsync(services => new Protocol.Etcd.Lease.LeaseClient(services).LeaseGrantAsync(request));
 
     /// <summary>
-    /// The answers of one watcher, without the confirmation that it was created. Ends when the watcher is cancelled;
-    /// the last answer says why.
+    /// Yields one watcher's responses, except the "created" confirmation. If the watcher is cancelled, the last
+    /// response says why.
     /// </summary>
     public async IAsyncEnumerable<WatchResponse> WatchAsync(WatchCreateRequest request)
     {
@@ -105,14 +105,15 @@ internal sealed class CallerServices(GrpcCall call)
 
     private async Task<TResponse> AskAsync<TResponse>(Func<CallInvoker, AsyncUnaryCall<TResponse>> ask)
     {
-        // Not cancelled with the caller: the result of a change is needed, because the change may have to be undone.
+        // Ignore the caller's cancellation: the result of a write is needed, because the write may have to be undone.
         var channel = LocalChannel.Open(call, CancellationToken.None);
         await using (channel.ConfigureAwait(false))
         {
             try
             {
                 var response = await ask(channel.Invoker).ConfigureAwait(false);
-                // A lease is also granted for a signed token that a change of users or roles has made invalid for keys.
+                // A lease grant does not prove the user: it also accepts a signed token that a change of users or roles
+                // has invalidated for keys.
                 if (response is not LeaseGrantResponse)
                     EtcdCall.Of(call).NestedUser ??= EtcdCall.Of(channel.Call!).User;
                 return response;
@@ -131,8 +132,9 @@ internal sealed class CallerServices(GrpcCall call)
         || status.Detail == EtcdErrors.InvalidAuthToken.Text;
 
     /// <summary>
-    /// etcd's lock and election use its client library, whose errors have a text but no code. So clients get "unknown"
-    /// with that text. A stopping server returns its real code, because the call may be repeated at another member.
+    /// Converts the error of a nested call as etcd does: its locks and elections use its client library, whose errors
+    /// have no code, so clients get Unknown with the text. A stopping server keeps the real code, so that clients can
+    /// retry at another member.
     /// </summary>
     private static RpcException Refusal(in Status status) =>
         new(

@@ -17,7 +17,8 @@ internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
     public string? NestedUser { get; set; }
 
     /// <summary>
-    /// For a transaction: the branches that ran, as in <see cref="TxnBranches.Failed(ReadOnlySpan{byte})"/>.
+    /// For a transaction: a bit mask of the branches that ran; see
+    /// <see cref="TxnBranches.Failed(ReadOnlySpan{byte})"/>.
     /// </summary>
     public uint FailedBranches { get; set; }
 

@@ -7,34 +7,37 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Compares the memory of keys, versions and leases with this member's budget. Members may have different budgets, so
-/// this decides only what enters the log, never how an entry is applied (ADR 0045). Any thread.
+/// Compares the memory of keys, versions and leases with this member's budget. Budgets may differ between members, so
+/// this decides only what enters the log, never how an entry is applied (ADR 0045). Thread-safe.
 /// </summary>
 public sealed class KeyMemory(IKvNode node, MemoryOptions options)
 {
     /// <summary>
-    /// What the deletion of a key holds until its batch is written, measured: its event, its new version, and two rows
-    /// each in the batch, in RocksDB's copy of the batch, and in the memory table.
+    /// Measured memory per deleted key until its batch is written: the event, the new version, and two rows each in the
+    /// batch, RocksDB's copy of it, and the memtable.
     /// </summary>
     private const int DeletedKeyBytes = 640;
 
     private const int CopiesOfDeletedKey = 7;
 
     /// <summary>
-    /// A lease holds 80 bytes and one copy for each key, so this many times its memory covers the two figures above.
+    /// Deleting a lease's keys needs at most this many times the lease's memory, which is 80 bytes and one copy per
+    /// key.
     /// </summary>
     private const int DeletionPerLeaseByte = 8;
 
-    /// <summary>However large the keys are, a deletion may have this part of its limit.</summary>
+    /// <summary>A deletion may always use 1/16 of its memory limit, however much the stored keys use.</summary>
     private const int SmallestDeletionShare = 16;
 
-    /// <summary>Freed space counts in part, because keys of another length cannot use it.</summary>
+    /// <summary>
+    /// Memory of keys and leases. Freed index space counts in part, because keys of another length cannot reuse it.
+    /// </summary>
     public long UsedBytes => UsedBy(node.Applied);
 
-    /// <summary>Includes all freed space.</summary>
+    /// <summary>Memory of keys and leases, including all freed index space.</summary>
     public long AllocatedBytes => node.Applied.Index.AllocatedBytes + node.Applied.LeaseBytes;
 
-    /// <summary>How much of its limit the keys use; above 1, they are too large.</summary>
+    /// <summary>The fraction of their memory limit that the keys use; above 1, they do not fit.</summary>
     public double Fill
     {
         get
@@ -45,8 +48,7 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
                 (double)used / options.KeyBytesMax,
                 (double)(used + WholeDeletionBytes(applied)) / options.WholeDeletionBytesMax
             );
-            // An expiry cannot be refused, so the largest lease must always be a deletion that this member would
-            // accept.
+            // A lease expiry cannot be refused, so there must always be memory to delete the keys of the largest lease.
             double lease = DeletionPerLeaseByte * applied.LargestLeaseBytes;
             var leaseWithKeys = (used + lease) / options.DeletionBytesMax;
             var leaseAlone = lease / (options.DeletionBytesMax / SmallestDeletionShare);
@@ -87,7 +89,7 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
         return WholeDeletionBytes(applied) > free;
     }
 
-    /// <summary>The count ends early above <paramref name="bytesMax"/>.</summary>
+    /// <summary>The memory that the deletion needs. Counting stops above <paramref name="bytesMax"/>.</summary>
     private static long BytesOf(MvccView view, in DeleteRangeFields delete, long bytesMax)
     {
         long bytes = 0;

@@ -9,13 +9,12 @@ using StatusCode = KvStore.Grpc.StatusCode;
 namespace KvStore.Api;
 
 /// <summary>
-/// Requests that only the leader can answer. If this member leads, it answers them itself; otherwise it forwards them
-/// to the leader. It keeps looking for a leader until the server's time limit. A request that waits for a leader goes
-/// to its successor as soon as that is known.
+/// Handles requests that only the leader can answer: locally if this member leads, otherwise by forwarding. It retries
+/// until the request timeout, and switches to a new leader as soon as one is known.
 /// </summary>
 internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges changes, ApiOptions options)
 {
-    /// <summary>Pause before the next attempt when no leader answers (etcd's value).</summary>
+    /// <summary>Backoff when no leader answers (etcd's value).</summary>
     private static readonly TimeSpan _retryInterval = TimeSpan.FromMilliseconds(50);
 
     /// <summary>False if there is no leader, or if it runs a release without this feature.</summary>
@@ -23,11 +22,7 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges 
         node.Status is { HasLeader: true } status
         && (status.IsLeader || (peers.FeaturesOf(status.Leader) & feature) != 0);
 
-    /// <param name="method">The name of the call between members.</param>
-    /// <param name="question">The request.</param>
-    /// <param name="encode">Encodes the request if it is sent to another member.</param>
-    /// <param name="answer">Answers the request if this member leads.</param>
-    /// <param name="cancellationToken">Ends the search for a leader.</param>
+    /// <summary>Gets the leader's answer, from <paramref name="answer"/> if this member leads.</summary>
     public async ValueTask<Reply> AskAsync<T>(
         string method,
         T question,
@@ -61,8 +56,7 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges 
     }
 
     /// <summary>
-    /// Answers a request that another member has forwarded. If this member is replaced meanwhile, the error is "leader
-    /// changed".
+    /// Answers a forwarded request. Fails with "leader changed" if another member becomes leader meanwhile.
     /// </summary>
     public ValueTask<Reply> AnswerAsync(Func<ValueTask<Reply>> answer)
     {
@@ -70,9 +64,7 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges 
         return status.IsLeader ? UnlessReplacedAsync(answer(), status) : answer();
     }
 
-    /// <summary>
-    /// Whether another attempt may find the leader. Any other error comes from the leader and is final.
-    /// </summary>
+    /// <summary>Whether a retry may find the leader. Any other error is the leader's final answer.</summary>
     private static bool IsAboutLeadership(EtcdError? error) =>
         error is not null
         && (
@@ -126,8 +118,8 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges 
         }
         catch (GrpcException refused)
         {
-            // The deadline is this member's, not the client's. Clients repeat a request after etcd's "request timed
-            // out".
+            // This member's deadline passed, not the client's. So return etcd's "request timed out", which clients
+            // retry.
             return new Reply
             {
                 Error = refused.Code == StatusCode.DeadlineExceeded ? EtcdErrors.Timeout : refused.Status.ToError(),

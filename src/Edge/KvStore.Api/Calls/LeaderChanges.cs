@@ -4,13 +4,12 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Ends the wait for a leader's answer as soon as this member knows a later leader. A leader that is frozen, or whose
-/// disk hangs, neither answers nor closes its connections. All waits share one timer, which rests while there are none.
-/// Any thread.
+/// Ends waits for a leader's answer as soon as a newer leader is known, because a frozen leader, or one whose disk
+/// hangs, neither answers nor disconnects. All waits share one timer, which runs only while calls wait. Thread-safe.
 /// </summary>
 internal sealed class LeaderChanges : IDisposable
 {
-    /// <summary>How often the status is read while calls wait. It is a small part of the shortest election.</summary>
+    /// <summary>How often the status is polled while calls wait: a fraction of the shortest election.</summary>
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly IKvNode _node;
@@ -32,13 +31,13 @@ internal sealed class LeaderChanges : IDisposable
         );
     }
 
-    /// <summary>True if a leader is known, and it is a later one than that of <paramref name="asked"/>.</summary>
+    /// <summary>True if a leader is known that is newer than the leader in <paramref name="asked"/>.</summary>
     public bool HasSuccessor(NodeStatus asked) =>
         _node.Status is { HasLeader: true } now && (now.Leader, now.Term) != (asked.Leader, asked.Term);
 
     /// <summary>
-    /// Waits for the answer of the leader of <paramref name="asked"/>. False if its successor is known first. The loss
-    /// of the leader alone does not end the wait: the answer may still come, and there is nobody else to ask.
+    /// Waits for the answer of the leader in <paramref name="asked"/>. False if a newer leader is known first. Merely
+    /// losing the leader does not end the wait: the answer may still come, and there is nobody else to ask.
     /// </summary>
     public async ValueTask<bool> WaitUnlessReplacedAsync(Task answer, NodeStatus asked)
     {
@@ -47,7 +46,7 @@ internal sealed class LeaderChanges : IDisposable
         {
             while (!answer.IsCompleted)
             {
-                // Taken before the status is read, so that no change is missed in between.
+                // Take the token before reading the status, so that no leader change is missed.
                 var changed = NextChange();
                 if (HasSuccessor(asked))
                     return false;
@@ -62,7 +61,7 @@ internal sealed class LeaderChanges : IDisposable
         }
     }
 
-    /// <summary>Calls may still wait, so the source of their token stays usable. It holds no handle.</summary>
+    /// <summary>Leaves the token source undisposed: calls may still wait on it, and it holds no handle.</summary>
     public void Dispose() => _timer.Dispose();
 
     private CancellationToken NextChange()

@@ -7,15 +7,15 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Passes requests from calls to the node and returns the replies. A caller's deadline ends only the waiting, not the
-/// request. So unless the answer is a definite refusal, the request may still take effect (R16).
+/// Passes requests to the node and returns its replies. A caller's deadline ends only the wait, so a request may still
+/// take effect unless it was definitely refused (R16).
 /// </summary>
 public sealed class NodeCalls
 {
-    // Request ID, and the tag and length of the operation.
+    // Bytes before a command's operation: the request ID, and the operation's tag and length.
     private const int CommandHeadBytesMax = 1 + Wire.VarintBytesMax + 2 + Wire.VarintBytesMax;
 
-    // Enough for a caller with a name of usual length. For a longer name the buffer grows.
+    // Buffer size for an encoded caller. The buffer grows for an unusually long name.
     private const int CallerBytes = 64;
 
     private readonly IKvNode _node;
@@ -48,10 +48,9 @@ public sealed class NodeCalls
         options.Audit?.Identity = Identity;
     }
 
-    /// <summary>Finds out who sent a call.</summary>
     internal CallerIdentity Identity { get; }
 
-    /// <summary>True while a client waits for the sweep of a compaction.</summary>
+    /// <summary>True while a client waits until compacted data is physically removed.</summary>
     internal bool IsSweepAwaited => Volatile.Read(ref _sweepWaiters) > 0;
 
     /// <summary>
@@ -65,11 +64,9 @@ public sealed class NodeCalls
     }
 
     /// <summary>
-    /// Proposes a request without a caller: one of this member's own, or one that was authorized before.
+    /// Proposes a request without a user: this member's own, or one that is already authorized. The deadline of
+    /// <paramref name="call"/>, if given, ends the wait.
     /// </summary>
-    /// <param name="call">The call whose deadline ends the waiting; null if no caller waits.</param>
-    /// <param name="kind">The kind of command.</param>
-    /// <param name="request">The encoded request.</param>
     public ValueTask<Reply> ProposeWithoutUserAsync(GrpcCall? call, CommandKind kind, ReadOnlySpan<byte> request) =>
         Propose(call, Caller.None, kind, request);
 
@@ -111,8 +108,8 @@ public sealed class NodeCalls
     }
 
     /// <summary>
-    /// Waits for the answer to a request. The deadline of <paramref name="call"/> ends the waiting; null if there is
-    /// none.
+    /// Sends a request to the node and waits for the reply, at most until the deadline of <paramref name="call"/>, if
+    /// given.
     /// </summary>
     public ValueTask<Reply> AskAsync(GrpcCall? call, NodeRequest request)
     {
@@ -131,7 +128,7 @@ public sealed class NodeCalls
             : Await(call, id, reply, mayBeProlonged: request is NodeRequest.HashKv);
     }
 
-    /// <summary>As <see cref="AskAsync(GrpcCall, NodeRequest)"/>, for a caller that is no client.</summary>
+    /// <summary>Like <see cref="AskAsync(GrpcCall, NodeRequest)"/>, for callers other than clients.</summary>
     internal async ValueTask<Reply> AskUnlessCanceledAsync(NodeRequest request, CancellationToken cancellationToken)
     {
         var id = _ids.Next();
@@ -144,9 +141,7 @@ public sealed class NodeCalls
         }
     }
 
-    /// <summary>
-    /// Merges the store's files to make them as small as possible. The waiting has no time limit of the server.
-    /// </summary>
+    /// <summary>Merges the store's files to minimize their size. The server's request timeout does not apply.</summary>
     public async ValueTask<Reply> MergeStoreAsync(GrpcCall call)
     {
         var id = _ids.Next();
@@ -178,8 +173,8 @@ public sealed class NodeCalls
 
     private ValueTask<Reply> Await(GrpcCall? call, RequestId id, ValueTask<Reply> reply, bool mayBeProlonged)
     {
-        // To observe the caller's cancellation costs a registration. A call without a deadline saves it if the server's
-        // time limit applies.
+        // Observing cancellation costs a registration. Skip it if the call has no deadline and the server's timeout
+        // will end it.
         return call is null || (call.Timeout is null && !mayBeProlonged)
             ? reply
             : AwaitUnlessCanceledAsync(call, id, reply);
@@ -218,8 +213,7 @@ public sealed class NodeCalls
     }
 
     /// <summary>
-    /// Whether the connection to the leader has lasted that long. On the leader: the connections to a majority of the
-    /// voters.
+    /// Whether this member has been connected to the leader for the whole wait; on the leader, to a majority of voters.
     /// </summary>
     private bool IsConnectedSince(NodeStatus status, TimeSpan waited)
     {

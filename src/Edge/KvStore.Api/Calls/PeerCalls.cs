@@ -34,7 +34,6 @@ public sealed class PeerCalls
         _guard = guard;
     }
 
-    /// <summary>The names of the calls that this type answers.</summary>
     public static IReadOnlyList<string> Methods { get; } =
     [
         LeaderLeases.KeepAliveMethod,
@@ -64,7 +63,7 @@ public sealed class PeerCalls
         {
             LeaderLeases.KeepAliveMethod or LeaderLeases.KeepAlivesMethod or LeaderLeases.TimeToLiveMethod =>
                 await _leader.AnswerAsync(() => _leases.AnswerAsync(method, request)).ConfigureAwait(false),
-            // A promotion that is under way may succeed under the next leader, so its answer is awaited.
+            // Keep waiting if the leader changes, because the promotion may succeed under the next leader.
             PromotionCalls.Method => await _promotion
                 .AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span))
                 .ConfigureAwait(false),
@@ -105,6 +104,6 @@ public interface IPeerCalls
     /// <summary>How long the connection to the member has lasted; null if there is none.</summary>
     TimeSpan? ConnectedFor(MemberId member);
 
-    /// <summary>What the member announced when it last connected.</summary>
+    /// <summary>The features that the member announced when it last connected.</summary>
     PeerFeatures FeaturesOf(MemberId member) => PeerFeatures.None;
 }

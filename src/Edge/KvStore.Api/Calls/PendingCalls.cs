@@ -8,9 +8,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// The calls that wait for an answer of the node, by request ID. A call is completed once, by whatever removes it from
-/// the table first: the reply, the caller's cancellation, or the time limit. Prolonged calls have no time limit; a stop
-/// of the server ends them.
+/// The calls that wait for the node's reply, by request ID. A call is completed once, by whatever removes it first: the
+/// reply, a cancellation, or the timeout. Prolonged calls have no timeout; stopping the server ends them.
 /// </summary>
 public sealed class PendingCalls : IReplies<Reply>, IDisposable
 {
@@ -40,28 +39,25 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     }
 
     /// <summary>
-    /// The error for a call whose reply did not come in time, by the time at which the call began. Set once, before the
-    /// first call.
+    /// Chooses the error for a timed-out call, given its start timestamp. Set once, before the first call.
     /// </summary>
     public Func<long, EtcdError> TimeoutError { get; set; } = static _ => EtcdErrors.Timeout;
 
-    /// <summary>Null if the member records no calls.</summary>
+    /// <summary>Times the stages of calls for `kvctl top`. Null if recording is off.</summary>
     public StageClock? Stages { get; }
 
     public int Count => _stripes.Sum(stripe => stripe.Count);
 
-    /// <summary>
-    /// Commands whose call ended without a reply of the node: its lane was full, or the time was over.
-    /// </summary>
+    /// <summary>Commands that ended without the node's reply, because its inbox was full or they timed out.</summary>
     public long FailedCommands => Interlocked.Read(ref _failedCommands);
 
     /// <summary>
-    /// Adds the call to the table. Must come before the request is passed to the node, or the reply might be missed.
+    /// Adds a call to the table. Do this before sending the request to the node, or the reply may be missed.
     /// </summary>
     public ValueTask<Reply> Begin(RequestId request) => Begin(request, clientCall: null, isCommand: false);
 
     /// <summary>
-    /// As <see cref="Begin(RequestId)"/>. The reply also sets the <see cref="EtcdCall.Timestamps"/> of a client's call.
+    /// Like <see cref="Begin(RequestId)"/>. The reply also sets the client call's <see cref="EtcdCall.Timestamps"/>.
     /// </summary>
     internal ValueTask<Reply> Begin(RequestId request, EtcdCall? clientCall, bool isCommand)
     {
@@ -85,7 +81,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public void Prolong(RequestId request)
     {
         StripeOf(request).Prolong(request);
-        // If EndProlonged runs after this check, it finds the call prolonged and ends it.
+        // Fail the call if the server is stopping. If the stop begins after this check, EndProlonged fails it.
         if (_isEnding)
             Fail(request, EtcdErrors.Stopped);
     }
@@ -95,7 +91,10 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// </summary>
     public bool IsAwaited(RequestId request) => StripeOf(request).Contains(request);
 
-    /// <summary>For <see cref="ApplierOptions.ResponseBytesFree"/>. A call that has ended needs no response.</summary>
+    /// <summary>
+    /// The memory left for the call's response, for <see cref="ApplierOptions.ResponseBytesFree"/>; zero if the call
+    /// has ended.
+    /// </summary>
     public long ResponseBytesFree(RequestId request) => StripeOf(request).ResponseBytesFree(request);
 
     public void Fail(RequestId request, EtcdError error)
@@ -105,8 +104,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     }
 
     /// <summary>
-    /// Ends all prolonged calls, now and in future, because they would delay the stop of the server. Other calls end at
-    /// their time limit.
+    /// Fails all present and future calls that have no timeout, because they would delay the server's stop.
     /// </summary>
     public void EndProlonged()
     {
@@ -121,12 +119,12 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public void Dispose() => _sweep.Dispose();
 
     /// <summary>
-    /// Ends the calls whose time is over. Runs every <see cref="ApiOptions.SweepInterval"/>, and when the owner calls
-    /// it. Any thread.
+    /// Fails the timed-out calls. Runs every <see cref="ApiOptions.SweepInterval"/>, and when the owner calls it.
+    /// Thread-safe.
     /// </summary>
     public void Expire()
     {
-        // Only one sweep runs at a time; a sweep that begins meanwhile is skipped.
+        // Skip this run if another thread is already expiring calls.
         if (Interlocked.Exchange(ref _isSweeping, 1) != 0)
             return;
         var now = _options.Time.GetTimestamp();
@@ -180,7 +178,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
                 return _calls.ContainsKey(request);
         }
 
-        // Under the lock, so that the call cannot end meanwhile.
+        // Reads the call's free memory under the lock, so that the call cannot end meanwhile.
         public long ResponseBytesFree(RequestId request)
         {
             lock (_lock)
@@ -226,8 +224,8 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
 }
 
 /// <summary>
-/// A call that waits for its reply. Only the code that removes a call from the table completes it, so it completes
-/// once. Objects are not reused: one from a pool has left the processor's cache, and costs more than a new one.
+/// A call that waits for its reply. Only the code that removes it from the table completes it, so it completes once. It
+/// is not pooled: a pooled object has left the CPU cache, and costs more than a new one.
 /// </summary>
 internal sealed class PendingCall(RequestId request, long started, long deadline) : IValueTaskSource<Reply>
 {
@@ -236,7 +234,7 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
 
     public RequestId Request => request;
 
-    /// <summary>The timestamp after which the table ends the call; the largest value for a prolonged call.</summary>
+    /// <summary>The timestamp at which the call times out; long.MaxValue for a prolonged call.</summary>
     public long Deadline { get; private set; } = deadline;
 
     public long Started => started;
@@ -253,7 +251,7 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
     {
         if (ClientCall is { } call && stages is not null)
             call.Timestamps = stages.OnReplied(call.Timestamps, Started, IsCommand);
-        // At once, because the next batch may be applied before the handler runs.
+        // Count the response's memory now, because the next batch may be applied before the handler runs.
         if (IsCommand)
             ClientCall?.HoldCommandAnswer(reply.Body.Length);
         _source.SetResult(reply);

@@ -3,20 +3,18 @@ using KvStore.Node;
 namespace KvStore.Api;
 
 /// <summary>
-/// Passes commands to the node: at once, or in groups while other calls wait for a thread. A group costs about as much
-/// as one command in messages to the other members, in their answers and in everybody's syncs. It leaves when it is
-/// full, or when the calls that were waiting as it began have had their turn. So no timer is needed, and a member with
-/// idle processors delays nothing. Any thread.
+/// Passes commands to the node: at once, or in groups while the thread pool has a backlog. A group costs about as many
+/// peer messages and syncs as one command. It is sent when it is full, or when the work that was queued at its start
+/// has run. So no timer is needed, and an idle member delays nothing. Thread-safe.
 /// </summary>
 /// <remarks>
-/// No command overtakes one that was proposed before it. For example, a client that gives up a lock must not remove its
-/// key before it is written. So one thread at a time sends the closed groups, and no command goes alone while another
-/// one is unsent.
+/// Commands keep their order: for example, a client that abandons a lock must not delete its key before it is written.
+/// So one thread at a time sends the closed groups, and no command is sent alone while another is unsent.
 /// </remarks>
 /// <param name="node">Gets the commands.</param>
 /// <param name="calls">Gets the refusal if the node is overloaded.</param>
 /// <param name="waitingWork">How many work items wait for a thread.</param>
-/// <param name="queueLast">Runs a work item after those that wait.</param>
+/// <param name="queueLast">Queues a work item behind the waiting ones.</param>
 internal sealed class ProposalGroups(
     IKvNode node,
     PendingCalls calls,
@@ -25,24 +23,26 @@ internal sealed class ProposalGroups(
 ) : IThreadPoolWorkItem
 {
     /// <summary>
-    /// An estimate: fewer work items are probably those of the call's own connection, which bring no further commands.
+    /// The thread pool backlog from which commands are grouped. An estimate: fewer work items probably belong to the
+    /// call's own connection, and bring no commands.
     /// </summary>
     public const int WaitingWorkMin = 4;
 
     /// <summary>
-    /// With 64, three members needed a tenth more processor time. Larger groups gained nothing (measured).
+    /// Commands per group. Measured with three members: 64 cost a tenth more CPU time, and larger groups gained
+    /// nothing.
     /// </summary>
     public const int CommandsMax = 128;
 
     /// <summary>
-    /// An estimate: above this size, writing the bytes costs more than the messages and syncs that a group saves.
+    /// Bytes per group. An estimate: above this, writing costs more than the saved messages and syncs.
     /// </summary>
     public const int BytesMax = 256 * 1024;
 
     private readonly Lock _lock = new();
     private readonly List<Proposal> _open = [];
 
-    // The first one is being sent.
+    // Closed groups; the first is being sent.
     private readonly Queue<Proposal[]> _closed = new();
     private long _openBytes;
     private bool _isQueued;
@@ -57,7 +57,7 @@ internal sealed class ProposalGroups(
             static work => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false)
         ) { }
 
-    /// <summary>The proposal's call must already be pending.</summary>
+    /// <summary>The proposal's request must already be in <see cref="PendingCalls"/>.</summary>
     public void Propose(in Proposal proposal)
     {
         if (_hasUnsent || waitingWork() >= WaitingWorkMin)
@@ -97,7 +97,8 @@ internal sealed class ProposalGroups(
     }
 
     /// <summary>
-    /// Returns the group if the caller must send it, and null if the thread that sends an earlier one will.
+    /// Closes the open group. Returns it if the caller must send it; null if the thread that sends an earlier group
+    /// will.
     /// </summary>
     private Proposal[]? Close()
     {
@@ -120,7 +121,7 @@ internal sealed class ProposalGroups(
         }
     }
 
-    // Not within the lock, because this thread may run the Consensus lane.
+    // Call this outside the lock, because proposing may run the Consensus lane on this thread.
     private void Send(Proposal[] group)
     {
         try
@@ -132,7 +133,7 @@ internal sealed class ProposalGroups(
         }
         catch (OutOfMemoryException)
         {
-            // A member survives a full heap, so later groups must leave. These calls end at their time limit, with an
+            // The member survives a full heap, so later groups must still be sent. This group's calls time out with an
             // unknown outcome.
         }
     }

@@ -7,9 +7,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Refuses writes that no longer fit into the quota or into memory, and raises the NOSPACE alarm, with which the state
-/// machine refuses other writes (M18). Requests that need no space always pass, including deletions and compactions. A
-/// member without a vote raises no alarm: see <see cref="NonVoterGuard"/>.
+/// Refuses writes that exceed the quota or the memory, and raises the NOSPACE alarm, which makes the state machine
+/// refuse other writes. Requests that need no space, such as deletions and compactions, always pass (M18). Non-voters
+/// raise no alarm: see <see cref="NonVoterGuard"/>.
 /// </summary>
 internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions options)
 {
@@ -19,15 +19,15 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
 
     public KeyMemory Keys { get; } = new(node, options.Memory);
 
-    /// <summary>As etcd reports it: negative for no quota.</summary>
+    /// <summary>The quota as etcd reports it: negative for none.</summary>
     public long LimitBytes => _quota.LimitBytes;
 
     public bool Allows(long costBytes) =>
         _quota.Allows(node.Applied.DatabaseBytes, costBytes) && (costBytes == 0 || !Keys.IsFull);
 
     /// <summary>
-    /// Raises the alarm if the keys do not fit, because other members may have more memory and go on writing. One
-    /// thread.
+    /// Raises NOSPACE if the keys do not fit into memory, because members with more memory would keep writing. Not
+    /// thread-safe.
     /// </summary>
     public void OnTick()
     {
@@ -35,7 +35,7 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
         if (isFull != _wasFull)
             options.Events.OnKeysFull?.Invoke(isFull, Keys.UsedBytes);
         _wasFull = isFull;
-        // On another thread, because a command's thread may have to wait for the disk.
+        // Propose the alarm on another thread, because proposing may block on the disk.
         if (isFull && _raising.IsCompleted && !IsRaised && node.Status.HasLeader)
             _raising = Task.Run(RefuseAsync);
     }
@@ -43,8 +43,8 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
     private bool IsRaised => node.Applied.Alarms.Contains(new Alarm(AlarmKind.NoSpace, node.Status.Self));
 
     /// <summary>
-    /// The error for a write that is not allowed. As in etcd, it waits for the alarm, so a client that was refused
-    /// finds the alarm on.
+    /// Raises NOSPACE and returns the write's error. As in etcd, it waits for the alarm, so that a refused client sees
+    /// it.
     /// </summary>
     public async Task<EtcdError> RefuseAsync()
     {
@@ -56,7 +56,7 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
         request.WriteInt64Field(AlarmRequest.MemberIDFieldNumber, (long)self);
         request.WriteInt64Field(AlarmRequest.AlarmFieldNumber, (long)AlarmType.Nospace);
         request.WriteInt64Field(AlarmRequest.IsOfMemoryFieldNumber, Keys.IsFull ? 1 : 0);
-        // If this proposal fails, the next refusal repeats it.
+        // If this proposal fails, the next refused write retries it.
         await calls.ProposeWithoutUserAsync(call: null, CommandKind.Alarm, request.WrittenSpan).ConfigureAwait(false);
         return EtcdErrors.NoSpace;
     }

@@ -3,9 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Request IDs for one run of one member. The upper 16 bits come from the member ID, so commands of other members never
-/// complete a call here. The rest counts up from a random start, so commands from before a restart do not either, when
-/// they are applied again. Any thread.
+/// Generates request IDs. The upper 16 bits come from the member ID, so other members' commands never complete a call
+/// here. The lower bits count up from a random start, so commands replayed after a restart do not either. Thread-safe.
 /// </summary>
 public sealed class RequestIds(MemberId member, ulong entropy)
 {
@@ -20,7 +19,7 @@ public sealed class RequestIds(MemberId member, ulong entropy)
         while (true)
         {
             var id = _prefix | (Interlocked.Increment(ref _counter) & CounterMask);
-            // Zero means that no call waits.
+            // Skip ID zero, which means that no call waits.
             if (id != 0)
                 return new RequestId(id);
         }

@@ -6,15 +6,14 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api;
 
-/// <summary>Field 1 of the responses: the member that answers, its term and its revision.</summary>
+/// <summary>Builds the response header (field 1): the answering member, its term and its revision.</summary>
 public sealed class ResponseHeaders(IKvNode node)
 {
-    /// <summary>Tag and length, then four numbers with their tags.</summary>
+    /// <summary>The largest encoded header: tag and length, then four tagged numbers.</summary>
     public const int BytesMax = 2 + (4 * (1 + Wire.VarintBytesMax));
 
     private const int HeaderField = 1;
 
-    /// <summary>Writes the encoded field and returns its length.</summary>
     public int Write(Span<byte> destination, Revision revision)
     {
         var status = node.Status;
@@ -29,7 +28,6 @@ public sealed class ResponseHeaders(IKvNode node)
         return length;
     }
 
-    /// <summary>As <see cref="Write"/>, with the member's current revision.</summary>
     public int WriteCurrent(Span<byte> destination)
     {
         using var view = node.OpenView();
@@ -48,7 +46,6 @@ public sealed class ResponseHeaders(IKvNode node)
         };
     }
 
-    /// <summary>The header with the member's current revision.</summary>
     public ResponseHeader Current()
     {
         using var view = node.OpenView();
@@ -65,11 +62,9 @@ public sealed class ResponseHeaders(IKvNode node)
         return response;
     }
 
-    /// <summary>An answer from an encoded response body, with the header added.</summary>
     public EncodedAnswer Answer(Revision revision, ReadOnlyMemory<byte> body) =>
         new() { Head = Encoded(revision), Body = body };
 
-    /// <summary>The encoded header field.</summary>
     public ReadOnlyMemory<byte> Encoded(Revision revision)
     {
         var header = new byte[BytesMax];

@@ -11,7 +11,7 @@ namespace KvStore.Api;
 /// </summary>
 internal static class StatusConversion
 {
-    /// <summary>No error is the status OK.</summary>
+    /// <summary>A null error becomes OK.</summary>
     public static GrpcStatus ToStatus(this EtcdError? error) =>
         error is null ? GrpcStatus.OK : new GrpcStatus((Grpc.StatusCode)(int)error.Code, error.Text);
 

@@ -7,7 +7,7 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Merges the store's files on a thread of its own. One merge answers all calls that waited when it began. Any thread.
+/// Merges the store's files on its own thread. One merge answers all calls that waited when it began. Thread-safe.
 /// </summary>
 internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
 {
@@ -32,7 +32,7 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
         }
     }
 
-    /// <summary>Call this when the call has ended, so that no merge is made for a caller that has left.</summary>
+    /// <summary>Call this when a call has ended, so that no merge runs for it.</summary>
     public void Remove(RequestId id)
     {
         lock (_lock)
@@ -43,7 +43,7 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
     {
         while (TakeWaiting() is { Length: > 0 } answered)
         {
-            // The server may be stopping.
+            // Skip the merge if no call still waits, as when the server is stopping.
             var error = answered.Any(calls.IsAwaited) ? Merge() : null;
             foreach (var id in answered)
                 calls.Complete(id, new Reply { Request = id, Error = error });
@@ -80,7 +80,7 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
         }
         catch (Exception)
         {
-            // Such as a lack of memory. Later calls need this thread.
+            // For example, out of memory. The thread must survive to serve later calls.
             return KvStoreErrors.MergeFailed;
         }
     }

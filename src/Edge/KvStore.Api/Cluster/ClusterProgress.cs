@@ -15,7 +15,9 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
 {
     public const string Method = "member/progress";
 
-    /// <summary>A ProgressResponse without its header, or the error. The caller must be authorized already.</summary>
+    /// <summary>
+    /// Asks the leader for a ProgressResponse without a header. The caller must already be authorized.
+    /// </summary>
     public ValueTask<Reply> AskAsync(CancellationToken cancellationToken) =>
         leader.AskAsync(Method, question: false, Encode, AnswerAsync, cancellationToken);
 
@@ -38,8 +40,8 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
     public ValueTask<Reply> AnswerAsync(ReadOnlyMemory<byte> request) => AnswerAsync(!request.IsEmpty);
 
     /// <summary>
-    /// The byte asks for a roll call. Older members ignore it and return the members that they heard from in the last
-    /// seconds.
+    /// A nonempty request makes the leader check who answers now. Older releases ignore that, and return the members
+    /// heard from in the last seconds.
     /// </summary>
     private static byte[] Encode(bool callsRoll) => callsRoll ? [1] : [];
 

@@ -63,7 +63,7 @@ internal sealed class ClusterService(
     {
         await CheckRootAsync(context).ConfigureAwait(false);
         var id = new MemberId(request.ID);
-        // As in etcd, the caller and the member are checked before the addresses.
+        // As in etcd, "member not found" and authorization errors take precedence over invalid URLs.
         if (!PeerUrls.TryRead(request.PeerURLs, out var urls))
             throw (
                 node.Status.Members.Any(known => known.Id == id) ? EtcdErrors.MemberBadUrls : EtcdErrors.MemberNotFound
@@ -112,7 +112,7 @@ internal sealed class ClusterService(
 /// </summary>
 internal static class PeerUrls
 {
-    /// <summary>The URLs in etcd's spelling.</summary>
+    /// <summary>Validates the URLs, and normalizes them as etcd does.</summary>
     public static bool TryRead(IReadOnlyCollection<string> texts, [NotNullWhen(true)] out IReadOnlyList<string>? urls)
     {
         var read = new List<string>(texts.Count);
@@ -126,7 +126,7 @@ internal static class PeerUrls
         return urls is not null;
     }
 
-    /// <summary>An id for a member with these URLs that the cluster has not had before.</summary>
+    /// <summary>A member ID for these URLs that the cluster has never used.</summary>
     public static MemberId NewMemberId(IReadOnlyList<string> urls) =>
         MemberIdentity.OfAdded(urls, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
 }

@@ -6,13 +6,13 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Membership changes that any member can propose. The strict check needs the members that the leader can reach now.
-/// The member that was asked proposes the change itself. So it has applied the change when it answers, even if the
-/// leader was removed.
+/// Proposes membership changes from any member. The strict reconfiguration check needs to know whom the leader can
+/// reach now. The member that got the call proposes the change itself, so it has applied the change when it answers,
+/// even if the leader was removed.
 /// </summary>
 internal sealed class MembershipProposals(NodeCalls calls, ClusterProgress progress)
 {
-    /// <summary>The body of the response, or the error. The caller must be authorized already.</summary>
+    /// <summary>Returns the response body or the error. The caller must already be authorized.</summary>
     public async ValueTask<Reply> ProposeAsync(GrpcCall call, MembershipRequest change)
     {
         if (!DependsOnHealth(change.Kind))

@@ -59,7 +59,8 @@ internal sealed class MembershipService(
         var known = Find();
         if (known is null && (urls is null || !request.IsReadReplica))
             throw EtcdErrors.MemberNotFound.ToException();
-        // A member that joined with an older release lacks the mark, so marking by ID is proposed again.
+        // Nothing to change. But a request to make a member a replica by ID is always proposed, because a member that
+        // joined with an older release lacks the flag.
         if (known?.IsReadReplica == request.IsReadReplica && (urls is not null || !request.IsReadReplica))
             return Response(known);
         if (known is { IsLearner: false })
@@ -96,8 +97,8 @@ internal sealed class MembershipService(
         node.Status.Members.FirstOrDefault(info => info.PeerUrls.SequenceEqual(urls, StringComparer.Ordinal));
 
     /// <summary>
-    /// An older leader would promote a replica. Other replicas never lead, so one that has not started holds nothing
-    /// up.
+    /// Fails unless all members support read replicas, because an older leader would promote a replica. Replicas never
+    /// lead, so they are not checked.
     /// </summary>
     private EtcdError? RefusalOfOlderMembers()
     {

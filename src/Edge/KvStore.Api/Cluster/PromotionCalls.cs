@@ -8,7 +8,7 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Promotes a learner. Only the leader knows how far the learner is, so other members ask the leader.
+/// Promotes a learner. Only the leader knows the learner's progress, so other members forward the request.
 /// </summary>
 internal sealed class PromotionCalls(IKvNode node, NodeCalls calls, LeaderCalls leader)
 {

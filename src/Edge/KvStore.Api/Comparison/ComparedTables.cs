@@ -9,9 +9,9 @@ using static System.FormattableString;
 namespace KvStore.Api;
 
 /// <summary>
-/// What members compare, as tables of named records. A record has the meaning and not the stored bytes, which etcd and
-/// KvStore may encode differently. ADR 0067 lists what is left out because it may differ between sound members. The
-/// names and forms are on the wire.
+/// The state that members compare, as tables of named records. Records hold logical values, because etcd and KvStore
+/// may encode them differently. ADR 0067 lists what is omitted because healthy members may differ in it. The names and
+/// formats are part of the peer protocol.
 /// </summary>
 internal static class ComparedTables
 {
@@ -19,13 +19,19 @@ internal static class ComparedTables
     public const string Passwords = "passwords";
     public const string AuthRevision = "auth-revision";
 
-    /// <summary>Each member of etcd raises a short TTL by its own election timeout, to at most this.</summary>
+    /// <summary>
+    /// Shorter lease TTLs are compared as this value, because each etcd member raises a short TTL by its own election
+    /// timeout, to at most this.
+    /// </summary>
     private const long RaisedTtlSecondsMax = 75;
 
-    /// <summary>Makes a page of a few hundred KB, whose passwords fit into one command.</summary>
+    /// <summary>Records per page: a few hundred KB, so that a page of password hashes fits into one command.</summary>
     private const int PageRecords = 2000;
 
-    /// <summary>These must be the same, like the keys. The two others can be aligned.</summary>
+    /// <summary>
+    /// The tables that must match exactly, like the keys. Password hashes and the auth revision may differ, and are
+    /// then made equal.
+    /// </summary>
     public static IReadOnlyList<string> Strict { get; } = ["leases", "users", "roles", "auth", "alarms", "members"];
 
     public static Dictionary<string, uint> HashesOf(StateMark mark) =>
@@ -66,8 +72,7 @@ internal static class ComparedTables
         );
 
     /// <summary>
-    /// The name of the first record that only one of two pages has, or has with another value. Null if they are the
-    /// same.
+    /// The name of the first record that is missing from one page or differs; null if the pages are equal.
     /// </summary>
     public static string? FirstDifference(StateRecords one, StateRecords other)
     {
@@ -77,7 +82,10 @@ internal static class ComparedTables
         return (first is null || other.Records.Any(record => record.Name == first.Name) ? second : first)?.Name;
     }
 
-    /// <summary>The next page begins at the next position, so a page has all records of its last one.</summary>
+    /// <summary>
+    /// Takes one page of records. It includes all records at its last position, because the next page starts at the
+    /// next position.
+    /// </summary>
     private static StateRecords PageOf(IEnumerable<StateRecord> records)
     {
         var page = new StateRecords();

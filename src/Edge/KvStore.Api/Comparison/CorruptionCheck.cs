@@ -5,30 +5,28 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Compares the members from time to time. At the start, a member with different keys does not serve. Later, the leader
-/// raises the CORRUPT alarm for a member that differs from a majority. The cluster then refuses writes, and that member
-/// also reads, until an operator clears the alarm (C15).
+/// Compares the members' data. At startup, a member with different keys does not serve. Later, the leader periodically
+/// checks, and raises the CORRUPT alarm for a member that differs from a majority. The cluster then refuses writes, and
+/// that member also reads, until an operator clears the alarm (C15).
 /// </summary>
 public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberComparison comparison, TimeProvider time)
 {
-    // The search for the record is made once for each learner. Both checks use this.
+    // Learners whose first differing record was already searched for, by the periodic or the compaction check.
     private readonly ConcurrentDictionary<MemberId, bool> _searched = [];
     private Revision _checkedCompaction;
 
-    /// <summary>Called for a member without a vote that differs. It is suspended, and no alarm is raised.</summary>
+    /// <summary>Called for a non-voter whose data differs. It is suspended, and no alarm is raised.</summary>
     public Action<MemberId, Difference>? OnLearnerDiffers { get; set; }
 
-    /// <summary>
-    /// Called for each member that an alarm is raised for; with none if members differ and no majority agrees.
-    /// </summary>
+    /// <summary>Called for each raised CORRUPT alarm. The member is None if no majority agrees.</summary>
     public Action<MemberId, Difference>? OnCorrupt { get; set; }
 
-    /// <summary>Called after each comparison of the leader, whatever it has found.</summary>
+    /// <summary>Called on the leader after each comparison, whatever its result.</summary>
     public Action<CorruptionCheckRun>? OnChecked { get; set; }
 
     /// <summary>
-    /// Why this member must not serve: another one has different keys, and no majority agrees with this one. Null if it
-    /// may.
+    /// The startup check. Returns a difference if another member has different keys and no majority agrees with this
+    /// member, which then must not serve.
     /// </summary>
     public async Task<Difference?> CheckSelfAsync(CancellationToken stopping)
     {
@@ -45,10 +43,11 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
             : null;
     }
 
-    /// <summary>Runs the check until cancelled. Only the leader compares.</summary>
-    /// <param name="interval">--corrupt-check-time or --compact-hash-check-time.</param>
-    /// <param name="ofCompactions">True: compare only the keys at the last compaction, once per compaction.</param>
-    /// <param name="stopping">Ends the check.</param>
+    /// <summary>
+    /// Compares the members at each interval (--corrupt-check-time or --compact-hash-check-time) while this member
+    /// leads. With <paramref name="ofCompactions"/>, it compares only the keys at the last compaction, once per
+    /// compaction.
+    /// </summary>
     public async Task RunAsync(TimeSpan interval, bool ofCompactions, CancellationToken stopping)
     {
         using var timer = new PeriodicTimer(interval, time);
@@ -66,10 +65,9 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         }
     }
 
-    /// <summary>Whether there was a compaction since the last comparison.</summary>
     internal bool HasNewCompaction() => Compacted() > _checkedCompaction;
 
-    /// <summary>Compares once, and raises the alarm for members that differ.</summary>
+    /// <summary>Compares the members once, and raises the alarm for those that differ.</summary>
     internal async Task CheckAsync(bool atCompaction, CancellationToken stopping)
     {
         var started = time.GetTimestamp();
@@ -77,7 +75,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         stopping.ThrowIfCancellationRequested();
         var compared = (verdict?.States.Count ?? 1) - 1;
         var others = node.Status.Members.Count - 1;
-        // The alarms come first, because the search for the records takes time.
+        // Raise the alarms before the slow search for the differing records.
         var raised = new List<MemberId>();
         var differing = new List<MemberId>();
         var areAllNotified = true;
@@ -99,8 +97,8 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
             }
         }
 
-        // The alarm forbids further compactions, so this one must be compared again until a majority agrees.
-        // It counts as done only if another member could be compared, or if there is none.
+        // A compaction counts as checked only if another member was compared, or none exists. Without a majority it is
+        // compared again, because the alarm forbids further compactions.
         var isAnyCompared = compared > 0 || others == 0;
         if (atCompaction && areAllNotified && isAnyCompared && verdict is { Corrupt: not [{ IsNone: true }] })
             _checkedCompaction = verdict.Revision;

@@ -10,9 +10,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Compares the members, because the same log entries must produce the same data (ADR 0067). It asks each for its
-/// hashes, aligns what may rightly differ, and finds the record of a real difference. The corruption check and the
-/// takeover decide what follows.
+/// Compares the members' data, which the same log must make equal (ADR 0067). It collects their hashes, equalizes
+/// ("aligns") what may legitimately differ, and finds the first record of a real difference. The corruption check and
+/// the takeover act on the result.
 /// </summary>
 public sealed class MemberComparison(
     IKvNode node,
@@ -23,36 +23,37 @@ public sealed class MemberComparison(
 )
 {
     /// <summary>
-    /// Minimum time to wait for an answer. A starting member waits no longer than this for a peer that is not
-    /// connected.
+    /// The minimum timeout for a peer's answer. A starting member waits only this long for an unconnected peer.
     /// </summary>
     private static readonly TimeSpan _timeoutMin = TimeSpan.FromSeconds(5);
 
-    /// <summary>Only a last limit: this member's own time decides how long the others may take.</summary>
+    /// <summary>
+    /// A safety limit. The real timeout for peers depends on how long this member's own hashing takes.
+    /// </summary>
     private static readonly TimeSpan _timeoutMax = TimeSpan.FromHours(1);
 
     /// <summary>
-    /// A connected peer may take this many times longer than this member. It also serves calls, perhaps with a slower
-    /// disk.
+    /// A connected peer may take this many times as long to hash as this member, because it serves calls too and may
+    /// have a slower disk.
     /// </summary>
     private const int SlownessMax = 4;
 
     public StateAnswers Answers => answers;
 
     /// <summary>
-    /// Called with the users whose hashes differed, after all members have taken one. Without users, only the revisions
+    /// Called after alignment, with the users whose password hashes differed. Empty if only the auth revisions
     /// differed.
     /// </summary>
     public Action<IReadOnlyList<string>>? OnAligned { get; set; }
 
-    /// <summary>True if a connected member is of a release that does not compare the tables.</summary>
+    /// <summary>True if a connected member runs a release that cannot compare tables.</summary>
     public bool HasOlderMember =>
         node.Status.Members.Any(member => !ComparesTables(member.Id) && peers.ConnectedFor(member.Id) is not null);
 
     /// <summary>
-    /// Compares only the keys, which needs no leader. Members that are behind or have compacted elsewhere are left out.
+    /// Compares only the keys, which needs no leader. Skips members that lag or are compacted to another revision.
     /// </summary>
-    /// <returns>Null if this member could not hash its own.</returns>
+    /// <returns>Null if this member could not hash its own keys.</returns>
     public async Task<Verdict?> CompareKeysAsync(Revision at, CancellationToken stopping)
     {
         var started = time.GetTimestamp();
@@ -61,7 +62,7 @@ public sealed class MemberComparison(
         var states = new Dictionary<MemberId, StateHash> { [node.Status.Self] = own };
         var peerTimeout = Task.FromResult(PeerTimeoutSince(started));
         await GatherAsync(states, AskAsync, peerTimeout, stopping).ConfigureAwait(false);
-        // A member that was only a moment behind may now decide who is right.
+        // No majority agrees, so ask the missing members again: one may have caught up and can break the tie.
         if (new Verdict(node.Status, states).Corrupt is [{ IsNone: true }])
             await GatherAsync(states, AskAsync, peerTimeout, stopping).ConfigureAwait(false);
         return new Verdict(node.Status, states);
@@ -74,13 +75,12 @@ public sealed class MemberComparison(
     }
 
     /// <summary>
-    /// Compares the whole state at an entry, and aligns it if all members have answered. Members without a connection
-    /// are left out.
+    /// Compares the whole state at a log entry, and aligns it if all members answer. Skips unconnected members.
     /// </summary>
-    /// <param name="mark">The ID of an applied entry; zero to propose one.</param>
-    /// <param name="countsCopies">
-    /// False after a takeover: a member that has received its store from another one cannot decide.
+    /// <param name="mark">
+    /// The ID of an applied entry at which the members captured their state; zero to propose one.
     /// </param>
+    /// <param name="countsCopies">False after a takeover: a member with a copy of another's store has no vote.</param>
     /// <param name="stopping">Ends the comparison.</param>
     /// <returns>Null if a proposal failed, or this member could not hash its own state.</returns>
     public async Task<Verdict?> CompareStateAsync(ulong mark, bool countsCopies, CancellationToken stopping)
@@ -94,7 +94,7 @@ public sealed class MemberComparison(
             && !await ProposeAsync(CommandKind.MemberAttributes, entry).WaitAsync(stopping).ConfigureAwait(false)
         )
             return null;
-        // All hash at once, so that no compaction comes between them.
+        // All members hash concurrently, so that no compaction comes in between.
         var started = time.GetTimestamp();
         var states = new Dictionary<MemberId, StateHash>();
         var own = AskAsync(node.Status.Self, stopping);
@@ -112,8 +112,8 @@ public sealed class MemberComparison(
             return verdict;
         if (verdict.NeedsAlignment && !await AlignAsync(verdict, stopping).ConfigureAwait(false))
             return null;
-        // After a takeover, earlier releases took what may differ for a difference without a majority. Other alarms are
-        // for the operator to clear.
+        // Clear a CORRUPT alarm that names no member: after a takeover, older releases raised it for legitimate
+        // differences. The operator clears other alarms.
         var clears = node.Applied.IsNamedCorrupt(MemberId.None) && (verdict.NeedsAlignment || !countsCopies);
         return !clears || await SetAlarmAsync(MemberId.None, isRaised: false).ConfigureAwait(false) ? verdict : null;
 
@@ -134,11 +134,9 @@ public sealed class MemberComparison(
     }
 
     /// <summary>
-    /// Reads a table of two members up to its first difference. For the keys, that may take longer than the comparison.
+    /// Finds the first differing record of <paramref name="corrupt"/>, one of <see cref="Verdict.Corrupt"/>, and
+    /// another member. For the keys, this may take longer than the comparison.
     /// </summary>
-    /// <param name="verdict">The comparison.</param>
-    /// <param name="corrupt">One of <see cref="Verdict.Corrupt"/>.</param>
-    /// <param name="stopping">Ends the search.</param>
     public async Task<Difference> FindAsync(Verdict verdict, MemberId corrupt, CancellationToken stopping)
     {
         var found = verdict.Between(corrupt);
@@ -179,12 +177,16 @@ public sealed class MemberComparison(
             .ConfigureAwait(false)
             is not null;
 
-    /// <summary>An older learner would go on serving other data, so only the alarm can stop it.</summary>
+    /// <summary>
+    /// True for a learner that supports suspension. An older one would keep serving wrong data, so it needs the alarm.
+    /// </summary>
     internal bool CanSuspend(MemberId member) =>
         node.Status.Members.Any(known => known.Id == member && known.IsLearner)
         && peers.FeaturesOf(member).HasFlag(PeerFeatures.ReadReplicas);
 
-    /// <summary>All members have the same users, so their pages have the same names.</summary>
+    /// <summary>
+    /// Gives all members the same password hashes and auth revision. They have the same users, so their pages line up.
+    /// </summary>
     private async Task<bool> AlignAsync(Verdict verdict, CancellationToken stopping)
     {
         var members = verdict.Groups[0];
@@ -226,8 +228,8 @@ public sealed class MemberComparison(
     }
 
     /// <summary>
-    /// Adds the answers of the members that are missing. Their time begins when <paramref name="peerTimeout"/> is
-    /// known.
+    /// Asks the members that are missing from <paramref name="states"/>. Their timeout starts once
+    /// <paramref name="peerTimeout"/> is known.
     /// </summary>
     private async Task GatherAsync(
         Dictionary<MemberId, StateHash> states,
@@ -252,7 +254,7 @@ public sealed class MemberComparison(
     }
 
     /// <summary>
-    /// A peer says what it knows when it connects. A member that has just started may have got its hash before that.
+    /// Waits until the peer has announced its features. A member that just started may get the peer's hash before that.
     /// </summary>
     private async Task UntilFeaturesKnownAsync(MemberId member, CancellationToken stopping)
     {
@@ -281,7 +283,7 @@ public sealed class MemberComparison(
         return keys is null ? null : StateAnswers.StateOf(keys);
     }
 
-    /// <summary>Null unless all answer.</summary>
+    /// <summary>Fetches one page of a table from each member; null unless all answer.</summary>
     private async Task<StateRecords[]?> PagesAsync(
         Verdict verdict,
         MemberId[] members,

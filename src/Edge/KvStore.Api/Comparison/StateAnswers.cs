@@ -7,25 +7,29 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>What this member says about its state in a comparison, to itself and to the others. Any thread.</summary>
+/// <summary>
+/// Answers a comparison's requests for this member's hashes and records, from peers or from itself. Thread-safe.
+/// </summary>
 public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTimes, TimeProvider time)
 {
-    /// <summary>The keys at a revision. All releases know this call.</summary>
+    /// <summary>The peer call that hashes the keys at a revision. All releases support it.</summary>
     internal const string KeysMethod = "hashkv";
 
     /// <summary>
-    /// The whole state at a mark. The answer is empty if this member does not have it. Earlier releases answer without
-    /// tables.
+    /// The peer call that hashes the whole state captured at a log entry (a mark). The answer is empty if this member
+    /// lacks the mark. Older releases send no tables.
     /// </summary>
     internal const string StateMethod = "state-hash";
 
-    /// <summary>A page of one table. Needs <see cref="Platform.PeerFeatures.ComparedTables"/>.</summary>
+    /// <summary>
+    /// The peer call for one page of a table. Needs <see cref="Platform.PeerFeatures.ComparedTables"/>.
+    /// </summary>
     internal const string RecordsMethod = "state-records";
 
-    /// <summary>Several members may ask for one mark.</summary>
+    /// <summary>The last mark's ID and hash, cached because several members may ask for it.</summary>
     private volatile Tuple<ulong, Task<StateHash?>>? _last;
 
-    /// <summary>Whether this member has received its store from another one since a takeover.</summary>
+    /// <summary>True if this member received its store from another member since the takeover from etcd.</summary>
     public Func<bool> IsCopy { get; set; } = static () => false;
 
     internal async ValueTask<Reply> AnswerAsync(
@@ -72,7 +76,7 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
 
     private async Task<StateHash?> StateAsync(StateHash question)
     {
-        // The member that asks has applied the entry, so after this, this member has too.
+        // The asking member has applied the mark's entry, so after a linearizable read this member has too.
         if (Mark(question.Id) is null)
             await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false);
         if (Mark(question.Id) is not { } mark)
@@ -81,11 +85,10 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
         _last = last;
         if ((await last.Item2.ConfigureAwait(false))?.Clone() is not { } state)
             return null;
-        // The store is marked as a copy before it is replaced, and that is read after the hash. So no hash of a copy
-        // lacks it.
+        // Read the flag after hashing. It is set before the store is replaced, so every hash of a copy carries it.
         state.Copied = IsCopy();
-        // An earlier release asks with its own state, and compares the whole answer. Its hash of the tables covers what
-        // may rightly differ, so it gets that one back, and compares only the keys.
+        // An older release sends its own state, and compares the whole answer. Its table hash covers legitimate
+        // differences, so echo that hash: it then compares only the keys.
         if (question.Revision == 0)
             return state;
         return new StateHash(question)
@@ -97,7 +100,7 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
         };
     }
 
-    /// <summary>Null after a later compaction.</summary>
+    /// <summary>Hashes the state at the mark; null if a compaction has happened since.</summary>
     private async Task<StateHash?> HashAsync(StateMark mark)
     {
         var reply = await HashKeysAsync(mark.Revision.Value, CancellationToken.None).ConfigureAwait(false);
@@ -115,7 +118,7 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
         };
     }
 
-    /// <summary>Null if that state is gone.</summary>
+    /// <summary>One page of a table; null if this member no longer has the requested state.</summary>
     private StateRecords? Records(StateRecordsRequest request)
     {
         if (request.Table != ComparedTables.Keys)

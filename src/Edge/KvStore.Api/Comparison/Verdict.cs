@@ -5,9 +5,9 @@ using KvStore.Protocol.Commands;
 namespace KvStore.Api;
 
 /// <summary>
-/// The vote of one comparison: which members have the same state, and whether they are a majority of the voters. The
-/// leader counts like any other. Learners do not count, because they have copied a leader's data. If a member has sent
-/// no tables, only the keys are compared.
+/// The result of one comparison: which members have the same state, and whether they are a majority of the voters. The
+/// leader has no extra weight. Learners do not count, because they copied a leader's data. If a member sent no tables,
+/// only keys are compared.
 /// </summary>
 public sealed class Verdict
 {
@@ -20,8 +20,8 @@ public sealed class Verdict
         States = states;
         var hasTables = states.Values.All(static state => state.TableHashes.Count > 0);
         IsComplete = hasTables && status.Members.All(member => states.ContainsKey(member.Id));
-        // The revision decides how entries are applied, so it may differ only if it can be aligned now. With other
-        // passwords too, a change was missed.
+        // The auth revision affects how entries are applied, so it may differ only if it can be aligned now. If
+        // passwords differ too, a member missed a change.
         if (hasTables)
             _tables.AddRange(
                 !IsComplete || Differs(ComparedTables.Passwords)
@@ -54,9 +54,7 @@ public sealed class Verdict
         : Majority is null ? [MemberId.None]
         : [.. States.Keys.Except(Majority)];
 
-    /// <summary>
-    /// False if only members without a vote differ. That is no reason to stop a voter, with or without a majority.
-    /// </summary>
+    /// <summary>False if only non-voters differ, which never stops a voter, with or without a majority.</summary>
     public bool DoVotersDiffer =>
         Groups.Count(group => _status.Members.Any(member => !member.IsLearner && group.Contains(member.Id))) > 1;
 
@@ -67,12 +65,12 @@ public sealed class Verdict
     /// <summary>True if the whole state of every member was compared.</summary>
     public bool IsComplete { get; }
 
-    /// <summary>True if only the hashes of passwords differ, or only the revisions of authentication.</summary>
+    /// <summary>True if the members differ only in password hashes, or only in the auth revision.</summary>
     public bool NeedsAlignment { get; }
 
     /// <summary>
-    /// True if only the revisions of authentication differ. A change of the users can overtake their alignment, so
-    /// compare again.
+    /// True if only the auth revisions differ. Compare again after aligning them, because a change of users may come in
+    /// between.
     /// </summary>
     public bool NeedsOneRevision { get; }
 
@@ -97,7 +95,10 @@ public sealed class Verdict
         return new Difference(member, other, PartsOf(member).Except(PartsOf(other)).First().Table, Record: null);
     }
 
-    /// <summary>Where members differ, a damaged leader and its copy must not outvote a sound member.</summary>
+    /// <summary>
+    /// True if the group is a majority of the voters. Copied stores can be excluded, so that a corrupt leader and its
+    /// copy cannot outvote a healthy member.
+    /// </summary>
     private bool IsMajority(IEnumerable<MemberId> group, bool countsCopies)
     {
         var voters = _status

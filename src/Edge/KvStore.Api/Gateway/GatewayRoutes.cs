@@ -9,7 +9,6 @@ namespace KvStore.Api;
 /// <summary>The method for each path, from etcd's protos. RangeStream and Health have no path in etcd either.</summary>
 public static class GatewayRoutes
 {
-    /// <summary>All paths begin with this.</summary>
     public const string Prefix = "/v3/";
 
     /// <summary>The prefix of etcd 3.3, which etcd still accepts.</summary>
@@ -70,7 +69,6 @@ public static class GatewayRoutes
         ("Lock", "Unlock", "lock/unlock"),
     ];
 
-    /// <summary>All paths with their methods.</summary>
     public static IReadOnlyDictionary<string, MethodDescriptor> All { get; } = Build();
 
     private static FrozenDictionary<string, MethodDescriptor> Build()

@@ -21,11 +21,11 @@ namespace KvStore.Api;
 public sealed class JsonGateway(GrpcMiddleware middleware)
 {
     /// <summary>
-    /// base64 needs a third more space than the bytes; the rest allows for names, blanks and escapes.
+    /// Sizes the body limit: base64 adds a third, and the rest allows for names, whitespace and escapes.
     /// </summary>
     private const int BodyBytesPerMessageByte = 2;
 
-    /// <summary>The pipes and tasks between a stream and its call in memory.</summary>
+    /// <summary>Memory of the pipes and tasks between an HTTP stream and its in-process call.</summary>
     private const int StreamBytes = 32 << 10;
 
     /// <summary>
@@ -91,7 +91,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         var metadata = GatewayHeaders.Metadata(http.Request.Headers);
         var timeout = GatewayHeaders.Timeout(http.Request.Headers);
         using var values = new JsonObjectReader(body, _bodyBytesMax) { Hold = HoldFor(http) };
-        // A single request is read before the call begins, so an invalid one has no effect.
+        // Read a non-streaming request before the call begins, so that an invalid one has no effect.
         ReadOnlyMemory<byte> request = default;
         if (!method.IsClientStreaming && await values.NextAsync(http.RequestAborted).ConfigureAwait(false) is { } json)
             request = JsonRequest.Encode(method.InputType, json);
@@ -109,7 +109,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     {
         if (middleware.Options.Requests is not { } budget || ConnectionMemory.Of(http) is null)
             return null;
-        // The text and its copies come on top of those of the call.
+        // Reserve memory for the JSON text and its copies, in addition to what the gRPC call reserves.
         var bytes = Math.Min(http.Request.ContentLength ?? _bodyBytesMax, _bodyBytesMax) * 3 / 2;
         return async cancellationToken =>
         {
@@ -145,8 +145,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     }
 
     /// <summary>
-    /// A method for the gateway's calls: requests are already encoded, and answers become JSON while they are read.
-    /// Kept and reused, because the package remembers each method object.
+    /// The gRPC method for gateway calls: it sends encoded requests, and converts responses to JSON. Cached, because
+    /// the gRPC package retains each method object.
     /// </summary>
     private static Method<Request, ByteWriter> JsonMethod(MethodDescriptor method) =>
         _methods.GetOrAdd(method, static method => new(
@@ -196,8 +196,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         }
         catch (RpcException refused)
         {
-            // With an exception, it is not the status of the service: its response could not be converted, usually for
-            // lack of memory.
+            // A DebugException means that converting the response failed, usually for lack of memory, so the call may
+            // have taken effect.
             var isLost = refused.Status.DebugException is not null && channel.MayHaveEffect;
             await WriteErrorAsync(http, isLost ? GrpcCall.OutcomeUnknown : refused.Status.ToStatus())
                 .ConfigureAwait(false);
@@ -298,8 +298,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// </summary>
     private static async ValueTask<bool> TrySendAsync(HttpContext http, ByteWriter line)
     {
-        // Until the client has read it, the line is also in the connection's buffers, and the next message in the
-        // call's.
+        // Count the line three times: until the client reads it, it is also in the connection's buffers, and the next
+        // message is in the call's.
         var memory = ConnectionMemory.Of(http);
         var bytes = 3L * line.WrittenCount;
         memory?.Add(bytes);
@@ -343,6 +343,5 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
             size.MaxRequestBodySize = null;
     }
 
-    /// <summary>An encoded message.</summary>
     private sealed record Request(ReadOnlyMemory<byte> Bytes);
 }

@@ -15,8 +15,7 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
 {
     private const string Truncated = "unexpected EOF";
 
-    // How much of the first object was already searched, so that a long object is not searched again from the start
-    // with each piece.
+    // Bytes of the current object that are already scanned, so that a long object is not rescanned as more arrives.
     private long _scanned;
     private int _depth;
     private bool _isInString;
@@ -41,7 +40,7 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
                         $"http: request body too large ({buffer.Length} vs. {bytesMax})"
                     )
                     : null;
-            // Before an exception is thrown: a reader without this call would break the connection.
+            // Advance before throwing: a read without AdvanceTo would break the connection.
             body.AdvanceTo(buffer.Start, value is not null ? buffer.Start : buffer.End);
             if (refusal is not null)
                 throw refusal;
@@ -63,7 +62,7 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
         }
     }
 
-    /// <summary>Gives back the memory of the last object.</summary>
+    /// <summary>Releases the memory reserved for the last object.</summary>
     public void Dispose()
     {
         _held?.Dispose();
@@ -103,7 +102,9 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
         return value;
     }
 
-    /// <summary>Moves behind the brace that closes the first one. Braces in strings do not count.</summary>
+    /// <summary>
+    /// Advances past the object's closing brace, ignoring braces in strings. False if it has not arrived yet.
+    /// </summary>
     private bool TryFindEnd(ref SequenceReader<byte> reader)
     {
         while (true)

@@ -13,7 +13,7 @@ namespace KvStore.Api;
 /// </summary>
 internal static partial class JsonScalars
 {
-    /// <summary>More digits than any 64-bit number needs, with an exponent and zeros.</summary>
+    /// <summary>A limit on a number's digits, with its exponent expanded: more than any 64-bit number needs.</summary>
     private const int DigitsMax = 40;
 
     private const int ExponentMax = 1000;
@@ -103,8 +103,7 @@ internal static partial class JsonScalars
     [GeneratedRegex(@"^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?(?![-+._0-9a-zA-Z])")]
     private static partial Regex NumberAtStart();
 
-    /// <param name="text">The number in JSON's grammar.</param>
-    /// <param name="value">The number, if it has no fraction.</param>
+    /// <summary>Parses a JSON number; false if it has a fraction or is too large.</summary>
     private static bool TryInteger(string text, out BigInteger value)
     {
         value = default;

@@ -26,6 +26,5 @@ internal sealed class JsonShape
     public static JsonShape Of(MessageDescriptor message) =>
         _byMessage.GetOrAdd(message, static message => new JsonShape(message));
 
-    /// <summary>Null if the message has no such field.</summary>
     public FieldDescriptor? Find(string name) => _fields.GetValueOrDefault(name);
 }

@@ -25,10 +25,8 @@ internal static class JsonSocket
     private const string Version = "13";
     private const string TokenProtocol = "Bearer";
 
-    /// <summary>Bytes read from the connection at once.</summary>
     private const int ReceiveBytes = 4096;
 
-    /// <summary>Whether the request asks for a WebSocket.</summary>
     public static bool IsAskedFor(HttpRequest request) =>
         HttpMethods.IsGet(request.Method)
         && request.Headers.SecWebSocketKey.Count == 1
@@ -36,9 +34,9 @@ internal static class JsonSocket
         && request.Headers.Upgrade.ToString().Equals("websocket", StringComparison.OrdinalIgnoreCase)
         && request.HttpContext.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true };
 
-    /// <summary>Runs the WebSocket until the answer ends or the client disconnects.</summary>
-    /// <param name="http">A request for which <see cref="IsAskedFor"/> is true.</param>
-    /// <param name="answer">Answers the POST.</param>
+    /// <summary>
+    /// Runs the WebSocket as a POST until its answer ends or the client disconnects. Requires <see cref="IsAskedFor"/>.
+    /// </summary>
     public static async Task AnswerAsync(HttpContext http, Func<HttpContext, Task> answer)
     {
         var token = Token(http.Request.Headers);
@@ -128,8 +126,8 @@ internal static class JsonSocket
     }
 
     /// <summary>
-    /// Reads the client's messages. The call ends when the client closes the socket or disconnects; a WebSocket cannot
-    /// end only one direction.
+    /// Reads the client's messages. The call ends when the client closes the socket or disconnects, because a WebSocket
+    /// has no half-close.
     /// </summary>
     private static async Task ReceiveAsync(WebSocket socket, PipeWriter requests, CancellationTokenSource ended)
     {
@@ -145,7 +143,7 @@ internal static class JsonSocket
                 requests.Advance(received.Count);
                 if (received.EndOfMessage)
                     requests.Write("\n"u8);
-                // The pipe is full: wait until the gateway has read from it before reading more from the client.
+                // While the pipe is full, this flush pauses reading from the client.
                 if ((await requests.FlushAsync(ended.Token).ConfigureAwait(false)).IsCompleted)
                     break;
             }
@@ -174,7 +172,9 @@ internal static class JsonSocket
         }
     }
 
-    /// <summary>The lifetime of the POST: it ends with the messages, and aborting it aborts the connection.</summary>
+    /// <summary>
+    /// The lifetime of the emulated POST: it ends with the socket's messages, and aborting it aborts the connection.
+    /// </summary>
     private sealed class Lifetime(HttpContext socket) : IHttpRequestLifetimeFeature
     {
         public CancellationToken RequestAborted { get; set; }

@@ -5,21 +5,19 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>GET /health, /livez and /readyz: alarms, then the leader, then a read.</summary>
+/// <summary>Answers GET /health, /livez and /readyz. It checks alarms, then the leader, then a read.</summary>
 public sealed class HealthEndpoint
 {
-    // etcd sends this type for its JSON, too.
+    // etcd sends this content type even for JSON.
     private const string PlainText = "text/plain; charset=utf-8";
 
     /// <summary>
-    /// The only check that etcd does not have. While it passes it is not listed, so that the list is etcd's.
+    /// The only health check that etcd lacks. It is listed only when it fails, so that healthy output matches etcd's.
     /// </summary>
     private const string Progress = "progress";
 
-    /// <summary>The checks of /livez.</summary>
     public static IReadOnlyList<string> LivenessChecks { get; } = [Progress, "serializable_read"];
 
-    /// <summary>The checks of /readyz.</summary>
     public static IReadOnlyList<string> ReadinessChecks { get; } =
     [Progress, "data_corruption", "serializable_read", "linearizable_read", "non_learner"];
 
@@ -68,11 +66,10 @@ public sealed class HealthEndpoint
         return new HttpAnswer(503, PlainText, body + "\n");
     }
 
-    /// <summary>GET /livez or /readyz, or one of their checks by name.</summary>
-    /// <param name="isReadiness">True for /readyz, false for /livez.</param>
-    /// <param name="only">The name of the single check to run; null for all.</param>
-    /// <param name="excluded">Checks to leave out.</param>
-    /// <param name="isVerbose">Whether the answer lists every check.</param>
+    /// <summary>
+    /// Answers GET /readyz or /livez. Runs the check named <paramref name="only"/>, or else all but the excluded ones.
+    /// A verbose answer lists every check.
+    /// </summary>
     public async ValueTask<HttpAnswer> AnswerChecksAsync(
         bool isReadiness,
         string? only,
@@ -101,7 +98,9 @@ public sealed class HealthEndpoint
             : new HttpAnswer(503, PlainText, lines + "\n");
     }
 
-    /// <summary>A restart does not help against a disk that hangs: the process would not come back.</summary>
+    /// <summary>
+    /// Runs one /livez check. A hung disk does not fail it, because a restarted process would not come back.
+    /// </summary>
     private async ValueTask<string?> CheckLivenessAsync(string name)
     {
         if (name == Progress)
@@ -113,7 +112,7 @@ public sealed class HealthEndpoint
         name switch
         {
             Progress => _obstacles.Current,
-            // This read would wait for the stalled lane until its time limit.
+            // Fail at once, because the read would wait for the stalled lane until its timeout.
             "linearizable_read"
                 when _node.Stall is { Kind: StallKind.Consensus or StallKind.Log or StallKind.Apply } stall =>
                 stall.Text,
@@ -138,15 +137,15 @@ public sealed class HealthEndpoint
     }
 
     /// <summary>
-    /// A probe waits for an election. It fails as soon as a new probe would, not only at the time limit of its read.
+    /// Checks the leader and a read, waiting out an election. Fails as soon as the next leader is overdue, without
+    /// waiting for the read's timeout.
     /// </summary>
     private async ValueTask<HealthFailure?> CheckClusterAsync()
     {
         if (_obstacles.Current is { } obstacle)
             return new HealthFailure(HealthCause.Stall, obstacle);
         var reply = await AskLeaderAsync().ConfigureAwait(false);
-        // The leader was lost during the read, so the probe waits for the next one. Only once, because leaders may keep
-        // changing.
+        // The leader changed during the read, so retry, but only once: leaders may keep changing.
         if (reply?.Error == EtcdErrors.LeaderChanged)
             reply = await AskLeaderAsync().ConfigureAwait(false);
         return reply is { } answered
@@ -154,7 +153,7 @@ public sealed class HealthEndpoint
             : HealthFailure.NoLeader;
     }
 
-    /// <summary>Null if the next leader is overdue.</summary>
+    /// <summary>Performs a ReadIndex; null if there is no leader and the next one is overdue.</summary>
     private async ValueTask<Reply?> AskLeaderAsync()
     {
         if (!_leaders.HasLeaderSoon)

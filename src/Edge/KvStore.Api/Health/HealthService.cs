@@ -8,14 +8,9 @@ using static KvStore.Protocol.Health.HealthCheckResponse.Types;
 namespace KvStore.Api;
 
 /// <summary>
-/// grpc.health.v1: reports whether this member can complete writes, so that clients that balance by it choose another
-/// one.
+/// grpc.health.v1: reports whether this member can complete writes, so that load-balancing clients can avoid it. The
+/// empty service name stands for the whole server.
 /// </summary>
-/// <param name="hasService">Whether a service of that name exists; the empty name stands for the whole server.</param>
-/// <param name="node">Knows the alarms.</param>
-/// <param name="leaders">Knows whether there is a leader.</param>
-/// <param name="obstacles">Knows the other causes.</param>
-/// <param name="options">The clock.</param>
 internal sealed class HealthService(
     Func<string, bool> hasService,
     IKvNode node,
@@ -29,7 +24,7 @@ internal sealed class HealthService(
             ? Task.FromResult(new HealthCheckResponse { Status = status })
             : throw new RpcException(new Status(StatusCode.NotFound, "unknown service"));
 
-    /// <summary>Sends the status, and each change within an election timeout.</summary>
+    /// <summary>Sends the status, and then each change, at most an election timeout late.</summary>
     public override async Task Watch(
         HealthCheckRequest request,
         IServerStreamWriter<HealthCheckResponse> responses,
@@ -51,7 +46,7 @@ internal sealed class HealthService(
     {
         if (service.Length > 0 && !hasService(service))
             return ServingStatus.ServiceUnknown;
-        // NOSPACE does not count: deletions and compactions must reach the members, to end it.
+        // NOSPACE still counts as serving, because clearing it needs deletions and compactions to reach the members.
         var isCorrupt = node.Applied.Alarms.Any(static alarm => alarm.Kind == AlarmKind.Corrupt);
         return leaders.HasLeaderSoon && !isCorrupt && !obstacles.SendClientsAway
             ? ServingStatus.Serving

@@ -5,15 +5,14 @@ using KvStore.Protocol;
 namespace KvStore.Api;
 
 /// <summary>
-/// Ends or refuses calls of clients that require a leader (metadata hasleader). A new call is refused when the next
-/// leader is overdue. An open stream ends after three election timeouts without a leader, as in etcd's stream
-/// interceptor. All streams share one timer. A member that hangs does the same if it knows a sound one; for renewals
-/// see <see cref="IsLeftBehind"/>.
+/// Refuses or ends calls that require a leader (metadata hasleader). New calls are refused once the next leader is
+/// overdue. Streams end after three election timeouts without a leader, as in etcd's stream interceptor, and share one
+/// timer. A hung member does the same if it knows a healthy one; for renewals see <see cref="IsLeftBehind"/>.
 /// </summary>
 /// <remarks>
-/// An etcd follower notices a dead leader only after one to two election timeouts, and accepts calls during that time.
-/// This member notices at once, so it must hold new calls for as long, until the next leader takes them. Otherwise
-/// etcd's clients would get "no leader" during each election, and many would end their watches.
+/// An etcd follower notices a dead leader only after one to two election timeouts, and accepts calls meanwhile. This
+/// member notices at once, so it holds new calls that long for the next leader. Otherwise etcd's clients would get "no
+/// leader" in each election, and many would end their watches.
 /// </remarks>
 public sealed class LeaderMonitor : IDisposable
 {
@@ -37,9 +36,7 @@ public sealed class LeaderMonitor : IDisposable
         _options = options;
     }
 
-    /// <summary>
-    /// True if there is a leader, or if the last one was lost so recently that the next one is not overdue.
-    /// </summary>
+    /// <summary>True if there is a leader, or the last one was lost less than two election timeouts ago.</summary>
     public bool HasLeaderSoon
     {
         get
@@ -50,14 +47,14 @@ public sealed class LeaderMonitor : IDisposable
     }
 
     /// <summary>
-    /// True if a lane has stood still for as long as an election may take, and another member would serve better.
+    /// True if a lane has been stalled for two election timeouts, and another member would serve better.
     /// </summary>
     private bool Hangs => _node.Stall is { IsHang: true, SendsClientsAway: true } stall && stall.Duration >= _overdue;
 
     /// <summary>
-    /// True if this member hangs while the others go on. Only then does it send renewals away. It can usually still
-    /// answer them or pass them on, and if all members refused them, leases would end while the leader's clock runs
-    /// (N-11).
+    /// True if this member hangs while the cluster makes progress. Only then does it refuse lease renewals: it can
+    /// usually still answer or forward them, and if all members refused, leases would expire while the leader's clock
+    /// runs (N-11).
     /// </summary>
     private bool IsLeftBehind =>
         Hangs
@@ -81,8 +78,8 @@ public sealed class LeaderMonitor : IDisposable
     internal bool Admits(GrpcCall call) => HasLeaderSoon && !(call.Method.Path == KeepAlivePath ? IsLeftBehind : Hangs);
 
     /// <summary>
-    /// The token of a stream. It is cancelled with the call, when the member is suspended, and when the leader is lost
-    /// if the client requires one.
+    /// Creates a stream's cancellation source. It fires with the call, when this member is suspended, or when a
+    /// required leader is lost.
     /// </summary>
     internal CancellationTokenSource Link(GrpcCall call, out CancellationToken leaderLost)
     {
@@ -91,14 +88,15 @@ public sealed class LeaderMonitor : IDisposable
         return CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, leaderLost);
     }
 
-    /// <summary>The error of a stream that this monitor has ended.</summary>
+    /// <summary>The error for a stream that this monitor has ended.</summary>
     internal EtcdError Cause =>
         _node.Status.Suspension is { } suspension
             ? new(GrpcCode.Unavailable, KvStoreErrors.SuspendedPrefix + suspension.Reason)
             : EtcdErrors.NoLeader;
 
     /// <summary>
-    /// Waits for the task. False if the next leader is overdue first, which is checked once per tick.
+    /// Waits for the task. False if, checked once per tick, the member has been without a leader for two election
+    /// timeouts.
     /// </summary>
     internal async ValueTask<bool> WaitUnlessOverdueAsync(Task task)
     {
@@ -112,7 +110,7 @@ public sealed class LeaderMonitor : IDisposable
         return true;
     }
 
-    /// <summary>Cancelled when the current leader counts as lost. Later streams get a new token.</summary>
+    /// <summary>A token that is cancelled when the leader counts as lost. Later streams get a new token.</summary>
     private CancellationToken LeaderLost(GrpcCall call)
     {
         // The timer starts with the first client that requires a leader, because most members never have one.
@@ -134,7 +132,7 @@ public sealed class LeaderMonitor : IDisposable
     {
         var status = _node.Status;
         _misses = status.HasLeader ? 0 : _misses + 1;
-        // The streams of a suspended member would fall silent, or deliver wrong data.
+        // End a suspended member's streams, which would otherwise go silent or deliver wrong data.
         var isSuspended = status.Suspension is not null;
         if (isSuspended)
             Interlocked.Exchange(ref _suspended, new CancellationTokenSource()).Cancel();

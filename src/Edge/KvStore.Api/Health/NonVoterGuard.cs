@@ -6,19 +6,20 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Suspends a member without a vote where a voter would raise an alarm for the whole cluster: if the keys do not
-/// fit into its memory, or if its data differs (ADR 0071).
+/// Suspends a non-voter whose keys do not fit into memory or whose data differs. A voter would raise a cluster-wide
+/// alarm instead (ADR 0071).
 /// </summary>
 public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
 {
     /// <summary>
-    /// A call between members, without content. Needs <see cref="Platform.PeerFeatures.ReadReplicas"/>.
+    /// An empty peer call that tells a learner that its data differs. Needs
+    /// <see cref="Platform.PeerFeatures.ReadReplicas"/>.
     /// </summary>
     public const string DiffersMethod = "state/differs";
 
     /// <summary>
-    /// Above its share, the index takes the heap that the member needs for its work. Up to here, it waits for a
-    /// compaction.
+    /// Above this fraction of the keys' memory limit, the member stops taking entries, because the index eats its
+    /// working heap. Below, it waits for a compaction.
     /// </summary>
     private const double FillMax = 1.25;
 
@@ -39,12 +40,12 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
     private Suspension? _shown;
 
     /// <summary>
-    /// Called whenever the leader says that this member's data differs. Keep that for the next start, and set
-    /// <see cref="HasOtherData"/> then.
+    /// Called when the leader reports that this member's data differs. Persist that, and set <see cref="HasOtherData"/>
+    /// at the next start.
     /// </summary>
     public Action? OnOtherData { get; set; }
 
-    /// <summary>Called with null when the member serves again.</summary>
+    /// <summary>Called when the suspension changes; with null when the member serves again.</summary>
     public Action<Suspension?>? OnChanged { get; set; }
 
     public bool HasOtherData
@@ -53,7 +54,7 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
         set => _hasOtherData = value;
     }
 
-    /// <summary>One thread.</summary>
+    /// <summary>Suspends or resumes this member as needed. Not thread-safe.</summary>
     internal void OnTick()
     {
         var status = node.Status;

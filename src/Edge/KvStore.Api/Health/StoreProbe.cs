@@ -7,20 +7,20 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Reads one stored pair for the health checks, a different one each time. The key index and recently read pairs are in
-/// memory, so reading them would not show that the files are lost. Any thread.
+/// Reads a different stored key-value pair for each health check. The index and recently read pairs are in memory, so
+/// they would not reveal lost files. Thread-safe.
 /// </summary>
 internal sealed class StoreProbe
 {
     public const string NoAnswer = "the store does not answer";
 
     /// <summary>
-    /// Neighbouring keys often share a block, which is read from the file as a whole. Skipping some keys reaches
-    /// another block.
+    /// A probe skips up to this many keys, to reach another block: neighbouring keys often share a block, which is read
+    /// whole.
     /// </summary>
     private const int KeysSkippedMax = 100;
 
-    /// <summary>A longer read means that the disk hangs. Later checks then fail at once.</summary>
+    /// <summary>A read that takes longer means that the disk hangs. Later checks then fail at once.</summary>
     private static readonly TimeSpan _readTimeout = TimeSpan.FromSeconds(1);
 
     private static readonly byte[] _beginning = [0];
@@ -30,7 +30,7 @@ internal sealed class StoreProbe
     public StoreProbe(IKvNode node) =>
         _probe = new(last => Read(node, last!.Next), _readTimeout) { Last = new Outcome(_beginning, Failure: null) };
 
-    /// <summary>Why the store cannot be read; null when it can.</summary>
+    /// <summary>Why the store cannot be read; null if it can.</summary>
     public async ValueTask<string?> ReadAsync() =>
         await _probe.RefreshAsync(CancellationToken.None).ConfigureAwait(false) ? _probe.Last!.Failure : NoAnswer;
 

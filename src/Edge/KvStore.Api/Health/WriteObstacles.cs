@@ -3,16 +3,16 @@ using KvStore.Node;
 namespace KvStore.Api;
 
 /// <summary>
-/// Says why this member completes no write, although it has a leader and no alarm, which etcd's checks already show.
-/// The health checks and the status all ask here. It reads only memory, so it answers while a disk hangs. Any thread.
+/// Says why this member cannot complete writes, for causes other than a missing leader or an alarm, which etcd's checks
+/// cover. Health checks and Status use it. It reads only memory, so it answers while a disk hangs. Thread-safe.
 /// </summary>
 internal sealed class WriteObstacles(IKvNode node, ApiOptions options)
 {
-    /// <summary>Null if nothing is in the way.</summary>
+    /// <summary>Why writes cannot complete; null if they can.</summary>
     public string? Current =>
         node.Status.Suspension?.Reason ?? node.Stall?.Text ?? (IsAuditStuck ? "the audit log cannot be written" : null);
 
-    /// <summary>True if something is in the way, and another member may do better.</summary>
+    /// <summary>True if writes cannot complete here, and another member may do better.</summary>
     public bool SendClientsAway =>
         IsAuditStuck || node.Status.Suspension is not null || node.Stall is { SendsClientsAway: true };
 

@@ -15,7 +15,6 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
     /// <summary>Called after each compaction, with its revision and duration.</summary>
     public Action<Revision, TimeSpan>? OnCompacted { get; init; }
 
-    /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(Func<TimeSpan, CompactionSchedule> begin, CancellationToken stopping)
     {
         var started = options.Time.GetTimestamp();
@@ -23,7 +22,7 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
         using var timer = new PeriodicTimer(schedule.Interval, options.Time);
         try
         {
-            // Notes the revision at the start.
+            // Gives the schedule its first sample of the revision.
             schedule.Due(TimeSpan.Zero, Current(), isLeader: false);
             while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
             {
@@ -46,7 +45,7 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
         var reply = await calls
             .ProposeWithoutUserAsync(call: null, CommandKind.Compaction, request.WrittenSpan)
             .ConfigureAwait(false);
-        // After any other error, the next turn tries again.
+        // "Already compacted" counts as done. After any other error, the next tick retries.
         if (reply.Error is not null && reply.Error != EtcdErrors.Compacted)
             return;
         schedule.Done(revision, now);
@@ -71,8 +70,8 @@ public abstract class CompactionSchedule
     public abstract TimeSpan Interval { get; }
 
     /// <summary>
-    /// Keeps what was written within <paramref name="period"/>. Notes the revision ten times per period, or per hour if
-    /// the period is longer, and compacts to the oldest note.
+    /// Keeps what was written within <paramref name="period"/>. Samples the revision ten times per period (per hour if
+    /// the period is longer), and compacts to the oldest sample.
     /// </summary>
     public static CompactionSchedule ByTime(TimeSpan period, TimeSpan now) => new TimeSchedule(period, now);
 
@@ -81,15 +80,13 @@ public abstract class CompactionSchedule
 
     /// <summary>The revision to compact to now; null if no compaction is due.</summary>
     /// <param name="now">The time on a monotonic clock.</param>
-    /// <param name="current">The current revision of the store.</param>
+    /// <param name="current">The store's current revision.</param>
     /// <param name="isLeader">
-    /// Only the leader compacts. The other members also note revisions, to be ready when they become leader.
+    /// Only the leader compacts. Followers sample revisions too, in case they become leader.
     /// </param>
     public abstract Revision? Due(TimeSpan now, Revision current, bool isLeader);
 
-    /// <summary>
-    /// To be called when the store is compacted to the revision, by this compaction or an earlier one.
-    /// </summary>
+    /// <summary>Call this once the store is compacted to the revision, by this compaction or an earlier one.</summary>
     public abstract void Done(Revision revision, TimeSpan now);
 
     private sealed class TimeSchedule : CompactionSchedule
@@ -110,7 +107,7 @@ public abstract class CompactionSchedule
             _period = period < _longestPeriod ? period : _longestPeriod;
             Interval = _period / SamplesPerPeriod;
             _samplesMax = (int)(period / Interval) + 1;
-            // The first compaction comes when some data is older than the period.
+            // The first compaction waits for a whole period, because no data is old enough before.
             _wait = period;
             _lastDone = now;
         }

@@ -3,19 +3,16 @@ using KvStore.Grpc.Server;
 namespace KvStore.Api;
 
 /// <summary>
-/// Limits the reads of clients that may wait for the disk at the same time. Each blocks a thread of the pool, so
-/// without a limit, a store that hangs would stop all calls, the health checks and the peers. Further reads wait
-/// without a thread. Any thread.
+/// Limits how many client reads may block on the disk at once. Each blocks a pool thread, so a hung store would
+/// otherwise stop all calls, health checks and peers. Further reads wait for a permit without a thread. Thread-safe.
 /// </summary>
 internal sealed class DiskReadPermits(ApiOptions options)
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<TaskCompletionSource> _waiting = [];
 
-    /// <summary>The turns that are taken, and the calls that wait for one.</summary>
     private int _takenAndWaiting;
 
-    /// <summary>Takes a turn if one is free.</summary>
     public bool TryTake()
     {
         if (Volatile.Read(ref _takenAndWaiting) >= options.DiskReadsMax)
@@ -28,9 +25,7 @@ internal sealed class DiskReadPermits(ApiOptions options)
         }
     }
 
-    /// <summary>
-    /// Takes a turn. False if none is free within the server's time limit, or if the call ends first.
-    /// </summary>
+    /// <summary>Waits for a permit. False if the request timeout passes or the call ends first.</summary>
     public async ValueTask<bool> TakeAsync(GrpcCall call)
     {
         LinkedListNode<TaskCompletionSource> waiter;
@@ -54,7 +49,7 @@ internal sealed class DiskReadPermits(ApiOptions options)
         }
     }
 
-    /// <summary>Ends a turn, and passes it to the call that has waited longest.</summary>
+    /// <summary>Releases a permit, and passes it to the call that has waited longest.</summary>
     public void Release()
     {
         lock (_lock)

@@ -9,9 +9,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Answers ranges and read-only transactions (ADR 0063). A small response is built at once. Any other is first measured
-/// from the index, and then waits for its memory: for one piece if it can be sent while it is read, otherwise for all
-/// of it.
+/// Answers ranges and read-only transactions (ADR 0063). A small response is built at once. A larger one is measured
+/// from the index, and then waits for memory: for one piece if it can be sent while it is read, otherwise for the whole
+/// response.
 /// </summary>
 internal sealed class KvReads(
     IKvNode node,
@@ -21,7 +21,7 @@ internal sealed class KvReads(
     ApiOptions options
 )
 {
-    /// <summary>The largest message that gRPC's libraries take.</summary>
+    /// <summary>The largest message that gRPC's libraries accept.</summary>
     private const int MessageBytesMax = int.MaxValue;
 
     private readonly DiskReadPermits _diskPermits = new(options);
@@ -30,7 +30,7 @@ internal sealed class KvReads(
 
     public ByteWriterPool Bodies { get; } = new();
 
-    /// <summary>Answers a request that was checked.</summary>
+    /// <summary>The request must already be validated.</summary>
     public async Task<EncodedAnswer> AnswerAsync(
         ReadKind kind,
         ReadOnlyMemory<byte> request,
@@ -49,7 +49,8 @@ internal sealed class KvReads(
         measures.OnRead(read.Reads);
         if (read.Error == EtcdErrors.ResponseTooLarge)
         {
-            // The caller of a call in memory collects the whole response.
+            // An in-process caller, such as the JSON gateway, buffers the whole response, so pieces would save no
+            // memory.
             var hasPieces = kind == ReadKind.Range && call.Origin == call.Http && RangePieces.CanAnswer(request.Span);
             read = hasPieces
                 ? await BeginPiecesAsync(call, request).ConfigureAwait(false)
@@ -66,7 +67,10 @@ internal sealed class KvReads(
         return read.Answer;
     }
 
-    /// <summary>As in etcd, a plain learner answers only serializable reads, from its own data.</summary>
+    /// <summary>
+    /// Waits until this member may serve a linearizable read. As in etcd, a learner that is not a read replica refuses:
+    /// it serves only serializable reads.
+    /// </summary>
     public ValueTask<Reply> ConfirmAsync(GrpcCall call) =>
         node.Status switch
         {
@@ -75,14 +79,14 @@ internal sealed class KvReads(
             _ => calls.AskAsync(call, NodeRequest.ReadIndex),
         };
 
-    /// <summary>Waits until the call may hold so many bytes of its response.</summary>
+    /// <summary>Reserves memory for this many bytes of the response, waiting if necessary. Null on success.</summary>
     public async ValueTask<EtcdError?> HoldAsync(GrpcCall call, long bytes) =>
         call.CanHoldAnswer(bytes)
         || await call.UntilAnswerFitsAsync(bytes, options.RequestTimeout).ConfigureAwait(false)
             ? null
             : EtcdErrors.TooManyRequests;
 
-    /// <summary>Reads a part of a response when it has its turn at the disk.</summary>
+    /// <summary>Waits for a disk read permit, then reads one part of a response.</summary>
     public async ValueTask<EtcdError?> ReadWithPermitAsync(GrpcCall call, Func<EtcdError?> read)
     {
         if (!await _diskPermits.TakeAsync(call).ConfigureAwait(false))
@@ -124,7 +128,7 @@ internal sealed class KvReads(
             call.DropAnswer();
         if (!call.CanHoldAnswer(Math.Min(pieces.BytesLeft, bytesMax)))
         {
-            // A compaction during the wait could end the view, so the range begins again afterwards.
+            // A compaction could invalidate the view while the call waits for memory, so the range restarts afterwards.
             view.Dispose();
             return await HoldAsync(call, bytesMax).ConfigureAwait(false) is { } refused
                 ? new Read(refused)
@@ -145,11 +149,12 @@ internal sealed class KvReads(
     }
 
     /// <summary>
-    /// No view is held while the call waits for memory. If the keys grow much meanwhile, it waits again for more.
+    /// Reserves memory and builds the whole response, holding no view while it waits. If the data outgrows the
+    /// reservation meanwhile, it reserves more and retries.
     /// </summary>
     private async ValueTask<Read> BuildLargeAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
     {
-        // The JSON gateway needs several copies.
+        // The JSON gateway makes several copies of a response, so it gets half the limit.
         var bytesMax = Math.Min(
             options.ResponseBytesMax,
             options.Memory.BuiltResponseBytesMax / (call.Origin == call.Http ? 1 : 2)
@@ -176,7 +181,10 @@ internal sealed class KvReads(
         );
     }
 
-    /// <summary>Slow readers must not give way to a range that is then refused.</summary>
+    /// <summary>
+    /// A lower bound of the response's size. It is checked first, so that no slow reader is evicted for a range that is
+    /// too large anyway.
+    /// </summary>
     private long BytesAtLeast(ReadOnlySpan<byte> request)
     {
         using var view = node.OpenView();
@@ -211,7 +219,10 @@ internal sealed class KvReads(
         }
     }
 
-    /// <summary>The disk is slow or hangs. Only a read that needs it waits for a turn.</summary>
+    /// <summary>
+    /// No permit is free, so the disk is slow or hangs. Tries to answer from memory, and waits for a permit only if
+    /// that fails.
+    /// </summary>
     private async ValueTask<Read> BuildWithoutPermitAsync(
         GrpcCall call,
         ReadKind kind,
@@ -232,7 +243,7 @@ internal sealed class KvReads(
     }
 
     /// <summary>
-    /// Closes the view before the answer is sent, so that a slow client does not keep old data in the store.
+    /// Builds a response. It closes the view before sending, so that a slow client does not pin old data in the store.
     /// </summary>
     private Read Build(ReadKind kind, ReadOnlySpan<byte> request, int bytesMax, bool mayUseDisk)
     {
@@ -285,7 +296,7 @@ internal sealed class KvReads(
 
         public Revision Revision { get; init; }
 
-        /// <summary>The ranges and comparisons, for metrics.</summary>
+        /// <summary>The number of ranges and comparisons, for metrics.</summary>
         public int Reads { get; init; }
     }
 }

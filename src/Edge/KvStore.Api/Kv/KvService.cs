@@ -23,7 +23,7 @@ internal sealed class KvService(
     ApiOptions options
 )
 {
-    /// <summary>As the generated BindService, but messages stay encoded.</summary>
+    /// <summary>Like the generated BindService, but the handlers use encoded messages.</summary>
     public ServerServiceDefinition Bind()
     {
         var service = RpcReflection.Descriptor.Services.Single(service => service.Name == "KV");
@@ -67,7 +67,7 @@ internal sealed class KvService(
             : Refuse(context, refused);
     }
 
-    /// <summary>A read-only transaction does not go through the log.</summary>
+    /// <summary>Read-only transactions bypass the log.</summary>
     private Task<EncodedAnswer> Txn(EncodedRequest request, ServerCallContext context)
     {
         if (!TxnFields.TryRead(request.Bytes.Span, out var txn))
@@ -81,7 +81,10 @@ internal sealed class KvService(
             : Write(txn, request.Bytes, context);
     }
 
-    /// <summary>The member first catches up, because the values may be larger than those that it has.</summary>
+    /// <summary>
+    /// Checks how many bytes the transaction would write, then proposes it. The member catches up first, because the
+    /// current values may be larger than its own.
+    /// </summary>
     private async Task<EncodedAnswer> MeasureAndWriteAsync(ReadOnlyMemory<byte> request, ServerCallContext context)
     {
         if (await reads.ConfirmAsync(GrpcCall.Of(context)).ConfigureAwait(false) is { Error: { } unconfirmed })

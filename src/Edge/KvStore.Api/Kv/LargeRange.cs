@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// A response in key order that is read while it is sent. The client gets one message as usual, and the member holds
-/// one piece of it. The first piece is the <see cref="EncodedAnswer.Body"/>.
+/// A range response in key order that is read from the store while it is sent. The client gets one ordinary message,
+/// but only one piece is in memory. The first piece is the <see cref="EncodedAnswer.Body"/>.
 /// </summary>
 internal sealed class LargeRange(
     RangePieces pieces,
@@ -19,7 +19,7 @@ internal sealed class LargeRange(
     private readonly ByteWriter _piece = bodies.Rent();
 
     /// <summary>
-    /// Reads the first piece. Until the message has begun, clients of all languages understand an error.
+    /// Reads the first piece before sending starts, when clients of all languages still understand an error.
     /// </summary>
     public async ValueTask<EtcdError?> BeginAsync()
     {

@@ -8,7 +8,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>Answers RangeStream: a range in several messages. No view is held between them.</summary>
+/// <summary>
+/// Answers RangeStream, which sends a range in several messages. No view of the store is held between messages.
+/// </summary>
 internal sealed class RangeStreams(
     IKvNode node,
     KvReads reads,
@@ -39,7 +41,7 @@ internal sealed class RangeStreams(
     }
 
     /// <summary>
-    /// The size of the largest chunk. A chunk ends with the pair that takes it above twice the target.
+    /// The maximum size of a chunk: twice the target size, plus the key-value pair that crosses that limit.
     /// </summary>
     private long ChunkBytesOf(ReadOnlySpan<byte> request)
     {
@@ -89,7 +91,7 @@ internal sealed class RangeStreams(
         }
         finally
         {
-            // The last sending still uses its chunk and the response.
+            // Wait for the last write, which still uses its chunk and the response stream.
             await sending.ConfigureAwait(false);
         }
 

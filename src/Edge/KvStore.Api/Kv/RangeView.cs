@@ -7,15 +7,18 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// The view from which a <see cref="LargeRange"/> is read, however slow its client is. An old view keeps old nodes of
-/// the index and delays the sweep, so it is exchanged for a new one each second. When a compaction has passed the
-/// range's revision, only the old view can read on, and it is kept for a limited time. Any thread.
+/// The store view from which a <see cref="LargeRange"/> is read. An old view pins old index nodes and delays the
+/// removal of compacted data (the sweep), so the view is renewed every second. Once a compaction passes the range's
+/// revision, only the old view can continue; it is kept for a limited time. Thread-safe.
 /// </summary>
 internal sealed class RangeView : IDisposable
 {
     private static readonly TimeSpan _renewalInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>At 4 MB of writes a second, a store grows by 240 MB while its sweep waits so long.</summary>
+    /// <summary>
+    /// How long an old view may delay the removal of compacted data. At 4 MB/s of writes, the store grows by 240 MB
+    /// meanwhile.
+    /// </summary>
     private static readonly TimeSpan _sweepDelayMax = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
@@ -28,7 +31,7 @@ internal sealed class RangeView : IDisposable
     private long _renewed;
     private long? _compactedSince;
 
-    /// <summary>Takes over the view with which the range was measured.</summary>
+    /// <summary>Takes ownership of the view in which the range was measured.</summary>
     public RangeView(MvccView view, RangePieces pieces, IKvNode node, NodeCalls calls, TimeProvider time)
     {
         _view = view;
@@ -51,7 +54,8 @@ internal sealed class RangeView : IDisposable
     {
         lock (_lock)
         {
-            // The timer does not wait for the lock, which a quick client holds most of the time.
+            // Renew the view here too: the timer skips renewal while the lock is held, which is usual with a fast
+            // client.
             if (_time.GetElapsedTime(_renewed) >= _renewalInterval)
                 Renew();
             if (_view is null)
@@ -70,7 +74,9 @@ internal sealed class RangeView : IDisposable
             Close();
     }
 
-    /// <summary>A call waits for the sweep, or writes are refused until it has freed space.</summary>
+    /// <summary>
+    /// True if a call waits for the removal of compacted data, or writes are refused until that frees space.
+    /// </summary>
     private bool IsSweepUrgent =>
         _calls.IsSweepAwaited || _node.Applied.Alarms.Any(static alarm => alarm.Kind == AlarmKind.NoSpace);
 

@@ -58,7 +58,7 @@ internal sealed class LeaderLeases
             ttls.Add(all[i]);
     }
 
-    /// <summary>The body of a LeaseKeepAliveResponse, or the error.</summary>
+    /// <summary>Renews one lease at the leader. The reply's body is a LeaseKeepAliveResponse.</summary>
     public ValueTask<Reply> KeepAliveAsync(LeaseId lease, Caller caller, CancellationToken cancellationToken) =>
         _leader.AskAsync(
             KeepAliveMethod,
@@ -68,7 +68,7 @@ internal sealed class LeaderLeases
             cancellationToken
         );
 
-    /// <summary>The body of a LeaseTimeToLiveResponse, or the error.</summary>
+    /// <summary>Asks the leader for a lease's TTL. The reply's body is a LeaseTimeToLiveResponse.</summary>
     public ValueTask<Reply> TimeToLiveAsync(
         LeaseTimeToLiveRequest request,
         in Caller caller,
@@ -104,8 +104,8 @@ internal sealed class LeaderLeases
         );
 
     /// <summary>
-    /// No TTLs if the group was refused, for example by a leader of an earlier release. Each renewal then gets its own
-    /// answer.
+    /// Returns the leader's TTLs for the group. Empty if it refuses, as an older release does; the leases are then
+    /// renewed one by one.
     /// </summary>
     private async Task<IReadOnlyList<long>> AskAsync(NodeRequest.KeepAlives group)
     {

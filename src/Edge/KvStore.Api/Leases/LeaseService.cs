@@ -24,8 +24,7 @@ internal sealed class LeaseService(
 ) : LeaseBase
 {
     /// <summary>
-    /// How many renewals of one stream are answered together. Enough that the question to the leader is a small part of
-    /// their cost.
+    /// How many renewals of one stream are batched: enough to make the call to the leader a small part of their cost.
     /// </summary>
     private const int RenewalsAtOnceMax = 128;
 
@@ -56,7 +55,7 @@ internal sealed class LeaseService(
             _ttlSecondsMin,
             drawn
         );
-        // As in etcd, the TTL is checked when the entry is applied, because an alarm is checked first.
+        // As in etcd, the TTL is validated only when the entry is applied, because an alarm's error takes precedence.
         var resolved = new LeaseGrantRequest { TTL = granted.TtlSeconds, ID = granted.Lease.Value };
         var reply = (
             await calls.ProposeAsync(call, CommandKind.LeaseGrant, resolved.ToByteArray()).ConfigureAwait(false)
@@ -106,7 +105,8 @@ internal sealed class LeaseService(
     }
 
     /// <summary>
-    /// A list of leases or keys for which there is no memory is dropped, and built again when its turn has come.
+    /// Asks for a list of leases or keys. If the memory budget cannot hold it, drops it, waits for memory, and asks
+    /// again.
     /// </summary>
     private async ValueTask<Reply> AskWithinBudgetAsync(GrpcCall call, Func<ValueTask<Reply>> ask)
     {
@@ -116,7 +116,7 @@ internal sealed class LeaseService(
             var bytes = reply.Body.Length;
             if (call.CanHoldAnswer(bytes))
                 return reply;
-            // Or this call would keep the list while it waits.
+            // Release the list, so that it takes no memory during the wait.
             reply = default;
             if (!await call.UntilAnswerFitsAsync(bytes, options.RequestTimeout).ConfigureAwait(false))
                 throw EtcdErrors.TooManyRequests.ToException();
@@ -156,7 +156,7 @@ internal sealed class LeaseService(
         }
     }
 
-    /// <summary>Renews the leases that came together, and answers in their order.</summary>
+    /// <summary>Renews a batch of leases, and answers in request order.</summary>
     private async ValueTask RenewAsync(
         GrpcCall call,
         List<LeaseId> leases,
@@ -166,13 +166,13 @@ internal sealed class LeaseService(
     )
     {
         var header = CurrentHeader();
-        // Checked each time, because a token may expire while its stream is open.
+        // Identify the caller for each batch, because a token may expire while its stream is open.
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
         await leader.KeepAliveTogetherAsync(leases, identity.Caller, ttls, cancellationToken).ConfigureAwait(false);
         for (var i = 0; i < leases.Count; i++)
         {
-            // After a renewal that had to wait, the later ones are repeated, too. Their TTLs would no longer be true.
+            // Once a lease must be renewed alone, all later ones are too, because that wait makes their TTLs stale.
             var body =
                 i < ttls.Count
                     ? Renewed(leases[i], ttls[i])
@@ -185,7 +185,8 @@ internal sealed class LeaseService(
     }
 
     /// <summary>
-    /// Read before the renewal: the lease still protects everything that the client reads at this revision.
+    /// Call this before the renewal, so that the lease still protects everything that the client reads at the header's
+    /// revision.
     /// </summary>
     private ReadOnlyMemory<byte> CurrentHeader()
     {

@@ -5,8 +5,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Collects the renewals that come while the leader answers earlier ones, and asks for them together. So they share the
-/// call to the leader and its round of heartbeats. A renewal that finds no group under way is sent at once. Any thread.
+/// Batches the lease renewals that arrive while the leader answers earlier ones, so that they share one call and one
+/// round of heartbeats. If no group is in flight, a renewal is sent at once. Thread-safe.
 /// </summary>
 /// <remarks>
 /// A renewal never joins a group that was already sent: the leader must confirm its leadership after the request
@@ -16,7 +16,7 @@ namespace KvStore.Api;
 /// <param name="options">The clock, and the longest wait for an earlier group.</param>
 internal sealed class RenewalGroups(Func<NodeRequest.KeepAlives, Task<IReadOnlyList<long>>> ask, ApiOptions options)
 {
-    /// <summary>A group of this size takes the Apply lane about 0.1 ms, so it delays no write.</summary>
+    /// <summary>Renewals per group. This many take the Apply lane about 0.1 ms, so they delay no write.</summary>
     private const int RenewalsMax = 1024;
 
     private readonly Lock _lock = new();
@@ -51,8 +51,8 @@ internal sealed class RenewalGroups(Func<NodeRequest.KeepAlives, Task<IReadOnlyL
 
     private async Task SendAsync(Group group, Task earlier)
     {
-        // The earlier group may be lost, or wait for a leader that hangs. Renewals must not use up their time behind
-        // it.
+        // Wait at most one tick for the earlier group, which may be lost or stuck at a hung leader, so that these
+        // renewals do not time out.
         if (!earlier.IsCompleted)
             await earlier
                 .WaitAsync(options.TickInterval, options.Time)
@@ -73,7 +73,7 @@ internal sealed class RenewalGroups(Func<NodeRequest.KeepAlives, Task<IReadOnlyL
         public List<NodeRequest.KeepAlive> Renewals { get; } = [];
 
         /// <summary>
-        /// The streams continue on the thread of the pool that got the answer. Each only writes a few bytes.
+        /// Continuations run inline on the pool thread that got the answer; each writes only a few bytes.
         /// </summary>
         public TaskCompletionSource<IReadOnlyList<long>> Answer { get; } = new();
     }

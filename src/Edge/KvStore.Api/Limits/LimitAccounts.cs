@@ -5,24 +5,25 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// This member's own state of each limit: a token bucket for each rate, and its refusals. It is kept by prefix, so it
-/// outlives changes of the table. Any thread.
+/// This member's local state for each prefix limit: a token bucket per rate, and its refusals. It is keyed by prefix,
+/// so it survives changes of the limit table. Thread-safe.
 /// </summary>
 internal sealed class LimitAccounts(TimeProvider time)
 {
     /// <summary>
-    /// The time between the answers to refused writes of one limit. A single refusal does not wait. Even steps keep the
-    /// callers of a loop from coming back together, which would delay other tenants.
+    /// The spacing of one limit's refusals; a single refusal is not delayed. Even spacing keeps retrying clients from
+    /// returning together, which would delay other tenants.
     /// </summary>
     public static readonly TimeSpan RefusalInterval = TimeSpan.FromMilliseconds(10);
 
     /// <summary>
-    /// The maximum pause of a refusal. It is well below the usual time limits of clients and of a stopping server.
+    /// The longest delay of a refusal: well below the usual timeouts of clients and of a stopping server.
     /// </summary>
     public static readonly TimeSpan DelayMax = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long a prefix counts as full after a refusal. Longer than a pause, so that a loop keeps it full.
+    /// How long a prefix counts as full after a refusal. It exceeds the longest delay, so a retry loop keeps the prefix
+    /// full.
     /// </summary>
     private static readonly TimeSpan _fullFor = 5 * DelayMax;
 
@@ -77,7 +78,7 @@ internal sealed class LimitAccounts(TimeProvider time)
         }
     }
 
-    /// <summary>True if one of the limits has recently refused a write for its keys or bytes.</summary>
+    /// <summary>True if one of the limits recently refused a write for too many keys or bytes.</summary>
     public bool IsAnyFull(Dictionary<PrefixLimit, PutCost> puts)
     {
         lock (_lock)
@@ -103,7 +104,7 @@ internal sealed class LimitAccounts(TimeProvider time)
             if (kind is LimitKind.Keys or LimitKind.Bytes)
                 account.FullUntil = now + _fullFor;
             var delay = account.NextRefusal > now ? account.NextRefusal - now : TimeSpan.Zero;
-            // All steps are taken. Further callers are spread at random.
+            // All evenly spaced slots are taken, so delay this refusal by a random time.
             if (delay > DelayMax)
                 return DelayMax * (0.5 + (Random.Shared.NextDouble() / 2));
             account.NextRefusal = now + delay + RefusalInterval;
@@ -133,15 +134,15 @@ internal sealed class LimitAccounts(TimeProvider time)
         public long[] Refusals { get; } = new long[(int)LimitKind.ByteRate + 1];
     }
 
-    /// <summary>Holds the tokens of one second. A new bucket is full. A rate of 0 is unlimited.</summary>
+    /// <summary>A token bucket that holds one second of its rate, and starts full. A rate of 0 is unlimited.</summary>
     private sealed class Bucket
     {
         private double _tokens = double.PositiveInfinity;
         private TimeSpan _filled;
 
         /// <summary>
-        /// A full bucket admits a write that is larger than the bucket. Later writes are refused until the debt is
-        /// paid.
+        /// True if the bucket has enough tokens. A full bucket also admits a larger write; later writes are refused
+        /// until that debt is paid.
         /// </summary>
         public bool Admits(long cost, long perSecond, TimeSpan now)
         {

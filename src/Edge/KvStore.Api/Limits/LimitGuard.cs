@@ -7,12 +7,12 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Checks the rates of limited prefixes before a write is proposed. The state machine decides about keys and bytes.
-/// This class makes a loop of refused writes cheap: it keeps them out of the log, and delays their responses. Any
-/// thread.
+/// This class makes a loop of refused writes cheap: it keeps them out of the log, and delays their responses.
+/// Thread-safe.
 /// </summary>
 internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts accounts, ApiOptions options)
 {
-    /// <summary>A guess of the memory of a waiting call without its request.</summary>
+    /// <summary>Estimated memory of a delayed call, excluding its request.</summary>
     private const int CallBytes = 8 * 1024;
 
     private long _delayedBytes;
@@ -36,8 +36,8 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     )
     {
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
-        // A caller without permission neither learns a figure nor uses up the rate. The state machine refuses its
-        // write.
+        // Skip the limits for an unauthorized caller, who must neither learn their values nor use up the rate. The
+        // state machine refuses the write.
         if (identity.Error is not null || !IsPermitted(identity.Access, kind, request.Span))
             return identity.Error;
         if (
@@ -49,8 +49,8 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     }
 
     /// <summary>
-    /// Counts and delays a refusal by a limit, also one of the state machine. Afterwards only
-    /// <see cref="GrpcCall.Request"/> has the request.
+    /// Counts and delays a refusal by a limit, including one from the state machine. Afterwards, read the request only
+    /// through <see cref="GrpcCall.Request"/>.
     /// </summary>
     public ValueTask DelayRefusalAsync(GrpcCall call, EtcdError error, Dictionary<PrefixLimit, PutCost> puts) =>
         DelayAsync(call, Count(error, puts), CallBytes + (long)call.Request.Length);
@@ -61,8 +61,8 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
             : TxnFields.TryRead(request, out var txn) && access.Check(txn, leases: null) is null;
 
     /// <summary>
-    /// This member may not yet have applied a delete that made space. So it refuses a write only by a state that is
-    /// confirmed as for a linearizable read. If users or limits have changed meanwhile, the state machine decides.
+    /// Refuses a write that exceeds a size limit, but only after a linearizable read, because this member may not have
+    /// applied a deletion yet. If users or limits changed meanwhile, the state machine decides.
     /// </summary>
     private async ValueTask<EtcdError?> ConfirmedSizeRefusalAsync(
         GrpcCall call,
@@ -85,7 +85,7 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
         return node.IsCurrent(limits) ? SizeRules.Refusal(view, limits, kind, request) : null;
     }
 
-    /// <summary>Counts an error for the limit that caused it, and returns the pause. Other errors have none.</summary>
+    /// <summary>Counts the error for the limit that caused it, and returns its delay; zero for other errors.</summary>
     private TimeSpan Count(EtcdError error, Dictionary<PrefixLimit, PutCost> puts)
     {
         foreach (var (limit, _) in puts)
@@ -99,7 +99,7 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
 
     private async ValueTask DelayAsync(GrpcCall call, TimeSpan delay, long bytes)
     {
-        // The caller should get the limit's error, not a timeout.
+        // Use at most half of the remaining time, so that the caller gets the limit's error, not a timeout.
         if (call.RemainingTime / 2 is { } half && half < delay)
             delay = half;
         if (delay <= TimeSpan.Zero)

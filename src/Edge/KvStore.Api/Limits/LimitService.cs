@@ -9,20 +9,20 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// The Limits service, which etcd does not have (ADR 0036). A release without limits stops at their commands, even at
-/// refused ones. So a command is proposed only if the cluster already has a limit, or if every member answers
-/// that it supports them. The same holds for byte rates, which came in a later release and have a command of their own.
+/// The Limits service, which etcd does not have (ADR 0036). An older release stops when it applies a limit command,
+/// even a refused one. So such a command is proposed only if a limit already exists, or all members confirm
+/// support. Byte rates came later, have their own command, and are checked the same way.
 /// </summary>
 internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls peers, ResponseHeaders headers)
     : Limits.LimitsBase
 {
-    /// <summary>A call between members, without content. Releases without limits answer Unimplemented.</summary>
+    /// <summary>An empty peer call that probes for support of limits. Older releases answer Unimplemented.</summary>
     public const string SupportMethod = "limits/supported";
 
-    /// <summary>As <see cref="SupportMethod"/>, for limits with bytes per second.</summary>
+    /// <summary>Like <see cref="SupportMethod"/>, for limits of bytes per second.</summary>
     public const string ByteRateSupportMethod = "limits/byte-rate-supported";
 
-    /// <summary>Below kvctl's time limit of 5 s, so that the operator learns which member does not answer.</summary>
+    /// <summary>Shorter than kvctl's 5 s timeout, so that the operator learns which member does not answer.</summary>
     private static readonly TimeSpan _supportTimeout = TimeSpan.FromSeconds(3);
 
     public override async Task<LimitSetResponse> LimitSet(LimitSetRequest request, ServerCallContext context)
@@ -77,7 +77,8 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
     private async Task RequireSupportAsync(string method, string feature, CancellationToken cancellationToken)
     {
         var status = node.Status;
-        // Every release with read replicas has both kinds of limits, so one that is away holds nothing up.
+        // Skip read replicas: their releases support both kinds of limits, so an absent replica need not block the
+        // change.
         var asked = status
             .Members.Where(member => member.Id != status.Self && !member.IsReadReplica)
             .Select(member => CheckMemberAsync(member, method, feature, cancellationToken));

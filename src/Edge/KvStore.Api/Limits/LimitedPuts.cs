@@ -30,7 +30,9 @@ internal readonly struct LimitedPuts(LimitTable limits, IKvNode node)
             Add(ref puts, limit, new PutCost(1, limit.BytesPerSecond == 0 ? 0 : BytesOf(put)));
     }
 
-    /// <summary>A put that keeps its value stores that value again, although its request is small.</summary>
+    /// <summary>
+    /// The bytes that a put stores. With ignore_value, it stores the old value again, although its request is small.
+    /// </summary>
     private long BytesOf(in PutFields put)
     {
         if (!put.IgnoreValue)
@@ -40,8 +42,8 @@ internal readonly struct LimitedPuts(LimitTable limits, IKvNode node)
     }
 
     /// <summary>
-    /// The branch is chosen only when the transaction is applied. So the larger branch counts, for each limit and each
-    /// rate.
+    /// Counts the costlier branch for each limit and rate, because the branch is chosen only when the transaction is
+    /// applied.
     /// </summary>
     private void AddTxn(ReadOnlySpan<byte> request, ref Dictionary<PrefixLimit, PutCost>? puts)
     {

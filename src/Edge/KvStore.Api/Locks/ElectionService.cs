@@ -10,7 +10,7 @@ using static KvStore.Protocol.Election.Election;
 namespace KvStore.Api;
 
 /// <summary>
-/// The Election service. The leader is the first entry of a <see cref="LockQueue"/>; its value is the proposal.
+/// The Election service. The first entry of a <see cref="LockQueue"/> is the leader, and holds the leader's value.
 /// </summary>
 internal sealed class ElectionService : ElectionBase
 {

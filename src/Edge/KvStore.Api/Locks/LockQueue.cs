@@ -18,7 +18,7 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     /// <summary>The character after '/', so that a range up to it covers all keys of the queue.</summary>
     private const byte AfterSlash = (byte)'/' + 1;
 
-    /// <summary>etcd's TTL in seconds for a session without a lease of its own.</summary>
+    /// <summary>The TTL that etcd uses for a caller that brings no lease.</summary>
     private const long SessionSeconds = 60;
 
     private readonly ByteString _prefix = ByteString.CopyFrom([.. name.Span, (byte)'/']);
@@ -81,7 +81,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
                 (other, at) = await LastBeforeAsync(entry).ConfigureAwait(false);
             }
 
-            // Also without a wait: both this entry and the one before it may have gone before the first read.
+            // The entry certainly exists only if the revision is unchanged. Otherwise check it even without a wait: it
+            // and its predecessor may have gone before the first read.
             if (at == entry.Header.Revision)
                 return entry.Header;
             var own = await services.RangeAsync(new RangeRequest { Key = entry.Key }).ConfigureAwait(false);
@@ -90,8 +91,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
         catch (Exception failed)
             when (failed is OperationCanceledException or RpcException { StatusCode: not StatusCode.Unavailable })
         {
-            // If the server itself is stopping, the lease keeps the entry, so that the caller can continue at another
-            // member.
+            // Remove the entry. A stopping server (Unavailable) leaves it to its lease, so that the caller can continue
+            // at another member.
             await services.UndoAsync(Removal(entry.Key, entry.CreatedAt)).ConfigureAwait(false);
             throw;
         }
@@ -153,7 +154,6 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
         return (answer.Kvs.Count > 0 ? answer.Kvs[0] : null, answer.Header);
     }
 
-    /// <summary>Watches all entries from a revision on.</summary>
     public IAsyncEnumerable<WatchResponse> WatchAllAsync(long from) =>
         services.WatchAsync(
             new WatchCreateRequest
@@ -226,9 +226,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
         };
 }
 
-/// <summary>An entry in the queue.</summary>
-/// <param name="Key">The key of the entry.</param>
-/// <param name="CreatedAt">The creation revision, which defines the order.</param>
-/// <param name="Value">The value of the key. It may come from an earlier call with the same lease.</param>
-/// <param name="Header">The header of the response that confirmed the entry.</param>
+/// <summary>
+/// An entry in a lock's queue, which is ordered by <paramref name="CreatedAt"/>. Its value may come from an earlier
+/// call with the same lease. Its header is from the response that confirmed the entry.
+/// </summary>
 internal sealed record QueueEntry(ByteString Key, Revision CreatedAt, ByteString Value, ResponseHeader Header);

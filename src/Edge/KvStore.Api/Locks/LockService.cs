@@ -8,8 +8,8 @@ using static KvStore.Protocol.Lock.Lock;
 namespace KvStore.Api;
 
 /// <summary>
-/// The Lock service. The first entry of a queue holds the lock, for as long as its lease lives. A holder may be paused
-/// for longer than that. So writes under a lock are safe only if they compare the key's creation revision.
+/// The Lock service. The first entry of a queue holds the lock while its lease lives. A paused holder may outlive its
+/// lease, so writes under a lock are safe only if they compare the key's creation revision.
 /// </summary>
 internal sealed class LockService : LockBase
 {

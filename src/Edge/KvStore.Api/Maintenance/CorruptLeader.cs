@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Moves the leadership away from a member that the CORRUPT alarm names. It sends no snapshots, so while it leads, no
-/// member could join or catch up from far behind. One caller at a time.
+/// Moves leadership away from a member that the CORRUPT alarm names. Such a leader sends no snapshots, so no member
+/// could join or catch up from far behind. Not thread-safe.
 /// </summary>
 public sealed class CorruptLeader(IKvNode node, NodeCalls calls)
 {

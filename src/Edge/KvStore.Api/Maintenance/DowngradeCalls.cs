@@ -18,7 +18,7 @@ internal sealed class DowngradeCalls(IKvNode node, NodeCalls calls, ResponseHead
     {
         (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
         (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
-        // Read before the request, because the leader lowers the cluster version soon after a downgrade is allowed.
+        // Read the cluster version before acting, because the leader lowers it soon after a downgrade is enabled.
         var version = TryReadVersion(node.Status.ClusterVersion, out var asked) ? $"{asked.Major}.{asked.Minor}" : "";
         var error = request.Action switch
         {

@@ -78,7 +78,7 @@ internal sealed class MaintenanceService(
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         var refused =
             request.Action == AlarmRequest.Types.AlarmAction.Get ? identity.CheckKnown() : identity.CheckRoot();
-        // An alarm of an unknown kind may have come from etcd, and must not stay forever.
+        // Accept an unknown kind of alarm if it is active: it may come from etcd, and must be clearable.
         var isRaised = node.Applied.Alarms.Contains(
             new Alarm((AlarmKind)request.Alarm, new MemberId(request.MemberID))
         );

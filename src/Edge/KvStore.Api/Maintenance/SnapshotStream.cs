@@ -9,16 +9,15 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api;
 
 /// <summary>
-/// Snapshot: sends the member's data as an etcd database file, read from a copy of the store. A slow client holds only
-/// the copy's files on disk and one piece in memory. Copies are limited, so a further caller waits, and a slow client
-/// then loses its call.
+/// Sends a snapshot as an etcd database file, read from a copy of the store. A slow client holds only that copy on disk
+/// and one piece in memory. If all copies are in use, a new caller waits, and a slow client is evicted.
 /// </summary>
 internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasures measures, ApiOptions options)
 {
     /// <summary>Bytes per message, as in etcd. Clients show their progress by message.</summary>
     private const int PieceBytes = 32 * 1024;
 
-    /// <summary>A slower client would keep its copy of a 4 GB store for more than an hour.</summary>
+    /// <summary>Slower clients may be evicted: they would hold a copy of a 4 GB store for over an hour.</summary>
     private const int BytesPerSecondMin = 1 << 20;
 
     private readonly StreamPlaces _places = new(options.Memory.SnapshotsMax, BytesPerSecondMin, options.Time, () =>
@@ -34,7 +33,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         try
         {
             (await calls.AskAsync(call, new NodeRequest.CopyStore(copy)).ConfigureAwait(false)).OrThrow();
-            // Null if the server stops or the client disconnects. The call must then fail, or an incomplete snapshot
+            // The image is null if the server stops or the client disconnects. Fail then, or an incomplete snapshot
             // would look complete.
             var image = await LayOutAsync(copy.Store!, call.CancellationToken).ConfigureAwait(false)
                 ?? throw new OperationCanceledException();
@@ -48,15 +47,14 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         finally
         {
             measures.Snapshot.Observe(options.Time.GetElapsedTime(started));
-            // The lane gets this after the request for the copy, even if that request was never answered.
+            // Release the copy. The lane handles this after the request for the copy, even if that was never answered.
             while (!node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)))
                 await Task.Delay(options.LaneRetryInterval, options.Time, CancellationToken.None).ConfigureAwait(false);
         }
     }
 
     /// <summary>
-    /// Reads the whole store, on a thread of its own. The pool has only one thread for each core, and other calls need
-    /// them.
+    /// Reads the whole store on a dedicated thread, because other calls need the pool's one thread per core.
     /// </summary>
     private static Task<SnapshotImage?> LayOutAsync(IOrderedStore store, CancellationToken ending) =>
         Task.Factory.StartNew(
@@ -73,7 +71,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         IServerStreamWriter<SnapshotResponse> responses
     )
     {
-        // The checksum is not counted, because etcd's clients expect 0 remaining bytes with it.
+        // The remaining bytes exclude the checksum, because etcd's clients expect 0 in the checksum's message.
         var left = image.TotalBytes - SnapshotImage.SumBytes;
         var version = image.Version;
         foreach (var piece in image.Pieces(PieceBytes))

@@ -6,10 +6,9 @@ using KvStore.Grpc.Server;
 namespace KvStore.Api;
 
 /// <summary>
-/// Measures the calls of clients: the versions that clients report, and the duration of calls. Any thread.
+/// Measures client calls: the versions that clients report, and the durations. <paramref name="measuresTime"/> is true
+/// for --metrics extensive. Thread-safe.
 /// </summary>
-/// <param name="table">The methods.</param>
-/// <param name="measuresTime">True for --metrics extensive.</param>
 public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
 {
     private const string VersionHeader = "client-api-version";
@@ -24,7 +23,7 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     /// <summary>Prometheus' default buckets, which etcd's gRPC metrics use.</summary>
     private static readonly double[] _seconds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-    /// <summary>etcd always shows these metric families and gives them other buckets.</summary>
+    /// <summary>etcd's buckets for the request and range durations, which it always exports.</summary>
     private static readonly double[] _requestSeconds = Histogram.Exponential(0.001, 2, 14);
     private static readonly double[] _rangeSeconds = Histogram.Exponential(0.0001, 2, 20);
 
@@ -51,7 +50,6 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     private readonly (Histogram Failed, Histogram Done) _ranges = (OfRange("false"), OfRange("true"));
     private readonly ConcurrentDictionary<string, long> _streamFailures = new(StringComparer.Ordinal);
 
-    /// <summary>For <see cref="GrpcMiddlewareOptions.OnFinished"/>.</summary>
     public void OnFinished(GrpcCall call, GrpcStatus status, TimeSpan took)
     {
         if (measuresTime && !call.IsNested)

@@ -12,7 +12,7 @@ public sealed class Histogram
     private readonly double[] _bounds;
     private readonly long[] _counts;
 
-    // In ten-millionths, which are ticks if the value is in seconds. Whole numbers can be added without a lock.
+    // The sum in ten-millionths (ticks, for seconds), because integers can be added without a lock.
     private long _sumTicks;
 
     /// <param name="name">Name of the metric family.</param>
@@ -34,10 +34,8 @@ public sealed class Histogram
     public static double[] Exponential(double first, double factor, int count) =>
         [.. Enumerable.Range(0, count).Select(i => first * Math.Pow(factor, i))];
 
-    /// <summary>Adds a time in seconds.</summary>
     public void Observe(TimeSpan value) => Observe(value.TotalSeconds);
 
-    /// <summary>Adds a time in seconds several times.</summary>
     public void Observe(TimeSpan value, int count)
     {
         if (count > 0)

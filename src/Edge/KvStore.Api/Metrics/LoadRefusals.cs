@@ -3,11 +3,10 @@ using KvStore.Node;
 
 namespace KvStore.Api;
 
-/// <summary>Counts the calls that are refused for load, by cause. Any thread.</summary>
+/// <summary>Counts the calls that are refused for overload, by cause. Thread-safe.</summary>
 /// <param name="time">The clock for <paramref name="onRefused"/>.</param>
 /// <param name="onRefused">
-///  Gets a cause and its count, as often as <see cref="LogThrottle"/> allows. Each cause has its own limit, so a new
-///  one is told at once.
+/// Gets a cause and its count, limited by one <see cref="LogThrottle"/> per cause, so a new cause is reported at once.
 /// </param>
 public sealed class LoadRefusals(TimeProvider time, Action<Overload, long>? onRefused)
 {

@@ -10,8 +10,8 @@ namespace KvStore.Api;
 public sealed class MemberMetrics
 {
     /// <summary>
-    /// RocksDB reports its size under a lock, which a thread may hold that waits for the disk. A scrape then gets the
-    /// last size.
+    /// How long a scrape waits for RocksDB's size before it uses the last value. RocksDB needs a lock that a thread
+    /// blocked on the disk may hold.
     /// </summary>
     private static readonly TimeSpan _sizeTimeout = TimeSpan.FromSeconds(1);
 
@@ -47,7 +47,7 @@ public sealed class MemberMetrics
         _renewals = renewals;
     }
 
-    /// <summary>Reads the figures that may have to wait for the disk. Call it before <see cref="WriteTo"/>.</summary>
+    /// <summary>Reads the values that may block on the disk. Call it before <see cref="WriteTo"/>.</summary>
     public Task RefreshAsync() => _fileBytes.RefreshAsync(CancellationToken.None).AsTask();
 
     public void WriteTo(PrometheusText text)

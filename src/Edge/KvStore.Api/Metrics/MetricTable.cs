@@ -205,7 +205,6 @@ public static class MetricTable
 /// </param>
 public sealed record Metric(string Name, MetricKind Kind, string Help);
 
-/// <summary>Prometheus' types of metrics.</summary>
 public enum MetricKind
 {
     Counter,

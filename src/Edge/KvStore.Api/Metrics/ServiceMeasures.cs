@@ -3,7 +3,7 @@ using KvStore.Protocol;
 
 namespace KvStore.Api;
 
-/// <summary>Durations and counts that the services measure. Any thread.</summary>
+/// <summary>Durations and counts that the services measure. Thread-safe.</summary>
 internal sealed class ServiceMeasures(LoadRefusals refusals)
 {
     private static readonly double[] _sendSeconds = Histogram.Exponential(0.001, 2, 14);
@@ -44,7 +44,6 @@ internal sealed class ServiceMeasures(LoadRefusals refusals)
     private Histogram Defragment { get; } =
         new("etcd_disk_backend_defrag_duration_seconds", Histogram.Exponential(0.1, 2, 13));
 
-    /// <summary>Counts the ranges and comparisons of one request.</summary>
     public void OnRead(int reads)
     {
         Interlocked.Add(ref _reads, reads);
@@ -95,7 +94,7 @@ internal sealed class ServiceMeasures(LoadRefusals refusals)
     }
 }
 
-/// <summary>Counts the results of the health checks, by path and check. Any thread.</summary>
+/// <summary>Counts the results of the health checks, by path and check. Thread-safe.</summary>
 internal sealed class HealthCounts
 {
     private readonly ConcurrentDictionary<(string Type, string Name), CheckCount> _checks = new();
@@ -104,7 +103,6 @@ internal sealed class HealthCounts
 
     public void OnHealth(bool isHealthy) => Interlocked.Increment(ref isHealthy ? ref _healthy : ref _unhealthy);
 
-    /// <summary>Counts a result of one check of /livez or /readyz.</summary>
     public void OnCheck(string type, string name, bool isHealthy) =>
         _checks.GetOrAdd((type, name), static _ => new CheckCount()).On(isHealthy);
 

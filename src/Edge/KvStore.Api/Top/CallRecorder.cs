@@ -9,7 +9,7 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Api;
 
 /// <summary>
-/// Records each finished call for the Top service. It allocates only for a call that is among the slowest. Any thread.
+/// Records each finished call for the Top service. It allocates only for a call that is among the slowest. Thread-safe.
 /// </summary>
 internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, ApiOptions options)
 {
@@ -29,7 +29,7 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
             return;
         if (kind is OpKind.None or OpKind.Range && call.Header(KvStoreHeaders.Observer) is not null)
             return;
-        // Some calls are refused before their user is identified. An invalid token is not checked twice.
+        // Look up the user of a call that was refused before identification, but do not check an invalid token twice.
         var name = status.Code is StatusCode.OK or StatusCode.Unauthenticated
             ? EtcdCall.Of(call).User
             : identity.UserOf(call);
@@ -113,7 +113,8 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
         };
 
     /// <summary>
-    /// Such calls would hide those that are slow: they wait for clients or for nested calls, or are delayed by a limit.
+    /// True for calls that wait for clients or nested calls, or that a limit delays. They would crowd out the really
+    /// slow calls.
     /// </summary>
     private static bool WaitsByDesign(GrpcCall call, GrpcStatus status) =>
         call.Method.Shape != RpcShape.Unary

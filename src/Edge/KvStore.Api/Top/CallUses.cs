@@ -22,7 +22,7 @@ internal ref struct CallUses(
     private long _answerBytes;
     private bool _hasAdded;
 
-    /// <summary>Returns the first key; empty if there is none.</summary>
+    /// <summary>Records the request's reads and writes, and returns its first key, if any.</summary>
     public ReadOnlySpan<byte> AddAll(OpKind kind, ReadOnlySpan<byte> request)
     {
         _failedBranches = EtcdCall.Of(call).FailedBranches;
@@ -56,7 +56,7 @@ internal ref struct CallUses(
         else if (!TryAddFirst(txn, nesting, onlyPuts: true))
             TryAddFirst(txn, nesting, onlyPuts: false);
 
-        // Otherwise a loop of failing compare-and-swaps would have no prefix.
+        // If no operation ran, count the first compared key, so that failing compare-and-swaps appear under a prefix.
         var compares = txn.Compares;
         var isUncounted = nesting == 0 && !_hasAdded;
         if (isUncounted && compares.MoveNext() && CompareFields.TryRead(compares.Current, out var compare))
@@ -75,8 +75,8 @@ internal ref struct CallUses(
     }
 
     /// <summary>
-    /// A failed transaction counts once, and its branch is unknown. Puts come first, because limits and the quota
-    /// refuse only them.
+    /// Records one operation of a refused transaction, whose branch is unknown. Puts are preferred, because limits and
+    /// the quota refuse only puts.
     /// </summary>
     private bool TryAddFirst(TxnFields txn, int nesting, bool onlyPuts) =>
         TryAddFirst(txn.Success, nesting + 1, onlyPuts) || TryAddFirst(txn.Failure, nesting + 1, onlyPuts);

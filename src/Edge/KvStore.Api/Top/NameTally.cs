@@ -5,9 +5,8 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Api;
 
 /// <summary>
-/// Counts uses by name, for a bounded number of names. If there are more, it keeps at least the names with more than
-/// 1/(n+1) of the uses (the algorithm of Misra and Gries). Their counts are then too low, so the caller must count all
-/// uses a second time.
+/// Counts uses for at most n names. With more names, it keeps at least those with over 1/(n+1) of the uses
+/// (Misra-Gries). Their counts are then too low, so the caller must count all uses again.
 /// </summary>
 internal sealed class NameTally(int namesMax)
 {
@@ -53,7 +52,7 @@ internal sealed class NameTally(int namesMax)
     }
 }
 
-/// <summary>The figures of one name.</summary>
+/// <summary>The counters of one prefix, user or client.</summary>
 internal struct UseCounts
 {
     private long _writtenBytes;
@@ -65,7 +64,7 @@ internal struct UseCounts
     private int _watchers;
     private int _newWatchers;
 
-    /// <summary>Rises with each use, and falls whenever the tally is full.</summary>
+    /// <summary>The Misra-Gries counter: rises with each use, and falls when a new name finds the tally full.</summary>
     public int Weight { get; set; }
 
     public void Add(UseKinds kinds, long bytes)

@@ -5,10 +5,10 @@ using KvStore.Node;
 
 namespace KvStore.Api;
 
-/// <summary>The keys and bytes of the largest prefixes, read from the index at each scrape. Any thread.</summary>
+/// <summary>The keys and bytes of the largest prefixes, read from the index at each scrape. Thread-safe.</summary>
 public sealed class PrefixMetrics(IKvNode node, TopOptions options)
 {
-    /// <summary>Series in each of the two families: as many as a chart can show.</summary>
+    /// <summary>Series per metric family: as many as a chart can show.</summary>
     private const int SeriesMax = 20;
 
     public void WriteTo(PrometheusText text)
@@ -35,7 +35,7 @@ public sealed class PrefixMetrics(IKvNode node, TopOptions options)
         return [.. stored.Names(options.RowsMax, out _).Select(name => (name, stored.SizeOf(name.Span, out _)))];
     }
 
-    /// <summary>A label must be valid UTF-8, and different names need different labels.</summary>
+    /// <summary>Percent-encodes a prefix, because labels must be valid UTF-8 and distinct.</summary>
     private static string Escaped(ReadOnlySpan<byte> name)
     {
         var label = new StringBuilder();

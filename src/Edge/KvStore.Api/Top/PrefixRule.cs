@@ -1,16 +1,16 @@
 namespace KvStore.Api;
 
 /// <summary>
-/// Gives each key below a prefix the name of its row: the key up to a number of delimiters after the prefix. A
-/// delimiter directly after the prefix does not count, so that /a/b and a/b have the same depth. A key with fewer
-/// delimiters is a row of its own.
+/// Maps each key under a prefix to its report row, whose name is the key up to the depth-th delimiter after the prefix.
+/// A delimiter directly after the prefix does not count, so /a/b and a/b have the same depth. A key with fewer
+/// delimiters is its own row.
 /// </summary>
 internal sealed class PrefixRule(byte[] prefix, byte[] delimiter, int depth)
 {
     public ReadOnlySpan<byte> Prefix => prefix;
 
     /// <summary>
-    /// The length of the name for a key that begins with <see cref="Prefix"/>. A name is its own name.
+    /// The length of the row name of a key that begins with <see cref="Prefix"/>. A row name maps to itself.
     /// </summary>
     public int NameLength(ReadOnlySpan<byte> key, out bool isKey)
     {
@@ -21,7 +21,7 @@ internal sealed class PrefixRule(byte[] prefix, byte[] delimiter, int depth)
             var found = key[length..].IndexOf(delimiter);
             if (found < 0)
             {
-                // A name that may be cut stands for all keys that begin with it.
+                // A name of the maximum length may be truncated, so it stands for all keys that begin with it.
                 isKey = key.Length < TopOptions.NameBytesMax;
                 return key.Length;
             }

@@ -2,10 +2,12 @@ using KvStore.Protocol.Tops;
 
 namespace KvStore.Api;
 
-/// <summary>Keeps the slowest calls of each second, for the longest window. Times are timestamps. Any thread.</summary>
+/// <summary>
+/// Keeps the slowest calls of each second, for the longest report window. Times are timestamps. Thread-safe.
+/// </summary>
 internal sealed class SlowestCalls(TimeProvider time)
 {
-    /// <summary>Calls in a report, and so also for each second.</summary>
+    /// <summary>How many calls a report lists, and so how many are kept per second.</summary>
     private const int CallsMax = 10;
 
     private readonly Lock _lock = new();

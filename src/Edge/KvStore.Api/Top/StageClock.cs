@@ -3,12 +3,12 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Api;
 
 /// <summary>
-/// Divides the time of a call into stages. It reads the clock once for each batch, each sync and each reply. Any
-/// thread.
+/// Divides the time of a call into stages. It reads the clock once for each batch, each sync and each reply.
+/// Thread-safe.
 /// </summary>
 public sealed class StageClock(TimeProvider time)
 {
-    /// <summary>A call that outlasts more syncs than this did not wait for the disk.</summary>
+    /// <summary>How many recent syncs are remembered. A call that outlasts more was not waiting for the disk.</summary>
     private const int SyncsMax = 64;
 
     private readonly Lock _lock = new();
@@ -24,7 +24,7 @@ public sealed class StageClock(TimeProvider time)
             Volatile.Write(ref _batchBegan, time.GetTimestamp());
     }
 
-    /// <summary>Only a batch with entries ends with <see cref="OnApplied"/>.</summary>
+    /// <summary>Notes that the batch has entries; only then will <see cref="OnApplied"/> be called.</summary>
     public void OnEntryApplied() => _batchHasEntries = true;
 
     /// <summary>The Apply lane has sent the replies of its batch.</summary>
@@ -45,13 +45,13 @@ public sealed class StageClock(TimeProvider time)
         }
     }
 
-    /// <summary>The marks of a call whose reply has just come.</summary>
+    /// <summary>Updates a call's timestamps when the node replies.</summary>
     internal CallTimestamps OnReplied(CallTimestamps earlier, long asked, bool isCommand)
     {
         var now = time.GetTimestamp();
         var batch = Volatile.Read(ref _batchBegan);
-        // Everything before a command is its preparation. A login first reads, and then checks the password for a long
-        // time.
+        // Time before a command counts as preparation: a login, for example, first reads and then slowly checks the
+        // password.
         var firstAsked = isCommand || earlier.Asked == 0 ? asked : earlier.Asked;
         var applying = batch == 0 ? now : batch;
         return new CallTimestamps(firstAsked, isCommand ? applying : 0, now);

@@ -8,13 +8,13 @@ namespace KvStore.Api;
 /// </summary>
 internal sealed class StoredPrefixes(MvccReader index, PrefixRule rule)
 {
-    /// <summary>Probes at equal distances hit every row that has a thousandth of the keys or bytes.</summary>
+    /// <summary>This many evenly spaced samples hit every row with a thousandth of the keys or bytes.</summary>
     private const int Probes = 1000;
 
     public RangeSize Total { get; } = SizeBelow(index, rule.Prefix);
 
     /// <summary>
-    /// The names of all rows. If there are more than <paramref name="rowsMax"/>, only the names that the probes hit.
+    /// The names of all rows; if there are more than <paramref name="rowsMax"/>, only those found by sampling.
     /// </summary>
     public HashSet<ReadOnlyMemory<byte>> Names(int rowsMax, out bool isTruncated)
     {

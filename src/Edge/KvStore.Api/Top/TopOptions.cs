@@ -3,16 +3,16 @@ namespace KvStore.Api;
 /// <summary>Settings and limits of the Top service and of the metrics of prefixes (docs/operate/top.md).</summary>
 public sealed record TopOptions
 {
-    /// <summary>Keys and names of users are cut to this length, which one byte can hold.</summary>
+    /// <summary>Keys and user names are truncated to this length, so that the length fits in one byte.</summary>
     public const int NameBytesMax = byte.MaxValue;
 
-    /// <summary>Real delimiters have one or two characters.</summary>
+    /// <summary>A generous limit: real delimiters have one or two characters.</summary>
     public const int DelimiterBytesMax = 16;
 
-    /// <summary>Real keys have fewer than ten parts.</summary>
+    /// <summary>A generous limit: real keys have fewer than ten parts.</summary>
     public const int DepthMax = 32;
 
-    /// <summary>Longer times are for metrics.</summary>
+    /// <summary>The longest report window. Use metrics for longer periods.</summary>
     public const int WindowSecondsMax = 300;
 
     /// <summary>
@@ -22,8 +22,8 @@ public sealed record TopOptions
     public int BufferBytes { get; init; } = 8 << 20;
 
     /// <summary>
-    /// Names that a report looks up in the index, and names of each kind that it counts. Keeps a report to tens of
-    /// milliseconds.
+    /// The most rows that a report looks up in the index, or counts for each of prefixes, users and clients. This keeps
+    /// a report to tens of milliseconds.
     /// </summary>
     public int RowsMax { get; init; } = 16_000;
 

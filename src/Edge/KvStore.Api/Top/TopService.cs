@@ -39,7 +39,7 @@ internal sealed class TopService(
 
         try
         {
-            // Answers that clients do not read must not pile up.
+            // Wait for response memory, so that unread reports do not pile up.
             if (!await call.UntilCommandFitsAsync(options.RequestTimeout).ConfigureAwait(false))
                 throw Protocol.EtcdErrors.TooManyRequests.ToException();
             var watchers = new TaskCompletionSource<ListedWatcher[]>(

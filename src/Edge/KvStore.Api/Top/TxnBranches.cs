@@ -4,7 +4,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>Reads from a transaction's answer which branches ran.</summary>
+/// <summary>Finds out from a transaction's response which branches ran.</summary>
 internal static class TxnBranches
 {
     /// <summary>

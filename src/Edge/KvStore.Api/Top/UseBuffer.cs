@@ -3,18 +3,18 @@ using System.Runtime.InteropServices;
 namespace KvStore.Api;
 
 /// <summary>
-/// The latest uses of keys, in bounded memory (ADR 0034). Each processor appends to a block of its own. When the memory
-/// is used up, the oldest block is reused. So the buffer has every use since some moment. Any thread.
+/// Records recent key accesses ("uses") in bounded memory (ADR 0034). Each processor appends to its own block. When
+/// memory is full, the oldest block is reused, so the buffer is complete from some moment on. Thread-safe.
 /// </summary>
 /// <remarks>
 /// A record is a <see cref="UseHead"/>, then the bytes of the client's address, of the user's name and of the key.
 /// </remarks>
 internal sealed class UseBuffer
 {
-    /// <summary>About 300 records, so the shared lock is rarely taken.</summary>
+    /// <summary>A block holds about 300 records, so the shared lock is rarely taken.</summary>
     private const int BlockBytes = 16 * 1024;
 
-    /// <summary>A power of two. More processors share the stripes.</summary>
+    /// <summary>Must be a power of two. With more processors than this, some share a stripe.</summary>
     private const int Stripes = 16;
 
     private readonly Stripe[] _stripes = [.. Enumerable.Range(0, Stripes).Select(static _ => new Stripe())];
@@ -116,16 +116,19 @@ internal sealed class UseBuffer
     {
         public Lock Lock { get; } = new();
 
-        /// <summary>Changed under both locks, so either is enough to read it.</summary>
+        /// <summary>
+        /// The block being filled. It changes under both the stripe's and the buffer's lock, so either suffices to read
+        /// it.
+        /// </summary>
         public Block? Open { get; set; }
     }
 
     private sealed class Block
     {
-        /// <summary>Pinned, so that collections do not copy it from generation to generation.</summary>
+        /// <summary>Pinned, so that the garbage collector does not copy it between generations.</summary>
         public byte[] Bytes { get; } = GC.AllocateUninitializedArray<byte>(BlockBytes, pinned: true);
 
-        /// <summary>Written after a record, so a reader sees only whole records.</summary>
+        /// <summary>Advanced after a record is written, so readers see only whole records.</summary>
         public int Length
         {
             get => Volatile.Read(ref field);
@@ -156,7 +159,9 @@ internal readonly record struct UseHead(
     public int RecordBytes => KeyStart + KeyLength;
 }
 
-/// <summary>The figures that a use raises. Only the first use of a call counts as a call or an error.</summary>
+/// <summary>
+/// The counters that a recorded use increments. Only a call's first use counts as a call or an error.
+/// </summary>
 [Flags]
 internal enum UseKinds : byte
 {

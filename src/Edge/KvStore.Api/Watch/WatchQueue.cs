@@ -4,19 +4,18 @@ using KvStore.Node;
 namespace KvStore.Api;
 
 /// <summary>
-/// The frames of one watch stream, written by the Watch lane and read by the connection's writer. Each side has its own
-/// list, and the lists are swapped. So frames pass under one lock for each message of the lane, not one for each frame.
-/// The lane's credit bounds the number of events. The reader of requests waits while the queue is long, which bounds
-/// the other frames.
+/// Passes one watch stream's frames from the Watch lane to the connection's writer, which is this queue's reader. The
+/// sides swap lists, so the lock is taken once per lane message, not per frame. Credit (flow control) bounds the
+/// events. Reading of requests pauses while the queue is long, which bounds the other frames.
 /// </summary>
 internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
 {
     private readonly Lock _lock = new();
     private Queue<WatchFrame> _written = new(); // used by the lane
-    private Queue<WatchFrame> _flushed = new(); // under the lock
+    private Queue<WatchFrame> _flushed = new(); // guarded by _lock
     private Queue<WatchFrame> _taken = new(); // used by the reader
     private ManualResetValueTaskSourceCore<bool> _arrival = new() { RunContinuationsAsynchronously = true };
-    private KeptCredit _credit; // under the lock
+    private KeptCredit _credit; // guarded by _lock
     private bool _isWaitedFor;
     private volatile bool _isClosed;
 
@@ -57,7 +56,7 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
                 (_flushed, _written) = (_written, _flushed);
             else
                 Append();
-            // A busy reader may already have taken the frames.
+            // Wake the reader only if frames remain: a busy reader may already have taken them.
             wakes = _isWaitedFor && _flushed.Count > 0;
             _isWaitedFor &= !wakes;
         }
@@ -72,7 +71,10 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
             return _credit.Ask();
     }
 
-    /// <summary>False if the reader must post this credit to the lane.</summary>
+    /// <summary>
+    /// Keeps the credit of sent frames until the Watch lane asks for it. False if the caller must post it to the lane
+    /// instead.
+    /// </summary>
     public bool TryKeepCredit(WatchCredit sent)
     {
         lock (_lock)

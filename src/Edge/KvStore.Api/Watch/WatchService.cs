@@ -21,7 +21,9 @@ internal sealed class WatchService(
     private readonly WatchLaneSender _lane = new(node, options);
     private long _streams;
 
-    /// <summary>As the generated BindService, but answers stay encoded, because watchers share their bytes.</summary>
+    /// <summary>
+    /// Like the generated BindService, but responses stay encoded, because watchers share their bytes.
+    /// </summary>
     public ServerServiceDefinition Bind()
     {
         var service = RpcReflection.Descriptor.Services.Single(service => service.Name == "Watch");
@@ -98,7 +100,7 @@ internal sealed class WatchService(
                     recorder?.OnNewWatcher(call, queue.Client.Span, create.Key.Span);
                 await _lane.PostAsync(posted, cancellationToken).ConfigureAwait(false);
             }
-            // Wait if the client sends requests without reading the answers; nothing else limits those.
+            // Stop reading requests while the client does not read the responses, which nothing else limits.
             while (queue.Count > options.WatchResponsesMax)
                 await Task.Delay(options.LaneRetryInterval, options.Time, cancellationToken).ConfigureAwait(false);
         }

@@ -6,8 +6,8 @@ using KvStore.Protocol;
 namespace KvStore.Api;
 
 /// <summary>
-/// Writes the frames of one stream and returns their credit when the connection has accepted them. So the client's
-/// flow-control window limits how much the lane sends.
+/// Writes one watch stream's frames, and returns their credit to the Watch lane once the connection accepts them. So
+/// the client's flow-control window limits what the lane sends.
 /// </summary>
 internal sealed class WatchWriter(
     IKvNode node,
@@ -22,7 +22,7 @@ internal sealed class WatchWriter(
 )
 {
     /// <summary>
-    /// A larger frame is flushed before the next one is written. Its pieces are not copied, and other streams of the
+    /// A frame of this size or more is flushed at once, so that its pieces are not copied and other streams of the
     /// connection can send in between (W9).
     /// </summary>
     private const int LargeFrameBytes = 16 * 1024;
@@ -32,8 +32,8 @@ internal sealed class WatchWriter(
     private readonly byte[] _header = new byte[ResponseHeaders.BytesMax + WatchFrame.IdBytesMax];
     private readonly EncodedAnswer _answer = new();
 
-    // What the answer and the header's bytes stand for. The watchers of a stream often get the same content one after
-    // the other, and usually the same revision.
+    // The content that _answer and _header currently hold. Consecutive frames often share their content, and usually
+    // their revision.
     private WatchContent? _content;
     private int _headerBytes;
     private bool _followsAnswer;
@@ -59,8 +59,8 @@ internal sealed class WatchWriter(
                 continue;
             sent.Measure(measures, options.Time.GetElapsedTime(started));
             await call.FlushAsync().ConfigureAwait(false);
-            // The lane stops counting these events, so an idle stream must not keep them. The next header may also have
-            // another term.
+            // Drop the sent events: the lane stops counting their memory, so an idle stream must not keep them. This
+            // also renews the header, whose term may change.
             _content = null;
             _answer.Body = default;
             _answer.Rest = default;
@@ -70,7 +70,8 @@ internal sealed class WatchWriter(
     }
 
     /// <summary>
-    /// Writes a frame that is not simply appended: an answer to a request, the frame after one, or a large one.
+    /// Writes a frame that needs its own HTTP/2 frame or flush: a response to a request, the frame after it, or a large
+    /// frame.
     /// </summary>
     private async Task WriteApartAsync(WatchFrame frame, CancellationToken cancellationToken)
     {
@@ -105,8 +106,8 @@ internal sealed class WatchWriter(
 }
 
 /// <summary>
-/// The frames of one turn of a stream's writer. Their time is measured together, because reading the clock for each
-/// frame costs as much as writing it.
+/// The frames that a watch writer sends in one flush. They are timed together, because reading the clock costs as much
+/// as writing a frame.
 /// </summary>
 internal struct SentFrames
 {
