@@ -99,7 +99,7 @@ public sealed class DoctorManualTests
         Rows.Select(static row => row.Name).Should().Equal(Ailment.All.Select(static ailment => ailment.Name));
         Regex
             .Matches(Checks, @"Ailment\.(\w+)")
-            .Select(static use => use.Groups[1].Value)
+            .Select(static use => PublishedName(use.Groups[1].Value))
             .Distinct()
             .Should()
             .BeEquivalentTo(Rows.Select(static row => row.Name));
@@ -125,6 +125,10 @@ public sealed class DoctorManualTests
     [Fact]
     public void LettersDo_MeanDowngrade_AsInEtcdctl() =>
         CommandLine.FindChild(CommandTree.Root, "do")!.Name.Should().Be("downgrade");
+
+    /// <summary>A field of <see cref="Ailment"/> may be named differently from the finding that it holds.</summary>
+    private static string PublishedName(string field) =>
+        ((Ailment)typeof(Ailment).GetField(field)!.GetValue(null)!).Name;
 
     private static string Read(string file) => File.ReadAllText(Path.Combine(Checkout.Root, file));
 }
