@@ -174,7 +174,7 @@ internal static class LimitsPage
             ),
             (
                 "Time for an orderly stop, after which the process ends anyway",
-                Time(Constant("Server.ProcessStop.StopTimeMax"))
+                Time(Constant("Server.ProcessStop._stopTimeMax"))
             ),
             ("Size of the configuration file", Bytes(Constant("Server.ConfigFileText.BytesMax"))),
         ];
@@ -194,7 +194,7 @@ internal static class LimitsPage
             ("Largest RSA key in a certificate", $"{Count(Constant("Grpc.CertificateCheck.RsaBitsMax"))} bits"),
             (
                 "Time before a certificate expires, from which a member warns",
-                Time(Constant("Server.CertificateExpiry.WarnBefore"))
+                Time(Constant("Server.CertificateExpiry._warnBefore"))
             ),
         ];
 

@@ -89,7 +89,7 @@ public sealed class Http1Tests
     [Fact]
     public async Task Refusals_AreLoggedOncePerCause()
     {
-        var limits = new GrpcKestrelOptions { Time = new ManualTime() };
+        var limits = new GrpcKestrelOptions { Time = new FakeTimeProvider() };
         await using var host = await WireHost.StartAsync(tls: false, EchoAsync, limits);
         for (var round = 0; round < 3; round++)
             (await host.PipeAsync("GET / HTTP/1.1\r\n\r\n")).Should().StartWith("HTTP/1.1 400");
