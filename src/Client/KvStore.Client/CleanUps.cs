@@ -38,7 +38,7 @@ internal sealed class CleanUps(KvClientOptions options)
         await RepeatAsync(
                 lease,
                 () => leases is LeaseCalls own ? own.RevokeIdempotentAsync(lease) : leases.RevokeAsync(lease),
-                failure => isRepeated && failure.IsPassing()
+                failure => isRepeated && failure.IsTransient()
             )
             .ConfigureAwait(false);
         Interlocked.Decrement(ref _leases);

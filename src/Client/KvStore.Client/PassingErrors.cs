@@ -11,7 +11,7 @@ public static class PassingErrors
     /// full store and a request that is too large are not passing. The failed call may have been done, so repeat only
     /// what may happen twice.
     /// </summary>
-    public static bool IsPassing(this GrpcException failure)
+    public static bool IsTransient(this GrpcException failure)
     {
         ArgumentNullException.ThrowIfNull(failure);
         // A call that its own caller has cancelled throws OperationCanceledException, so this Canceled is the server's.
@@ -19,12 +19,15 @@ public static class PassingErrors
             || IsBusy(failure.Status.Message);
     }
 
+    /// <summary>The earlier name of <see cref="IsTransient"/>. Both give the same result.</summary>
+    public static bool IsPassing(this GrpcException failure) => failure.IsTransient();
+
     /// <summary>
     /// Whether a stream may be opened again. One that ended without a status is reported as internal, as in etcd's
     /// client.
     /// </summary>
     public static bool MayResume(this GrpcException failure) =>
-        failure.IsPassing() || failure.NeverSent || failure.Code == StatusCode.Internal;
+        failure.IsTransient() || failure.NeverSent || failure.Code == StatusCode.Internal;
 
     private static bool IsBusy(string text) =>
         text == EtcdErrors.TooManyRequests.Text

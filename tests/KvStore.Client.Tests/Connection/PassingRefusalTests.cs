@@ -60,6 +60,17 @@ public sealed class PassingRefusalTests
     public void Error_IsPassing_IfItGoesAwayByItself(StatusCode code, string text, bool isPassing) =>
         new GrpcException(code, text).IsPassing().Should().Be(isPassing);
 
+    [Theory]
+    [InlineData(StatusCode.Unavailable, "etcdserver: no leader", true)]
+    [InlineData(StatusCode.ResourceExhausted, "etcdserver: too many requests", true)]
+    [InlineData(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded", false)]
+    public void IsTransient_AndItsEarlierName_Agree(StatusCode code, string text, bool isTransient)
+    {
+        var failure = new GrpcException(code, text);
+        failure.IsTransient().Should().Be(isTransient);
+        failure.IsPassing().Should().Be(isTransient);
+    }
+
     /// <summary>Nobody can replace it, and it may be too old for good.</summary>
     [Fact]
     public async Task Write_WithATokenThatWasGiven_IsNotRepeated()

@@ -233,7 +233,7 @@ internal static class MakeMirrorCommand
             ended.ThrowIfCancellationRequested();
             return failed switch
             {
-                GrpcException refused => refused.IsPassing() || refused.IsOfLogIn ? refused.Message : null,
+                GrpcException refused => refused.IsTransient() || refused.IsOfLogIn ? refused.Message : null,
                 { InnerException: GrpcException { Detail: { } detail } } => detail,
                 _ => "no answer",
             };
@@ -375,7 +375,7 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
                 await destination.Kv.TxnAsync(request, stopping);
                 break;
             }
-            catch (GrpcException away) when (away.IsPassing())
+            catch (GrpcException away) when (away.IsTransient())
             {
                 Refusal = away.Message;
                 await Task.Delay(destination.Options.ResumePause, destination.Options.Time, stopping);

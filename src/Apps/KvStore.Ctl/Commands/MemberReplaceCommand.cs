@@ -253,5 +253,5 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     /// <summary>The learner that refuses a call may be the one that is about to be promoted.</summary>
     private bool MayRepeat(GrpcException unanswered) =>
         !call.Stopping.IsCancellationRequested
-        && (unanswered.IsPassing() || unanswered.Message == "etcdserver: rpc not supported for learner");
+        && (unanswered.IsTransient() || unanswered.Message == "etcdserver: rpc not supported for learner");
 }

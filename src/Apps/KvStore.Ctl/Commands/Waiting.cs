@@ -87,7 +87,7 @@ internal static class Waiting
             {
                 patience *= 2;
             }
-            catch (GrpcException unknown) when (unknown.IsPassing())
+            catch (GrpcException unknown) when (unknown.IsTransient())
             {
                 // Revoking twice does no harm.
             }

@@ -282,7 +282,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
                 return await act().ConfigureAwait(false);
             }
             catch (GrpcException away)
-                when (away.IsPassing() && (outlastsTimeout || away.Code != StatusCode.DeadlineExceeded))
+                when (away.IsTransient() && (outlastsTimeout || away.Code != StatusCode.DeadlineExceeded))
             {
                 if (
                     (

@@ -45,7 +45,7 @@ internal sealed class StoreRevisions(CallSender sender)
                         await ReadAsync(watch.Request).ConfigureAwait(false)
                     );
                 }
-                catch (GrpcException away) when (away.IsPassing())
+                catch (GrpcException away) when (away.IsTransient())
                 {
                     await sender.PauseAsync(pauses, CancellationToken.None).ConfigureAwait(false);
                 }

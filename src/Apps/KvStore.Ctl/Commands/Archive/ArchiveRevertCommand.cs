@@ -125,7 +125,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
                 ExitCode.Error,
                 $"{ErrorText.Of(failed)}, in the transaction from {Quote(writer.Current!)} on; {HowFar(steps.Count)}"
                     + (
-                        failed.IsPassing()
+                        failed.IsTransient()
                             ? $"; {goOn}"
                             : $" (--to-index {at.Index}); remove that cause first, or leave the refused keys out with --exclude"
                     )
