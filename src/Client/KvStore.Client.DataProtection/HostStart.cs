@@ -9,13 +9,13 @@ namespace KvStore.Client.DataProtection;
 internal sealed class HostStart : IHostedLifecycleService
 {
     /// <summary>Enough for a first connection with TLS and a log-in.</summary>
-    private static readonly TimeSpan ReadTimeMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _readTimeMax = TimeSpan.FromSeconds(2);
 
     private int _isLimited;
 
     /// <summary>The time limit for a read that begins now.</summary>
     public TimeSpan TakeReadTime() =>
-        Interlocked.Exchange(ref _isLimited, 0) == 1 ? ReadTimeMax : Timeout.InfiniteTimeSpan;
+        Interlocked.Exchange(ref _isLimited, 0) == 1 ? _readTimeMax : Timeout.InfiniteTimeSpan;
 
     public Task StartingAsync(CancellationToken cancellationToken) => Set(1);
 

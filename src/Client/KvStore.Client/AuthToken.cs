@@ -27,14 +27,14 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
     /// The errors that a new token corrects. After one of them, any call may be sent again, even a write: the server
     /// checks the token before it proposes anything, or, for the second error, applies the proposal without effect.
     /// </summary>
-    private static readonly string[] _mendable = ["etcdserver: invalid auth token", OldRevision, NoUser];
+    private static readonly string[] _tokenErrors = ["etcdserver: invalid auth token", OldRevision, NoUser];
 
     /// <summary>
     /// The errors of calls without a token that a first log-in may correct. Without a token, the server uses the name
     /// in the client's certificate, which may be unknown or have fewer permissions. Older versions of etcd also return
     /// the first error for a watch without any user.
     /// </summary>
-    private static readonly string[] _mendableWithoutToken =
+    private static readonly string[] _errorsWithoutToken =
     [
         "etcdserver: permission denied",
         "etcdserver: user name not found",
@@ -60,18 +60,18 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
     /// <summary>
     /// Whether the cause is a change of users. This can happen several times while many users are changed.
     /// </summary>
-    public static bool IsOvertaken(string refusal) => refusal.Contains(OldRevision, StringComparison.Ordinal);
+    public static bool IsOldAuthRevision(string refusal) => refusal.Contains(OldRevision, StringComparison.Ordinal);
 
     /// <summary>
     /// Whether a refused call or watch may succeed if it is sent again, with a new token if the client has credentials.
     /// </summary>
     /// <param name="refusal">The server's error text.</param>
     /// <param name="sent">The refused token. Null if none was sent.</param>
-    public bool Mends(string refusal, string? sent) =>
+    public bool MayRetryAfter(string refusal, string? sent) =>
         HasCredentials
-            ? Contains(_mendable, refusal) || (sent is null && Contains(_mendableWithoutToken, refusal))
+            ? Contains(_tokenErrors, refusal) || (sent is null && Contains(_errorsWithoutToken, refusal))
             // A token from the options cannot be replaced.
-            : options.Token is null && IsOvertaken(refusal);
+            : options.Token is null && IsOldAuthRevision(refusal);
 
     /// <summary>
     /// Replaces a refused token, unless another call has already replaced it. Null without credentials.

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Client;
 
 /// <summary>
-/// Sends typed calls with the caller's token, and sends them again as <see cref="CallRepeats"/> decides. Thread-safe.
+/// Sends typed calls with the caller's token, and sends them again as <see cref="CallRetries"/> decides. Thread-safe.
 /// </summary>
 internal sealed class CallSender : IDisposable
 {
@@ -187,7 +187,7 @@ internal sealed class CallSender : IDisposable
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
-        var repeats = new CallRepeats(
+        var retries = new CallRetries(
             this,
             RepeatRule.IfUnavailable,
             _options.CallTimeout,
@@ -203,7 +203,7 @@ internal sealed class CallSender : IDisposable
                 {
                     if (stream is null)
                     {
-                        token = await repeats.TokenAsync(token, cancellationToken).ConfigureAwait(false);
+                        token = await retries.TokenAsync(token, cancellationToken).ConfigureAwait(false);
                         stream = _channel.ServerStreaming(
                             path,
                             request,
@@ -226,7 +226,7 @@ internal sealed class CallSender : IDisposable
                         throw Reachability.Explained(failure);
                     stream?.Dispose();
                     stream = null;
-                    await repeats.PauseOrThrowAsync(path, failure, token, cancellationToken).ConfigureAwait(false);
+                    await retries.BackOffOrThrowAsync(path, failure, token, cancellationToken).ConfigureAwait(false);
                     continue;
                 }
 
@@ -267,16 +267,16 @@ internal sealed class CallSender : IDisposable
         _channel.GetTextAsync(path, new CallOptions { Timeout = _options.CallTimeout }, cancellationToken);
 
     /// <summary>Waits before a broken stream is opened again.</summary>
-    /// <param name="pauses">The number of pauses since the stream's last answer.</param>
+    /// <param name="backoffs">The number of pauses since the stream's last answer.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="KvConfigurationException">Opening it again cannot succeed.</exception>
-    public async Task PauseAsync(int pauses, CancellationToken cancellationToken)
+    public async Task BackOffAsync(int backoffs, CancellationToken cancellationToken)
     {
         Reachability.ThrowIfMisconfigured(last: null);
         using var end = new WaitEnd(cancellationToken, Disposed);
         try
         {
-            await Task.Delay(BackOff.After(pauses, _options.ResumePause), _options.Time, end.Token)
+            await Task.Delay(Backoff.After(backoffs, _options.ResumePause), _options.Time, end.Token)
                 .ConfigureAwait(false);
         }
         catch (OperationCanceledException ended) when (end.Replace(ended) is { } replaced)
@@ -328,12 +328,12 @@ internal sealed class CallSender : IDisposable
     {
         var started = _options.Time.GetTimestamp();
         var observed = Telemetry.Observe(path);
-        CallRepeats? repeats = null;
+        CallRetries? retries = null;
         string? token = null;
         var isInDoubt = false;
         // etcd loses a write that a follower passed to a frozen leader, and says so only after 7 s. A second attempt is
         // faster.
-        var patience =
+        var attemptTimeout =
             kind == CallKind.IdempotentWrite && _options.SilenceTimeout is { Ticks: > 0 } silence
                 ? LongTimes.Pause(silence)
                 : (TimeSpan?)null;
@@ -341,18 +341,18 @@ internal sealed class CallSender : IDisposable
         {
             while (true)
             {
-                var isImpatient = patience < (Remaining(started, timeout) ?? TimeSpan.MaxValue);
+                var usesAttemptTimeout = attemptTimeout < (Remaining(started, timeout) ?? TimeSpan.MaxValue);
                 try
                 {
                     if (timeout <= TimeSpan.Zero)
                         throw Reachability.TimedOut(last: null, neverSent: true);
-                    token = repeats is null
+                    token = retries is null
                         ? await _token.CurrentAsync(cancellationToken).ConfigureAwait(false)
-                        : await repeats.TokenAsync(token, cancellationToken).ConfigureAwait(false);
+                        : await retries.TokenAsync(token, cancellationToken).ConfigureAwait(false);
                     var call = new CallOptions
                     {
                         Headers = HeadersWith(token, traceParent: observed?.TraceParent),
-                        Timeout = isImpatient ? patience : Remaining(started, timeout),
+                        Timeout = usesAttemptTimeout ? attemptTimeout : Remaining(started, timeout),
                         OnSending = observed is null ? null : observed.OnSending,
                     };
                     var answer = await _channel
@@ -370,16 +370,17 @@ internal sealed class CallSender : IDisposable
                         onDoubt?.Invoke();
                     }
 
-                    var isOverdue = isImpatient && failure is { Code: StatusCode.DeadlineExceeded, IsOfLogIn: false };
-                    patience = isOverdue ? LongTimes.Pause(2 * patience!.Value) : patience;
-                    repeats ??= new CallRepeats(
+                    var isOverdue =
+                        usesAttemptTimeout && failure is { Code: StatusCode.DeadlineExceeded, IsOfLogIn: false };
+                    attemptTimeout = isOverdue ? LongTimes.Pause(2 * attemptTimeout!.Value) : attemptTimeout;
+                    retries ??= new CallRetries(
                         this,
                         kind == CallKind.Write ? RepeatRule.Never : RepeatRule.IfUnavailable,
                         timeout,
                         started
                     );
-                    await repeats
-                        .PauseOrThrowAsync(path, isOverdue ? Overdue(failure) : failure, token, cancellationToken)
+                    await retries
+                        .BackOffOrThrowAsync(path, isOverdue ? Overdue(failure) : failure, token, cancellationToken)
                         .ConfigureAwait(false);
                 }
             }

@@ -16,7 +16,7 @@ internal sealed class CleanUps(KvClientOptions options)
     /// <summary>
     /// How long a caller waits: the default <see cref="KvClientOptions.SilenceTimeout"/>, and an election.
     /// </summary>
-    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// Leases that wait for their revocation. Further ones are left to expire, so that an outage cannot fill the
@@ -25,20 +25,20 @@ internal sealed class CleanUps(KvClientOptions options)
     private const int LeasesMax = 10_000;
 
     /// <summary>Repeats at a time, so that they do not flood a cluster that has just come back. A guess.</summary>
-    private const int RepeatsMax = 16;
+    private const int ConcurrentRetriesMax = 16;
 
     private readonly ILogger _log = options.LoggerFactory?.CreateLogger(KvClient.TelemetryName) ?? NullLogger.Instance;
-    private readonly SemaphoreSlim _turns = new(RepeatsMax);
+    private readonly SemaphoreSlim _retryPermits = new(ConcurrentRetriesMax);
     private int _leases;
 
     /// <summary>Revokes a lease, and never fails.</summary>
     public async Task RevokeAsync(ILeaseCalls leases, LeaseId lease)
     {
-        var isRepeated = Interlocked.Increment(ref _leases) <= LeasesMax;
-        await RepeatAsync(
+        var shouldRetry = Interlocked.Increment(ref _leases) <= LeasesMax;
+        await RetryAsync(
                 lease,
                 () => leases is LeaseCalls own ? own.RevokeIdempotentAsync(lease) : leases.RevokeAsync(lease),
-                failure => isRepeated && failure.IsTransient()
+                failure => shouldRetry && failure.IsTransient()
             )
             .ConfigureAwait(false);
         Interlocked.Decrement(ref _leases);
@@ -47,14 +47,14 @@ internal sealed class CleanUps(KvClientOptions options)
     /// <summary>Repeats a call until it succeeds, and never fails.</summary>
     /// <param name="lease">The lease whose end makes the call needless.</param>
     /// <param name="attempt">Sends the call.</param>
-    /// <param name="isRepeated">Whether to go on after this failure.</param>
-    public async Task RepeatAsync(LeaseId lease, Func<Task> attempt, Func<GrpcException, bool> isRepeated)
+    /// <param name="shouldRetry">Whether to go on after this failure.</param>
+    public async Task RetryAsync(LeaseId lease, Func<Task> attempt, Func<GrpcException, bool> shouldRetry)
     {
-        for (var pauses = 0; ; pauses++)
+        for (var backoffs = 0; ; backoffs++)
         {
             try
             {
-                await (pauses == 0 ? attempt() : InTurnAsync(attempt)).ConfigureAwait(false);
+                await (backoffs == 0 ? attempt() : WithPermitAsync(attempt)).ConfigureAwait(false);
                 return;
             }
             catch (Exception needless)
@@ -62,14 +62,14 @@ internal sealed class CleanUps(KvClientOptions options)
             {
                 return;
             }
-            catch (GrpcException failure) when (!isRepeated(failure))
+            catch (GrpcException failure) when (!shouldRetry(failure))
             {
                 _log.CleanUpFailed(lease, failure.Message);
                 return;
             }
             catch (GrpcException)
             {
-                await Task.Delay(BackOff.After(pauses, options.ResumePause), options.Time).ConfigureAwait(false);
+                await Task.Delay(Backoff.After(backoffs, options.ResumePause), options.Time).ConfigureAwait(false);
             }
         }
     }
@@ -77,7 +77,7 @@ internal sealed class CleanUps(KvClientOptions options)
     /// <summary>Waits for a clean-up, but not for the end of an outage.</summary>
     public async Task WaitAsync(Task cleanUp, LeaseId lease, CancellationToken cancellationToken = default)
     {
-        using var late = new CancellationTokenSource(WaitMax, options.Time);
+        using var late = new CancellationTokenSource(_waitMax, options.Time);
         await cleanUp
             .WaitAsync(late.Token)
             .WaitAsync(cancellationToken)
@@ -96,7 +96,7 @@ internal sealed class CleanUps(KvClientOptions options)
         if (!caller.CanBeCanceled)
             return await write(caller).ConfigureAwait(false);
         using var late = new CancellationTokenSource(Timeout.InfiniteTimeSpan, options.Time);
-        using var delay = caller.Register(() => late.CancelAfter(WaitMax));
+        using var delay = caller.Register(() => late.CancelAfter(_waitMax));
         return await write(late.Token).ConfigureAwait(false);
     }
 
@@ -112,16 +112,16 @@ internal sealed class CleanUps(KvClientOptions options)
         return work.WaitAsync(caller);
     }
 
-    private async Task InTurnAsync(Func<Task> attempt)
+    private async Task WithPermitAsync(Func<Task> attempt)
     {
-        await _turns.WaitAsync().ConfigureAwait(false);
+        await _retryPermits.WaitAsync().ConfigureAwait(false);
         try
         {
             await attempt().ConfigureAwait(false);
         }
         finally
         {
-            _turns.Release();
+            _retryPermits.Release();
         }
     }
 }

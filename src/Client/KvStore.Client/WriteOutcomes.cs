@@ -80,7 +80,7 @@ internal static class WriteOutcomes
     /// Whether <see cref="AsUnknown"/> made this from an error that is no sign of an outage, and so may come again each
     /// time.
     /// </summary>
-    public static bool MayLast(GrpcException failure) =>
+    public static bool MayPersist(GrpcException failure) =>
         failure.InnerException
             is GrpcException { Code: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) } original
         && original.Status.Message == failure.Status.Message;

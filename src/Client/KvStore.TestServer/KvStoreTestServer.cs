@@ -8,7 +8,7 @@ namespace KvStore.TestServer;
 /// </summary>
 public sealed class KvStoreTestServer : IAsyncDisposable
 {
-    private readonly SemaphoreSlim _turn = new(1);
+    private readonly SemaphoreSlim _permit = new(1);
     private readonly ReservedPorts _ports;
     private readonly MemberState _state;
     private MemoryMember? _member;
@@ -72,7 +72,7 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">The time is negative, or leads beyond the year 9999.</exception>
     public Task AdvanceAsync(TimeSpan time, CancellationToken cancellationToken = default) =>
-        InTurnAsync(
+        WithPermitAsync(
             () =>
             {
                 _state.Clock.Advance(time);
@@ -85,14 +85,15 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     /// Begins an outage: connections break, and clients cannot connect. The server keeps its data and its port. Does
     /// nothing if it is stopped.
     /// </summary>
-    public Task StopAsync(CancellationToken cancellationToken = default) => InTurnAsync(CloseAsync, cancellationToken);
+    public Task StopAsync(CancellationToken cancellationToken = default) =>
+        WithPermitAsync(CloseAsync, cancellationToken);
 
     /// <summary>
     /// Stops the server if it runs, starts it with its data, and returns when it is ready. As after a real restart, the
     /// time of each lease starts again from its last checkpoint or its full time to live, plus one second.
     /// </summary>
     public Task RestartAsync(CancellationToken cancellationToken = default) =>
-        InTurnAsync(
+        WithPermitAsync(
             async () =>
             {
                 await CloseAsync().ConfigureAwait(false);
@@ -109,7 +110,7 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     /// </summary>
     public async ValueTask DisposeAsync()
     {
-        await _turn.WaitAsync().ConfigureAwait(false);
+        await _permit.WaitAsync().ConfigureAwait(false);
         try
         {
             _isDisposed = true;
@@ -118,13 +119,13 @@ public sealed class KvStoreTestServer : IAsyncDisposable
         finally
         {
             _ports.Dispose();
-            _turn.Release();
+            _permit.Release();
         }
     }
 
-    private async Task InTurnAsync(Func<Task> act, CancellationToken cancellationToken)
+    private async Task WithPermitAsync(Func<Task> act, CancellationToken cancellationToken)
     {
-        await _turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _permit.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
@@ -132,7 +133,7 @@ public sealed class KvStoreTestServer : IAsyncDisposable
         }
         finally
         {
-            _turn.Release();
+            _permit.Release();
         }
     }
 

@@ -23,7 +23,7 @@ internal sealed class MemoryMember : IAsyncDisposable
     private const int BcryptCost = 4;
 
     /// <summary>etcd's default.</summary>
-    private static readonly TimeSpan TokenLifetime = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan _tokenLifetime = TimeSpan.FromMinutes(5);
 
     private readonly PooledLanes _lanes = new();
     private readonly PendingCalls _calls;
@@ -40,7 +40,7 @@ internal sealed class MemoryMember : IAsyncDisposable
         var peers = new NoPeers();
         var started = Stopwatch.GetTimestamp();
         _calls = new PendingCalls(api);
-        _tokens = new SimpleTokens(state.Clock, TokenLifetime);
+        _tokens = new SimpleTokens(state.Clock, _tokenLifetime);
         var platform = new NodePlatform
         {
             Files = state.Files,

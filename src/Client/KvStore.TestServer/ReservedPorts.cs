@@ -16,7 +16,7 @@ internal sealed class ReservedPorts : IDisposable
     /// </summary>
     private const int AttemptsMax = 500;
 
-    private static readonly TimeSpan AttemptPause = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _bindBackoff = TimeSpan.FromMilliseconds(10);
 
     private readonly Dictionary<EndPoint, Socket> _sockets = [];
     private readonly List<IPEndPoint> _addresses = [];
@@ -56,7 +56,7 @@ internal sealed class ReservedPorts : IDisposable
                 }
                 catch (IOException) when (attempt < AttemptsMax)
                 {
-                    await Task.Delay(AttemptPause).ConfigureAwait(false);
+                    await Task.Delay(_bindBackoff).ConfigureAwait(false);
                 }
             }
         }

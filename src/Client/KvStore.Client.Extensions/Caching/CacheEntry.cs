@@ -17,11 +17,11 @@ internal readonly record struct CacheEntry(bool Slides, long DeadlineTicks, Read
     private const int DeadlineAt = 5;
     private const int ValueAt = 13;
 
-    private static ReadOnlySpan<byte> Mark => "kvc\u0001"u8;
+    private static ReadOnlySpan<byte> Magic => "kvc\u0001"u8;
 
     /// <summary>Null if the cache did not write these bytes.</summary>
     public static CacheEntry? Decode(KvBytes stored) =>
-        stored.Length >= ValueAt && stored.Span.StartsWith(Mark)
+        stored.Length >= ValueAt && stored.Span.StartsWith(Magic)
             ? new CacheEntry(
                 stored.Span[SlidesAt] == 1,
                 BinaryPrimitives.ReadInt64LittleEndian(stored.Span[DeadlineAt..]),
@@ -32,7 +32,7 @@ internal readonly record struct CacheEntry(bool Slides, long DeadlineTicks, Read
     public KvBytes Encode()
     {
         var bytes = new byte[ValueAt + Value.Length];
-        Mark.CopyTo(bytes);
+        Magic.CopyTo(bytes);
         bytes[SlidesAt] = Slides ? (byte)1 : (byte)0;
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(DeadlineAt), DeadlineTicks);
         Value.CopyTo(bytes.AsSpan(ValueAt));

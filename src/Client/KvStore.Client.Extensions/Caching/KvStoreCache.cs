@@ -14,10 +14,10 @@ namespace KvStore.Client.Extensions;
 internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvider time) : IBufferDistributedCache
 {
     /// <summary>etcd's longest lease, about 285 years.</summary>
-    private static readonly TimeSpan LeaseMax = TimeSpan.FromSeconds(9_000_000_000);
+    private static readonly TimeSpan _leaseMax = TimeSpan.FromSeconds(9_000_000_000);
 
     /// <summary>The default encoding replaces invalid characters, so two different keys could share an entry.</summary>
-    private static readonly UTF8Encoding StrictUtf8 = new(
+    private static readonly UTF8Encoding _strictUtf8 = new(
         encoderShouldEmitUTF8Identifier: false,
         throwOnInvalidBytes: true
     );
@@ -181,7 +181,7 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
     private static LeaseId LeaseOf(KvEntry? stored) =>
         stored is not null && CacheEntry.Decode(stored.Value) is not null ? stored.Lease : default;
 
-    private static TimeSpan? Capped(TimeSpan? life) => life > LeaseMax ? LeaseMax : life;
+    private static TimeSpan? Capped(TimeSpan? life) => life > _leaseMax ? _leaseMax : life;
 
     /// <summary>
     /// The empty key is valid in a cache, but not in a view with a prefix. So the cache adds its prefix itself.
@@ -189,6 +189,6 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
     private KvBytes Encode(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
-        return KvBytes.FromBytes([.. prefix.Span, .. StrictUtf8.GetBytes(key)]);
+        return KvBytes.FromBytes([.. prefix.Span, .. _strictUtf8.GetBytes(key)]);
     }
 }

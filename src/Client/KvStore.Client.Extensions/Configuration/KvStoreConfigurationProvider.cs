@@ -15,7 +15,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     /// An interruption of the watch is a failure after this time. An election or the restart of a member takes a few
     /// seconds.
     /// </summary>
-    private static readonly TimeSpan OutageTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _outageTimeout = TimeSpan.FromSeconds(10);
 
     private readonly KvStoreConfigurationOptions _options;
     private readonly IKvClient _client;
@@ -258,7 +258,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             catch (Exception failed)
             {
                 // No failure may stop the watch or the process.
-                if (!await MayGoOnAsync(failed, stop).ConfigureAwait(false))
+                if (!await ReportAndBackOffAsync(failed, stop).ConfigureAwait(false))
                     return;
             }
         }
@@ -266,7 +266,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
 
     private async Task WatchAsync(Revision revision, CancellationToken stop)
     {
-        var options = new WatchOptions { From = revision.Next, OutageTimeout = OutageTimeout };
+        var options = new WatchOptions { From = revision.Next, OutageTimeout = _outageTimeout };
         await foreach (
             var batch in _client.Watch.WatchAsync(KeyRange.Prefix(_options.Prefix), options, stop).ConfigureAwait(false)
         )
@@ -326,7 +326,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
 
     private void Keep(KvEntry entry) => _keys[entry.Key] = (PathOf(entry.Key), entry.Value.ToString());
 
-    private async Task<bool> MayGoOnAsync(Exception failed, CancellationToken stop)
+    private async Task<bool> ReportAndBackOffAsync(Exception failed, CancellationToken stop)
     {
         bool isNew;
         lock (_gate)

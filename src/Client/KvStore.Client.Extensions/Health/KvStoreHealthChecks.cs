@@ -8,7 +8,7 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class KvStoreHealthChecks
 {
     /// <summary>Longer than an election.</summary>
-    private static readonly TimeSpan TimeoutDefault = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _timeoutDefault = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// Adds a health check for the cluster of the registered client. It is healthy if the cluster answers a
@@ -34,7 +34,7 @@ public static class KvStoreHealthChecks
                 provider => new KvStoreHealthCheck(KvClientServices.Resolve(provider, clientKey)),
                 failureStatus,
                 tags,
-                timeout ?? TimeoutDefault
+                timeout ?? _timeoutDefault
             )
         );
 }

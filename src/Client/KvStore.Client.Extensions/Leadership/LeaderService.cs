@@ -15,14 +15,14 @@ public abstract class LeaderService : BackgroundService
     /// The pause before a new campaign. It doubles while campaigns or the work fail, so that a lasting error does not
     /// flood the log.
     /// </summary>
-    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _backoffMin = TimeSpan.FromMilliseconds(250);
 
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan _backoffMax = TimeSpan.FromSeconds(4);
 
     private readonly IKvClient _client;
     private readonly string _election;
     private readonly ILogger _logger;
-    private TimeSpan _pause = PauseMin;
+    private TimeSpan _backoff = _backoffMin;
 
     /// <summary>Creates a candidate. It campaigns when the host starts.</summary>
     /// <param name="client">The client.</param>
@@ -80,8 +80,8 @@ public abstract class LeaderService : BackgroundService
                 _logger.LogWarning(failed, "Left the election {Election} after an error; campaigning again", _election);
             }
 
-            await Task.Delay(_pause, _client.Options.Time, stoppingToken).ConfigureAwait(false);
-            _pause = _pause < PauseMax ? 2 * _pause : PauseMax;
+            await Task.Delay(_backoff, _client.Options.Time, stoppingToken).ConfigureAwait(false);
+            _backoff = _backoff < _backoffMax ? 2 * _backoff : _backoffMax;
         }
     }
 
@@ -109,12 +109,12 @@ public abstract class LeaderService : BackgroundService
             await term.CancelAsync().ConfigureAwait(false);
             // An error of the guard must not replace one of the work.
             await guard.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (_client.Options.Time.GetElapsedTime(elected) > PauseMax)
-                _pause = PauseMin;
+            if (_client.Options.Time.GetElapsedTime(elected) > _backoffMax)
+                _backoff = _backoffMin;
         }
 
         await guard.ConfigureAwait(false);
-        _pause = PauseMin;
+        _backoff = _backoffMin;
     }
 
     /// <summary>
@@ -162,10 +162,10 @@ public abstract class LeaderService : BackgroundService
         {
             // The next read finds the missed changes.
         }
-        catch (GrpcException away) when (away.MayResume())
+        catch (GrpcException transient) when (transient.MayResume())
         {
             // In an outage, the session decides when the leadership ends.
-            await Task.Delay(PauseMin, _client.Options.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(_backoffMin, _client.Options.Time, cancellationToken).ConfigureAwait(false);
         }
 
         return true;

@@ -76,7 +76,7 @@ public sealed class ElectionCalls
     )
     {
         var own = new LeaderRequest { Name = _prefix.Add(request.Name) };
-        for (var pauses = 0; ; pauses++)
+        for (var backoffs = 0; ; backoffs++)
         {
             var answers = _sender
                 .StreamAsync(Service + "Observe", own, LeaderResponse.Parser, cancellationToken)
@@ -94,12 +94,12 @@ public sealed class ElectionCalls
                     break;
                 }
 
-                pauses = 0;
+                backoffs = 0;
                 _prefix.Strip(answers.Current.Kv);
                 yield return answers.Current;
             }
 
-            await _sender.PauseAsync(pauses, cancellationToken).ConfigureAwait(false);
+            await _sender.BackOffAsync(backoffs, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -102,7 +102,7 @@ public sealed class LeaseCalls : ILeaseCalls
         var refusals = 0;
         try
         {
-            for (var pauses = 0; ; pauses++)
+            for (var backoffs = 0; ; backoffs++)
             {
                 try
                 {
@@ -114,7 +114,7 @@ public sealed class LeaseCalls : ILeaseCalls
                     // The log-in reached no member, or a learner refused the call. Try the next endpoint.
                 }
 
-                await _sender.PauseAsync(refusals > 0 ? 0 : pauses, limit.Token).ConfigureAwait(false);
+                await _sender.BackOffAsync(refusals > 0 ? 0 : backoffs, limit.Token).ConfigureAwait(false);
             }
         }
         catch (Exception ended)
@@ -148,7 +148,7 @@ public sealed class LeaseCalls : ILeaseCalls
         var token = await TokenAsync(() => _sender.Token.CurrentAsync(cancellationToken).AsTask(), cancellationToken)
             .ConfigureAwait(false);
         var refusals = 0;
-        var pauses = 0;
+        var backoffs = 0;
         var period = Timeout.InfiniteTimeSpan;
         for (var isRefused = false; ; )
         {
@@ -162,7 +162,7 @@ public sealed class LeaseCalls : ILeaseCalls
                     // The next member gets more time, because the whole cluster may be slow.
                     period = answer is null && period > TimeSpan.Zero ? LongTimes.Pause(2 * period) : period;
                 }
-                catch (GrpcException refused) when (!isRefused && _sender.Token.Mends(refused.Message, token))
+                catch (GrpcException refused) when (!isRefused && _sender.Token.MayRetryAfter(refused.Message, token))
                 {
                     // The token is replaced only once.
                     isRefused = true;
@@ -182,7 +182,7 @@ public sealed class LeaseCalls : ILeaseCalls
                     break;
                 isRefused = false;
                 refusals = 0;
-                pauses = 0;
+                backoffs = 0;
                 if (answer.TTL <= 0)
                     yield break;
                 yield return answer;
@@ -190,7 +190,7 @@ public sealed class LeaseCalls : ILeaseCalls
                 await Task.Delay(period, _sender.Options.Time, cancellationToken).ConfigureAwait(false);
             }
 
-            await _sender.PauseAsync(refusals > 0 ? 0 : pauses++, cancellationToken).ConfigureAwait(false);
+            await _sender.BackOffAsync(refusals > 0 ? 0 : backoffs++, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -259,7 +259,7 @@ public sealed class LeaseCalls : ILeaseCalls
             using var stream = Open(token, cancellationToken);
             return await RenewAsync(stream, id, cancellationToken).ConfigureAwait(false);
         }
-        catch (GrpcException refused) when (_sender.Token.Mends(refused.Message, token))
+        catch (GrpcException refused) when (_sender.Token.MayRetryAfter(refused.Message, token))
         {
             using var stream = Open(
                 await _sender.Token.RenewAsync(token, cancellationToken).ConfigureAwait(false),
@@ -348,7 +348,7 @@ public sealed class LeaseCalls : ILeaseCalls
     /// <summary>Repeats a log-in while it reaches no member.</summary>
     private async Task<string?> TokenAsync(Func<Task<string?>> logIn, CancellationToken cancellationToken)
     {
-        var repeats = new CallRepeats(
+        var retries = new CallRetries(
             _sender,
             RepeatRule.Never,
             _sender.Options.CallTimeout,
@@ -362,8 +362,8 @@ public sealed class LeaseCalls : ILeaseCalls
             }
             catch (GrpcException unreached) when (unreached.NeverSent)
             {
-                await repeats
-                    .PauseOrThrowAsync(Service + "LeaseKeepAlive", unreached, token: null, cancellationToken)
+                await retries
+                    .BackOffOrThrowAsync(Service + "LeaseKeepAlive", unreached, token: null, cancellationToken)
                     .ConfigureAwait(false);
             }
         }

@@ -36,7 +36,7 @@ public sealed class WatchCalls : IWatchCalls
         await foreach (var answer in watcher.ReadAllAsync(cancellationToken).ConfigureAwait(false))
         {
             if (answer.Canceled)
-                throw watcher.Why(answer);
+                throw watcher.ErrorOf(answer);
             if (isConfirmed)
                 yield return WatchBatch.Of(answer);
             isConfirmed = true;

@@ -41,7 +41,7 @@ public static class Elections
         this KvClient client,
         KvBytes election,
         CancellationToken cancellationToken = default
-    ) => (await LookAsync(client, election, cancellationToken).ConfigureAwait(false)).Leader;
+    ) => (await ReadLeaderAsync(client, election, cancellationToken).ConfigureAwait(false)).Leader;
 
     /// <summary>
     /// Returns the current leader, and then each new leader or value, until the token is cancelled. If several changes
@@ -54,19 +54,19 @@ public static class Elections
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
-        Revision? told = null;
+        Revision? reported = null;
         while (true)
         {
-            var (leader, revision) = await LookAsync(client, election, cancellationToken).ConfigureAwait(false);
+            var (leader, revision) = await ReadLeaderAsync(client, election, cancellationToken).ConfigureAwait(false);
             var current = leader?.ModRevision ?? Revision.Zero;
-            if (told != current)
+            if (reported != current)
                 yield return leader;
-            told = current;
+            reported = current;
             await UntilChangedAsync(client, election, revision, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private static async Task<(KvEntry? Leader, Revision Seen)> LookAsync(
+    private static async Task<(KvEntry? Leader, Revision Seen)> ReadLeaderAsync(
         KvClient client,
         KvBytes election,
         CancellationToken cancellationToken

@@ -121,23 +121,23 @@ public sealed class Session : IKvSession
     /// Marks the session as being in a queue. Null if it already is, because a session has only one place in each
     /// queue.
     /// </summary>
-    internal QueuePlace? TryEnter(KvBytes line)
+    internal QueuePlace? TryEnter(KvBytes queueName)
     {
         lock (_places)
         {
-            if (!_places.TryGetValue(line, out var place))
-                _places.Add(line, place = new QueuePlace());
+            if (!_places.TryGetValue(queueName, out var place))
+                _places.Add(queueName, place = new QueuePlace());
             return place.TryTake() ? place : null;
         }
     }
 
     /// <summary>Forgets a place when nothing more can happen to its key.</summary>
-    internal void Forget(KvBytes line, QueuePlace place)
+    internal void Forget(KvBytes queueName, QueuePlace place)
     {
         lock (_places)
         {
-            if (place.IsSettled && _places.GetValueOrDefault(line) == place)
-                _places.Remove(line);
+            if (place.IsSettled && _places.GetValueOrDefault(queueName) == place)
+                _places.Remove(queueName);
         }
     }
 
@@ -162,13 +162,14 @@ public sealed class Session : IKvSession
             _client.Telemetry.OnSessionLost(Lease, end);
         // The work must hear of the end before its locks are released. After a loss, a callback may dispose the
         // session, and wait for this task.
-        var told = TellAsync();
+        var signaled = SignalLostAsync();
         if (end == SessionEnd.Closed)
-            await told.ConfigureAwait(false);
+            await signaled.ConfigureAwait(false);
         return end;
     }
 
-    private async Task TellAsync() => await _lost.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    private async Task SignalLostAsync() =>
+        await _lost.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private async Task<SessionEnd> UntilEndAsync(long sentAt)
     {

@@ -22,10 +22,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     /// Repeats after errors that are no outage, such as a busy member or an answer that is too large. Enough for a
     /// reset stream. A guess.
     /// </summary>
-    private const int LastingRepeatsMax = 4;
+    private const int PersistentRetriesMax = 4;
 
     private readonly KvCalls _kv = session.Client.Kv;
-    private readonly KeyRange _line = KeyRange.Prefix(PrefixOf(name));
+    private readonly KeyRange _queueKeys = KeyRange.Prefix(PrefixOf(name));
     private QueuePlace _place = null!;
 
     // The revisions of the key, as last seen. Zero before the entry is answered.
@@ -52,7 +52,9 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         try
         {
             var (entry, _) = await EnterAsync(value, waiting.Token).ConfigureAwait(false);
-            while (await BeforeAsync(entry, waiting.Token).ConfigureAwait(false) is var (predecessor, revision))
+            while (
+                await FindPredecessorAsync(entry, waiting.Token).ConfigureAwait(false) is var (predecessor, revision)
+            )
                 await UntilChangedAsync(
                         predecessor,
                         new WatchOptions { From = revision.Next, IgnoresPuts = true },
@@ -144,7 +146,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     )
     {
         var first = Operation
-            .GetRange(_line, new RangeOptions { OrderBy = KeyOrder.CreateRevision, EntriesMax = 1 })
+            .GetRange(_queueKeys, new RangeOptions { OrderBy = KeyOrder.CreateRevision, EntriesMax = 1 })
             .Request;
         var request = new TxnRequest
         {
@@ -191,7 +193,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     /// <summary>Deletes the key whenever a late entry has created it .</summary>
     private async Task GuardAsync()
     {
-        for (var pauses = 0; !session.Lost.IsCancellationRequested; pauses++)
+        for (var backoffs = 0; !session.Lost.IsCancellationRequested; backoffs++)
         {
             try
             {
@@ -204,7 +206,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             catch (Exception failed)
                 when (failed is GrpcException or OperationCanceledException or ObjectDisposedException)
             {
-                await PauseAsync(pauses, session.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await BackOffAsync(backoffs, session.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -222,7 +224,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         {
             // Even a refusal is repeated while the session lives, because nothing else would end the key.
             await session
-                .Client.Sender.CleanUps.RepeatAsync(session.Lease, AttemptAsync, _ =>
+                .Client.Sender.CleanUps.RetryAsync(session.Lease, AttemptAsync, _ =>
                     !session.Lost.IsCancellationRequested
                 )
                 .ConfigureAwait(false);
@@ -263,7 +265,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     private RequestOp Put(KvBytes value) => Operation.Put(Key, value, new PutOptions { Lease = session.Lease }).Request;
 
     private Task<TxnResponse> WriteAsync(TxnRequest request, Action? onDoubt, CancellationToken cancellationToken) =>
-        RepeatAsync(
+        RetryAsync(
             () => _kv.TxnIdempotentAsync(request, onDoubt, cancellationToken),
             outlastsTimeout: false,
             cancellationToken
@@ -271,48 +273,48 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
 
     /// <summary>A session that has a place keeps waiting for as long as it lives.</summary>
     private Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellationToken) =>
-        RepeatAsync(() => _kv.RangeAsync(request, cancellationToken), outlastsTimeout: true, cancellationToken);
+        RetryAsync(() => _kv.RangeAsync(request, cancellationToken), outlastsTimeout: true, cancellationToken);
 
-    private async Task<T> RepeatAsync<T>(Func<Task<T>> act, bool outlastsTimeout, CancellationToken cancellationToken)
+    private async Task<T> RetryAsync<T>(Func<Task<T>> act, bool outlastsTimeout, CancellationToken cancellationToken)
     {
-        for (int pauses = 0, lasting = 0; ; pauses++)
+        for (int backoffs = 0, persistentFailures = 0; ; backoffs++)
         {
             try
             {
                 return await act().ConfigureAwait(false);
             }
-            catch (GrpcException away)
-                when (away.IsTransient() && (outlastsTimeout || away.Code != StatusCode.DeadlineExceeded))
+            catch (GrpcException transient)
+                when (transient.IsTransient() && (outlastsTimeout || transient.Code != StatusCode.DeadlineExceeded))
             {
                 if (
                     (
-                        WriteOutcomes.MayLast(away)
-                        || away.Code is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded)
+                        WriteOutcomes.MayPersist(transient)
+                        || transient.Code is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded)
                     )
-                    && ++lasting > LastingRepeatsMax
+                    && ++persistentFailures > PersistentRetriesMax
                 )
                     throw;
-                await PauseAsync(pauses, cancellationToken).ConfigureAwait(false);
+                await BackOffAsync(backoffs, cancellationToken).ConfigureAwait(false);
             }
         }
     }
 
-    private Task PauseAsync(int pauses, CancellationToken cancellationToken) =>
+    private Task BackOffAsync(int backoffs, CancellationToken cancellationToken) =>
         Task.Delay(
-            BackOff.After(pauses, session.Client.Options.ResumePause),
+            Backoff.After(backoffs, session.Client.Options.ResumePause),
             session.Client.Options.Time,
             cancellationToken
         );
 
-    private async Task<(ByteString Key, Revision Seen)?> BeforeAsync(
+    private async Task<(ByteString Key, Revision Seen)?> FindPredecessorAsync(
         SessionQueueEntry entry,
         CancellationToken cancellationToken
     )
     {
         var request = new RangeRequest
         {
-            Key = _line.Key,
-            RangeEnd = _line.End,
+            Key = _queueKeys.Key,
+            RangeEnd = _queueKeys.End,
             SortTarget = RangeRequest.Types.SortTarget.Create,
             SortOrder = RangeRequest.Types.SortOrder.Descend,
             Limit = 1,

@@ -14,7 +14,7 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     /// How often the same failure is a warning again, so that a long outage neither floods the log nor disappears from
     /// it.
     /// </summary>
-    private static readonly TimeSpan WarningPeriod = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _warningPeriod = TimeSpan.FromSeconds(30);
 
     private readonly ConcurrentDictionary<string, (ConnectionFailure Failure, long WarnedAt)> _failures = new(
         StringComparer.Ordinal
@@ -39,7 +39,7 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
         var isKnown =
             _failures.TryGetValue(endpoint.Text, out var last)
             && last.Failure == failure
-            && options.Time.GetElapsedTime(last.WarnedAt) < WarningPeriod;
+            && options.Time.GetElapsedTime(last.WarnedAt) < _warningPeriod;
         if (!isKnown)
             _failures[endpoint.Text] = (failure, options.Time.GetTimestamp());
         telemetry.Log.NotConnected(isKnown ? LogLevel.Debug : LogLevel.Warning, endpoint.Text, failure.Reason);

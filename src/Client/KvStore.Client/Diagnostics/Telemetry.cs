@@ -15,10 +15,10 @@ internal sealed class Telemetry
 {
     public static readonly ActivitySource Source = new(KvClient.TelemetryName);
 
-    private static readonly Meter SharedMeter = new(KvClient.TelemetryName);
+    private static readonly Meter _sharedMeter = new(KvClient.TelemetryName);
 
     /// <summary>OpenTelemetry's buckets for databases, and one below a millisecond, where most reads are.</summary>
-    private static readonly InstrumentAdvice<double> Seconds = new()
+    private static readonly InstrumentAdvice<double> _durationBuckets = new()
     {
         HistogramBucketBoundaries = [0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10],
     };
@@ -31,20 +31,20 @@ internal sealed class Telemetry
     {
         Log = options.LoggerFactory?.CreateLogger(KvClient.TelemetryName) ?? NullLogger.Instance;
         // A meter returns the same instrument for the same name, so further clients add none.
-        var meter = options.MeterFactory?.Create(KvClient.TelemetryName) ?? SharedMeter;
+        var meter = options.MeterFactory?.Create(KvClient.TelemetryName) ?? _sharedMeter;
         Operations = meter.CreateHistogram(
             "db.client.operation.duration",
             "s",
             "Duration of calls, with all repeats.",
             tags: null,
-            Seconds
+            _durationBuckets
         );
         Attempts = meter.CreateHistogram(
             "rpc.client.call.duration",
             "s",
             "Duration of each attempt that was sent to a member.",
             tags: null,
-            Seconds
+            _durationBuckets
         );
         _failedConnections = meter.CreateCounter<long>(
             "kvstore.client.connection.failures",

@@ -93,6 +93,6 @@ public sealed class KeyWatch : IKeyWatch
         _step = null;
         ObjectDisposedException.ThrowIf(!moved, this);
         var answer = _answers.Current;
-        return answer.Canceled ? throw _watcher.Why(answer) : answer;
+        return answer.Canceled ? throw _watcher.ErrorOf(answer) : answer;
     }
 }

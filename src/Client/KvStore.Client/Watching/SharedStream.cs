@@ -26,7 +26,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     /// etcd drops a request for progress while any watch of the stream is behind, and lets watches catch up every 100
     /// ms.
     /// </summary>
-    private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _progressBackoff = TimeSpan.FromMilliseconds(250);
 
     private readonly SharedStreams _streams = sender.Watches;
     private readonly HashSet<Subscription> _watches = [];
@@ -68,9 +68,9 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         if (watch.AtMember?.Id is null || _connection is not { } connection || !connection.Progress.Add(watch))
             return;
         connection.AskForProgress();
-        if (!connection.RepeatsProgress)
-            _ = Task.Run(() => RepeatProgressAsync(connection));
-        connection.RepeatsProgress = true;
+        if (!connection.RetriesProgress)
+            _ = Task.Run(() => RetryProgressAsync(connection));
+        connection.RetriesProgress = true;
     }
 
     /// <summary>
@@ -86,7 +86,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
 
     private async Task RunAsync()
     {
-        var pauses = 0;
+        var backoffs = 0;
         var refusals = 0;
         var mayRenew = true;
         try
@@ -97,20 +97,24 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 _closing.Token.ThrowIfCancellationRequested();
                 if (connection is { WasAnswered: true })
                 {
-                    pauses = 0;
+                    backoffs = 0;
                     refusals = 0;
                     mayRenew = true;
                 }
                 if (failure is not null && !failure.MayResume() && !sender.MayTryNext(failure, ref refusals))
                 {
-                    if (!mayRenew || connection is null || !sender.Token.Mends(failure.Message, connection.Token))
+                    if (
+                        !mayRenew
+                        || connection is null
+                        || !sender.Token.MayRetryAfter(failure.Message, connection.Token)
+                    )
                         throw failure;
                     (mayRenew, _refused) = (false, new RefusedToken(connection.Token));
                 }
 
                 OnInterrupted(failure, isNew: connection is { WasAnswered: true });
                 // A learner's refusal is no outage: the next endpoint gets its turn soon.
-                await sender.PauseAsync(refusals > 0 ? 0 : pauses++, _closing.Token).ConfigureAwait(false);
+                await sender.BackOffAsync(refusals > 0 ? 0 : backoffs++, _closing.Token).ConfigureAwait(false);
             }
         }
         catch (Exception failure)
@@ -209,14 +213,14 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
             return;
         if (
             answer.Canceled
-            && sender.Token.Mends(answer.CancelReason, connection.Token)
+            && sender.Token.MayRetryAfter(answer.CancelReason, connection.Token)
             && ++watch.TokenRefusals <= TokenRefusalsMax
         )
         {
             var token = new RefusedToken(connection.Token);
             _streams.Seal(token);
             Remove(watch);
-            _streams.Place(watch, refused: token);
+            _streams.Assign(watch, refused: token);
             return;
         }
 
@@ -240,7 +244,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
             // A reader that has asked for progress gets it from the next stream.
             watch.Follow(answer);
             Remove(watch);
-            _streams.Place(watch);
+            _streams.Assign(watch);
             return;
         }
 
@@ -252,16 +256,16 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     /// A member reports no progress while any watch of the stream starts in the future. Such watches move to other
     /// streams.
     /// </summary>
-    private async Task RepeatProgressAsync(Connection connection)
+    private async Task RetryProgressAsync(Connection connection)
     {
-        for (var pauses = 0; ; pauses++)
+        for (var backoffs = 0; ; backoffs++)
         {
-            await Task.Delay(BackOff.After(pauses, ProgressPause), sender.Options.Time).ConfigureAwait(false);
+            await Task.Delay(Backoff.After(backoffs, _progressBackoff), sender.Options.Time).ConfigureAwait(false);
             Subscription? blocked;
             lock (_streams.Gate)
             {
-                connection.RepeatsProgress = _connection == connection && connection.Progress.Waiting.Count > 0;
-                if (!connection.RepeatsProgress)
+                connection.RetriesProgress = _connection == connection && connection.Progress.Waiting.Count > 0;
+                if (!connection.RetriesProgress)
                     return;
                 connection.AskForProgress();
                 blocked = connection.Progress.Waiting.FirstOrDefault(watch =>
@@ -283,7 +287,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 )
                 {
                     Remove(watch);
-                    _streams.Place(watch, avoided: this);
+                    _streams.Assign(watch, avoided: this);
                 }
             }
         }
@@ -367,7 +371,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
 
         public ProgressRequests Progress { get; } = new();
 
-        public bool RepeatsProgress { get; set; }
+        public bool RetriesProgress { get; set; }
 
         public bool WasAnswered { get; set; }
 

@@ -44,7 +44,7 @@ internal sealed class SharedStreams(CallSender sender)
     /// <summary>
     /// All watches of a replaced store end at about the same time, and one warning is enough. A guess.
     /// </summary>
-    private static readonly TimeSpan WarningPause = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _warningPeriod = TimeSpan.FromSeconds(10);
 
     private readonly List<SharedStream> _open = [];
     private readonly List<SharedStream> _sealed = [];
@@ -68,7 +68,7 @@ internal sealed class SharedStreams(CallSender sender)
             // A start in the future is allowed, so only a read shows that the store has had the revision before it.
             watch.Seen = Math.Min(Math.Max(watch.Request.StartRevision, 1) - 1, Revisions.HighestRead);
             if (!watch.IsEnded)
-                Place(watch);
+                Assign(watch);
         }
     }
 
@@ -87,7 +87,7 @@ internal sealed class SharedStreams(CallSender sender)
         {
             Free(watch, Math.Min(bytes, watch.WaitingBytes));
             if (watch is { Stream: null, IsEnded: false, WaitingBytes: 0 })
-                Place(watch);
+                Assign(watch);
         }
     }
 
@@ -104,7 +104,7 @@ internal sealed class SharedStreams(CallSender sender)
     // The streams call the following methods, with the lock held.
 
     /// <summary>Puts a watch on the stream with the fewest watches, or on a new one.</summary>
-    public void Place(Subscription watch, SharedStream? avoided = null, RefusedToken? refused = null)
+    public void Assign(Subscription watch, SharedStream? avoided = null, RefusedToken? refused = null)
     {
         var fitting = _open.FindAll(stream => stream.RequiresLeader == watch.RequiresLeader && stream != avoided);
         var chosen = fitting.Count < StreamsMax ? null : fitting.MinBy(static stream => stream.Count);
@@ -176,7 +176,7 @@ internal sealed class SharedStreams(CallSender sender)
 
     private void WarnOfReplacement(string reason)
     {
-        if (_warnedAt is { } last && sender.Options.Time.GetElapsedTime(last) < WarningPause)
+        if (_warnedAt is { } last && sender.Options.Time.GetElapsedTime(last) < _warningPeriod)
             return;
         _warnedAt = sender.Options.Time.GetTimestamp();
         Interlocked.Exchange(ref _replaced, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();

@@ -36,7 +36,7 @@ internal sealed class StoreRevisions(CallSender sender)
         await _reading.WaitAsync().ConfigureAwait(false);
         try
         {
-            for (var pauses = 0; _last.Number <= asked && !watch.IsEnded; pauses++)
+            for (var backoffs = 0; _last.Number <= asked && !watch.IsEnded; backoffs++)
             {
                 try
                 {
@@ -45,9 +45,9 @@ internal sealed class StoreRevisions(CallSender sender)
                         await ReadAsync(watch.Request).ConfigureAwait(false)
                     );
                 }
-                catch (GrpcException away) when (away.IsTransient())
+                catch (GrpcException transient) when (transient.IsTransient())
                 {
-                    await sender.PauseAsync(pauses, CancellationToken.None).ConfigureAwait(false);
+                    await sender.BackOffAsync(backoffs, CancellationToken.None).ConfigureAwait(false);
                 }
             }
 

@@ -79,7 +79,7 @@ public sealed class Watcher
     }
 
     /// <summary>The error for an answer with `canceled`.</summary>
-    internal Exception Why(WatchResponse answer)
+    internal Exception ErrorOf(WatchResponse answer)
     {
         if (ReplacedStore.IsCancellation(answer))
             return new CompactedException(new Revision(answer.CompactRevision), answer.CancelReason);

@@ -16,7 +16,7 @@ namespace KvStore.Proxy;
 internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcProxyOptions options)
 {
     private const int RenewalsPerTtl = 3;
-    private static readonly TimeSpan _retryPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _backoff = TimeSpan.FromSeconds(1);
 
     private readonly string _host = Dns.GetHostName();
     private readonly LogThrottle _warnings = new(options.Time);
@@ -29,7 +29,7 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
             while (true)
             {
                 await HoldAsync(stopping).ConfigureAwait(false);
-                await Task.Delay(_retryPause, options.Time, stopping).ConfigureAwait(false);
+                await Task.Delay(_backoff, options.Time, stopping).ConfigureAwait(false);
             }
         }
         finally

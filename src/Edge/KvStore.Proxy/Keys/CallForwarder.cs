@@ -140,7 +140,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     private async Task<byte[]> ReadAsync(GrpcCall call, RangeRequest range, CancellationToken cancellationToken)
     {
         var caller = CallerHeaders.Of(call);
-        var question = new RangeCache.Question(
+        var cacheKey = new RangeCache.CacheKey(
             caller.Token,
             new RangeRequest(range) { Serializable = true }.ToByteString()
         );
@@ -151,7 +151,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
             && await ReadSerializableAsync(
                     call,
                     caller,
-                    question,
+                    cacheKey,
                     new KeySpan(range.Key, range.RangeEnd),
                     cancellationToken
                 )
@@ -165,7 +165,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         var answer = await SendAsync(call, range.ToByteArray(), cancellationToken).ConfigureAwait(false);
         var revision = RevisionOf(answer);
         OnRevision(revision, wasRestored: revision < before);
-        cache.Forget(question);
+        cache.Forget(cacheKey);
         return answer;
     }
 
@@ -173,7 +173,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     private async Task<byte[]?> ReadSerializableAsync(
         GrpcCall call,
         CallerHeaders caller,
-        RangeCache.Question question,
+        RangeCache.CacheKey cacheKey,
         KeySpan span,
         CancellationToken cancellationToken
     )
@@ -182,13 +182,13 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         // Only a member knows whether it has a leader.
         if (
             !caller.RequiresLeader
-            && cache.FindOrReserve(question, span, options.OrdersReads ? Volatile.Read(ref _revision) : 0, out entry)
+            && cache.FindOrReserve(cacheKey, span, options.OrdersReads ? Volatile.Read(ref _revision) : 0, out entry)
                 is { } cached
         )
             return cached;
         // Read after the reservation: a write has either raised this revision already, or will still remove the entry.
         var before = Volatile.Read(ref _revision);
-        var answer = await SendAsync(call, question.Request.ToByteArray(), cancellationToken).ConfigureAwait(false);
+        var answer = await SendAsync(call, cacheKey.Request.ToByteArray(), cancellationToken).ConfigureAwait(false);
         var revision = RevisionOf(answer);
         if (revision < before)
             return options.OrdersReads ? null : answer;

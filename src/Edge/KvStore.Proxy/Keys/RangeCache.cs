@@ -15,7 +15,7 @@ internal sealed class RangeCache(GrpcProxyOptions options)
     private const int AnswerShare = 16;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<Question, LinkedListNode<Entry>> _entries = [];
+    private readonly Dictionary<CacheKey, LinkedListNode<Entry>> _entries = [];
     private readonly LinkedList<Entry> _byAge = [];
     private long _bytes;
 
@@ -28,20 +28,20 @@ internal sealed class RangeCache(GrpcProxyOptions options)
     /// <summary>
     /// Returns the answer, or null. Then ask a member and call <see cref="Fill"/> with <paramref name="entry"/>.
     /// </summary>
-    public byte[]? FindOrReserve(Question question, KeySpan keys, long revisionMin, out Entry entry)
+    public byte[]? FindOrReserve(CacheKey cacheKey, KeySpan keys, long revisionMin, out Entry entry)
     {
         lock (_lock)
         {
             Trim();
             if (
-                _entries.TryGetValue(question, out var node)
+                _entries.TryGetValue(cacheKey, out var node)
                 && node.Value.Answer is not null
                 && node.Value.Revision < revisionMin
             )
                 Remove(node);
             if (node?.List is null)
             {
-                _entries.Add(question, node = _byAge.AddLast(new Entry(question, keys, options.Time.GetTimestamp())));
+                _entries.Add(cacheKey, node = _byAge.AddLast(new Entry(cacheKey, keys, options.Time.GetTimestamp())));
                 _bytes += node.Value.Bytes;
                 Trim();
             }
@@ -60,7 +60,7 @@ internal sealed class RangeCache(GrpcProxyOptions options)
         lock (_lock)
         {
             if (
-                _entries.GetValueOrDefault(entry.Question)?.Value != entry
+                _entries.GetValueOrDefault(entry.CacheKey)?.Value != entry
                 || entry.Answer is not null
                 || answer.Length > options.CacheBytesMax / AnswerShare
             )
@@ -71,11 +71,11 @@ internal sealed class RangeCache(GrpcProxyOptions options)
         }
     }
 
-    public void Forget(Question question)
+    public void Forget(CacheKey cacheKey)
     {
         lock (_lock)
         {
-            if (_entries.TryGetValue(question, out var node))
+            if (_entries.TryGetValue(cacheKey, out var node))
                 Remove(node);
         }
     }
@@ -112,15 +112,15 @@ internal sealed class RangeCache(GrpcProxyOptions options)
     private void Remove(LinkedListNode<Entry> node)
     {
         _byAge.Remove(node);
-        _entries.Remove(node.Value.Question);
+        _entries.Remove(node.Value.CacheKey);
         _bytes -= node.Value.Bytes;
     }
 
-    internal readonly record struct Question(string? Token, ByteString Request);
+    internal readonly record struct CacheKey(string? Token, ByteString Request);
 
-    internal sealed class Entry(Question question, KeySpan keys, long reserved)
+    internal sealed class Entry(CacheKey cacheKey, KeySpan keys, long reserved)
     {
-        public Question Question => question;
+        public CacheKey CacheKey => cacheKey;
 
         public KeySpan Keys => keys;
 
@@ -131,8 +131,8 @@ internal sealed class RangeCache(GrpcProxyOptions options)
         public long Revision { get; set; }
 
         public long Bytes =>
-            (sizeof(char) * (question.Token?.Length ?? 0L))
-            + question.Request.Length
+            (sizeof(char) * (cacheKey.Token?.Length ?? 0L))
+            + cacheKey.Request.Length
             + keys.Key.Length
             + keys.End.Length
             + (Answer?.Length ?? 0);

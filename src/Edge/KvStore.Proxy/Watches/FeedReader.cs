@@ -11,11 +11,11 @@ namespace KvStore.Proxy;
 /// </summary>
 internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace keys, GrpcProxyOptions options)
 {
-    private static readonly TimeSpan _retryPauseMin = TimeSpan.FromMilliseconds(25);
-    private static readonly TimeSpan _retryPauseMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _backoffMin = TimeSpan.FromMilliseconds(25);
+    private static readonly TimeSpan _backoffMax = TimeSpan.FromSeconds(1);
 
     /// <summary>etcd drops a request for progress while the watch is behind, so it is repeated.</summary>
-    private static readonly TimeSpan _progressRepeat = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _progressRetryDelay = TimeSpan.FromMilliseconds(250);
 
     private static readonly byte[] _progressRequest = new WatchRequest { ProgressRequest = new() }.ToByteArray();
 
@@ -33,7 +33,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     )
     {
         var started = options.Time.GetTimestamp();
-        for (var pause = _retryPauseMin; ; pause = 2 * pause < _retryPauseMax ? 2 * pause : _retryPauseMax)
+        for (var backoff = _backoffMin; ; backoff = 2 * backoff < _backoffMax ? 2 * backoff : _backoffMax)
         {
             var call = await upstream.OpenAsync(Paths.Watch, caller, cancellationToken).ConfigureAwait(false);
             try
@@ -65,7 +65,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
                 call?.Dispose();
             }
 
-            await Task.Delay(pause, options.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(backoff, options.Time, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -103,7 +103,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
                     return null;
             }
 
-            await Task.Delay(_retryPauseMax, options.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(_backoffMax, options.Time, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -164,7 +164,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
 
     private async Task AskForProgressAsync(Feed feed, UpstreamCall call, CancellationToken ending)
     {
-        using var repeat = options.Time.CreateTimer(
+        using var retry = options.Time.CreateTimer(
             _ => feed.ProgressWanted.Set(),
             null,
             Timeout.InfiniteTimeSpan,
@@ -176,7 +176,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
             if (!hub.AwaitsProgress(feed))
                 continue;
             await call.SendAsync(_progressRequest, ending).ConfigureAwait(false);
-            repeat.Change(_progressRepeat, Timeout.InfiniteTimeSpan);
+            retry.Change(_progressRetryDelay, Timeout.InfiniteTimeSpan);
         }
     }
 }

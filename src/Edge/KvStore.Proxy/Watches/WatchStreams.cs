@@ -12,7 +12,7 @@ namespace KvStore.Proxy;
 internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace keys, GrpcProxyOptions options)
 {
     /// <summary>Bounds the rate of new watches if a member ends each one at once.</summary>
-    private static readonly TimeSpan _resumePause = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _resumeBackoff = TimeSpan.FromMilliseconds(10);
 
     public async Task ServeAsync(
         IAsyncStreamReader<EncodedRequest> requests,
@@ -137,7 +137,7 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
                     );
             }
 
-            await Task.Delay(_resumePause, options.Time, ending).ConfigureAwait(false);
+            await Task.Delay(_resumeBackoff, options.Time, ending).ConfigureAwait(false);
         }
     }
 

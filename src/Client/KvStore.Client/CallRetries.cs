@@ -9,13 +9,13 @@ namespace KvStore.Client;
 /// anything was done: because of its token, because users changed, or by a learner. Made at the first failure, so that
 /// a call that succeeds at once does not pay for it.
 /// </summary>
-internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? timeout, long started)
+internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? timeout, long started)
 {
     /// <summary>
     /// The first pause after all members answered that they are unavailable, as in etcd's client. Most elections are
     /// short.
     /// </summary>
-    private static readonly TimeSpan UnavailablePause = TimeSpan.FromMilliseconds(25);
+    private static readonly TimeSpan _unavailableBackoff = TimeSpan.FromMilliseconds(25);
 
     private GrpcException? _last;
     private bool _wasSent;
@@ -38,7 +38,7 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
     }
 
     /// <summary>Waits until the next attempt is due. If there is none, throws the error for the caller.</summary>
-    public async Task PauseOrThrowAsync(
+    public async Task BackOffOrThrowAsync(
         string path,
         GrpcException failure,
         string? token,
@@ -52,13 +52,13 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
             throw new OperationCanceledException(canceled.Message, canceled, cancellationToken);
         }
 
-        var pause = PauseAfter(failure, token) ?? throw sender.Reachability.Explained(failure, _last);
+        var backoff = BackoffAfter(failure, token) ?? throw sender.Reachability.Explained(failure, _last);
         _last = failure;
         _wasSent |= !failure.NeverSent;
         sender.Telemetry.Log.CallRepeated(path, failure.Message);
         var left = sender.Remaining(started, timeout);
-        var isLast = left <= pause;
-        await Task.Delay(isLast ? left!.Value : pause, sender.Options.Time, cancellationToken)
+        var isLast = left <= backoff;
+        await Task.Delay(isLast ? left!.Value : backoff, sender.Options.Time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (cancellationToken.IsCancellationRequested)
         {
@@ -73,7 +73,7 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
     }
 
     /// <summary>Null if the call must not be sent again.</summary>
-    private TimeSpan? PauseAfter(GrpcException failure, string? token)
+    private TimeSpan? BackoffAfter(GrpcException failure, string? token)
     {
         var endpoints = sender.Options.Endpoints.Count;
         if (MayRenewToken(failure, token) || sender.MayTryNext(failure, ref _refusals))
@@ -85,7 +85,7 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
         if (failure.NeverSent)
         {
             sender.Reachability.ThrowIfMisconfigured(failure);
-            return BackOff.After(_unreached++, sender.Options.ResumePause);
+            return Backoff.After(_unreached++, sender.Options.ResumePause);
         }
 
         // A log-in has had its own repeats.
@@ -96,16 +96,16 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
         )
             return null;
         return _unavailable % endpoints == 0
-            ? BackOff.After(_unavailable / endpoints - 1, UnavailablePause)
+            ? Backoff.After(_unavailable / endpoints - 1, _unavailableBackoff)
             : TimeSpan.Zero;
     }
 
     /// <summary>The token is replaced only once, unless the reason is that users are changing.</summary>
     private bool MayRenewToken(GrpcException failure, string? token)
     {
-        if (!_mayRenew || !sender.Token.Mends(failure.Message, token))
+        if (!_mayRenew || !sender.Token.MayRetryAfter(failure.Message, token))
             return false;
-        _mayRenew = AuthToken.IsOvertaken(failure.Message) && ++_refusals < CallSender.RefusalsMax;
+        _mayRenew = AuthToken.IsOldAuthRevision(failure.Message) && ++_refusals < CallSender.RefusalsMax;
         return _isTokenRefused = true;
     }
 
@@ -119,27 +119,4 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
             Endpoint = last.Endpoint ?? _last?.Endpoint,
             Detail = sender.Reachability.Describe(last),
         };
-}
-
-/// <summary>Pauses that grow with each failure, by the factor of gRPC's connection back-off.</summary>
-internal static class BackOff
-{
-    private const double Factor = 1.6;
-
-    /// <summary>
-    /// Far less than gRPC's two minutes, because sessions and locks depend on finding a restarted member soon.
-    /// </summary>
-    private const double MillisMax = 1_000;
-
-    /// <summary>
-    /// The next pause. It is up to a fifth shorter, so that clients that failed together do not come back together.
-    /// </summary>
-    /// <param name="pauses">The number of pauses since the last success.</param>
-    /// <param name="first">The first pause.</param>
-    public static TimeSpan After(int pauses, TimeSpan first)
-    {
-        var firstMillis = Math.Max(1, LongTimes.Pause(first).TotalMilliseconds);
-        var millis = Math.Min(firstMillis * Math.Pow(Factor, pauses), Math.Max(firstMillis, MillisMax));
-        return TimeSpan.FromMilliseconds(millis * (0.8 + 0.2 * Random.Shared.NextDouble()));
-    }
 }
