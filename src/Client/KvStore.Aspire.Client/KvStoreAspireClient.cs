@@ -59,12 +59,10 @@ public static class KvStoreAspireClient
     )
     {
         ArgumentException.ThrowIfNullOrEmpty(connectionName);
-        if (
-            configuration
-                .GetConnectionString(connectionName)
-                ?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-            is not { Length: > 0 } endpoints
-        )
+        var endpoints = configuration
+            .GetConnectionString(connectionName)
+            ?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        if (endpoints is not { Length: > 0 })
             throw new InvalidOperationException(
                 $"the connection string '{connectionName}' is missing; call WithReference in the app host, or set ConnectionStrings:{connectionName}"
             );

@@ -89,11 +89,10 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
         }
 
         // A log-in has had its own repeats.
-        if (
-            rule != RepeatRule.IfUnavailable
-            || failure.IsOfLogIn
-            || ++_unavailable >= CallSender.RefusalsMax * endpoints
-        )
+        if (rule != RepeatRule.IfUnavailable || failure.IsOfLogIn)
+            return null;
+        _unavailable++;
+        if (_unavailable >= CallSender.RefusalsMax * endpoints)
             return null;
         return _unavailable % endpoints == 0
             ? Backoff.After(_unavailable / endpoints - 1, _unavailableBackoff)
@@ -106,7 +105,8 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
         if (!_mayRenew || !sender.Token.MayRetryAfter(failure.Message, token))
             return false;
         _mayRenew = AuthToken.IsOldAuthRevision(failure.Message) && ++_refusals < CallSender.RefusalsMax;
-        return _isTokenRefused = true;
+        _isTokenRefused = true;
+        return true;
     }
 
     /// <summary>

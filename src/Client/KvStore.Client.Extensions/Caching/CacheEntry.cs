@@ -20,14 +20,14 @@ internal readonly record struct CacheEntry(bool Slides, long DeadlineTicks, Read
     private static ReadOnlySpan<byte> Magic => "kvc\u0001"u8;
 
     /// <summary>Null if the cache did not write these bytes.</summary>
-    public static CacheEntry? Decode(KvBytes stored) =>
-        stored.Length >= ValueAt && stored.Span.StartsWith(Magic)
-            ? new CacheEntry(
-                stored.Span[SlidesAt] == 1,
-                BinaryPrimitives.ReadInt64LittleEndian(stored.Span[DeadlineAt..]),
-                new ReadOnlySequence<byte>(stored.Memory[ValueAt..])
-            )
-            : null;
+    public static CacheEntry? Decode(KvBytes stored)
+    {
+        if (stored.Length < ValueAt || !stored.Span.StartsWith(Magic))
+            return null;
+        var slides = stored.Span[SlidesAt] == 1;
+        var deadlineTicks = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[DeadlineAt..]);
+        return new CacheEntry(slides, deadlineTicks, new ReadOnlySequence<byte>(stored.Memory[ValueAt..]));
+    }
 
     public KvBytes Encode()
     {

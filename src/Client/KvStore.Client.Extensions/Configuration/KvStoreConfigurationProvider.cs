@@ -43,7 +43,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     internal KvStoreConfigurationProvider(KvStoreConfigurationOptions options, IKvClient? shared = null)
     {
         _options = options;
-        _client = shared ?? (_ownClient = new KvClient(options.Client));
+        _ownClient = shared is null ? new KvClient(options.Client) : null;
+        _client = shared ?? _ownClient!;
         _log = options.Client.LoggerFactory?.CreateLogger<KvStoreConfigurationProvider>();
     }
 
@@ -77,7 +78,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             }
             catch (GrpcException failed) when (_options.IsOptional)
             {
-                (failure, isNew) = (failed, Remember(failed));
+                failure = failed;
+                isNew = Remember(failed);
             }
 
             if (_options.ReloadsOnChange)
@@ -203,7 +205,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             Keep(entry);
         Data = Settings(kept: [], _keys.Values);
         LastFailure = null;
-        return _seen = held.Revision;
+        _seen = held.Revision;
+        return held.Revision;
     }
 
     private void RestartFollower(Revision? loaded)

@@ -45,7 +45,8 @@ internal sealed class QueuePlace
             if (_isTaken)
                 return false;
             _uses++;
-            return _isTaken = true;
+            _isTaken = true;
+            return true;
         }
     }
 
@@ -53,7 +54,10 @@ internal sealed class QueuePlace
     public void Release(long created)
     {
         lock (_lock)
-            (_isTaken, _condemnedUpTo) = (false, Math.Max(_condemnedUpTo, created));
+        {
+            _isTaken = false;
+            _condemnedUpTo = Math.Max(_condemnedUpTo, created);
+        }
     }
 
     public void OnLeft()
@@ -88,6 +92,10 @@ internal sealed class QueuePlace
     public bool TryGuard()
     {
         lock (_lock)
-            return !_isGuarded && (_isGuarded = true);
+        {
+            var isFirst = !_isGuarded;
+            _isGuarded = true;
+            return isFirst;
+        }
     }
 }

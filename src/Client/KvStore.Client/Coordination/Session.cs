@@ -126,7 +126,10 @@ public sealed class Session : IKvSession
         lock (_places)
         {
             if (!_places.TryGetValue(queueName, out var place))
-                _places.Add(queueName, place = new QueuePlace());
+            {
+                place = new QueuePlace();
+                _places.Add(queueName, place);
+            }
             return place.TryTake() ? place : null;
         }
     }
@@ -190,11 +193,8 @@ public sealed class Session : IKvSession
             if (left <= TimeSpan.Zero)
                 return SessionEnd.NotRenewed;
             var sendingAt = time.GetTimestamp();
-            if (
-                await TryRenewAsync(TimeSpan.FromTicks(Math.Min(left.Ticks, timeToLive.Ticks / 3)), stop.Token)
-                    .ConfigureAwait(false)
-                is not { } renewed
-            )
+            var attemptTimeout = TimeSpan.FromTicks(Math.Min(left.Ticks, timeToLive.Ticks / 3));
+            if (await TryRenewAsync(attemptTimeout, stop.Token).ConfigureAwait(false) is not { } renewed)
             {
                 // Try again soon. The attempt took time, and the pause must not outlast the lease.
                 left = timeToLive - time.GetElapsedTime(sentAt);
@@ -206,7 +206,8 @@ public sealed class Session : IKvSession
 
             if (renewed <= 0)
                 return SessionEnd.LeaseGone;
-            (sentAt, timeToLive) = (sendingAt, TimeSpan.FromSeconds(renewed));
+            timeToLive = TimeSpan.FromSeconds(renewed);
+            sentAt = sendingAt;
             wait = timeToLive / 3;
         }
     }

@@ -159,10 +159,8 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         {
             var answer = await WriteAsync(request, OnEntryInDoubt, cancellationToken).ConfigureAwait(false);
             var found = answer.Succeeded ? null : answer.Responses[0].ResponseRange.Kvs[0];
-            (_created, _modified) = (
-                found?.CreateRevision ?? answer.Header.Revision,
-                found?.ModRevision ?? answer.Header.Revision
-            );
+            _created = found?.CreateRevision ?? answer.Header.Revision;
+            _modified = found?.ModRevision ?? answer.Header.Revision;
             if (found is not null && _place.IsCondemned(_created))
             {
                 await DeleteIfAsync(_created, cancellationToken).ConfigureAwait(false);
@@ -286,13 +284,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             catch (GrpcException transient)
                 when (transient.IsTransient() && (outlastsTimeout || transient.Code != StatusCode.DeadlineExceeded))
             {
-                if (
-                    (
-                        WriteOutcomes.MayPersist(transient)
-                        || transient.Code is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded)
-                    )
-                    && ++persistentFailures > PersistentRetriesMax
-                )
+                var isOutage = transient.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
+                if (WriteOutcomes.MayPersist(transient) || !isOutage)
+                    persistentFailures++;
+                if (persistentFailures > PersistentRetriesMax)
                     throw;
                 await BackOffAsync(backoffs, cancellationToken).ConfigureAwait(false);
             }

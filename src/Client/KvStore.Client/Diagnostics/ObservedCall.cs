@@ -42,7 +42,11 @@ internal sealed class ObservedCall
     /// <summary>The header that makes the member's span a child of this one (W3C Trace Context).</summary>
     public string? TraceParent => _span is { IdFormat: ActivityIdFormat.W3C } ? _span.Id : null;
 
-    public void OnSending(EndpointName endpoint) => (_endpoint, _sentAt) = (endpoint, Stopwatch.GetTimestamp());
+    public void OnSending(EndpointName endpoint)
+    {
+        _endpoint = endpoint;
+        _sentAt = Stopwatch.GetTimestamp();
+    }
 
     public void EndAttempt(GrpcException failure)
     {

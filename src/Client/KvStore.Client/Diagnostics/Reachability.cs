@@ -102,16 +102,19 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     /// Explains a refusal that a user without a password causes. Such options are no error by themselves: they work
     /// with a client certificate, or while authentication is off.
     /// </summary>
-    public GrpcException WithMissingPassword(GrpcException refused) =>
-        options is { User.Length: > 0, Password: null, Token: null }
-        && refused.Detail is null
-        && refused.Message.Contains(AuthToken.NoUser, StringComparison.Ordinal)
-            ? new GrpcException(refused.Status, refused.Trailers, refused)
-            {
-                Endpoint = refused.Endpoint,
-                Detail = $"the password of user \"{options.User}\" is missing; set Password",
-            }
-            : refused;
+    public GrpcException WithMissingPassword(GrpcException refused)
+    {
+        var lacksPassword = options is { User.Length: > 0, Password: null, Token: null };
+        if (!lacksPassword || refused.Detail is not null)
+            return refused;
+        if (!refused.Message.Contains(AuthToken.NoUser, StringComparison.Ordinal))
+            return refused;
+        return new GrpcException(refused.Status, refused.Trailers, refused)
+        {
+            Endpoint = refused.Endpoint,
+            Detail = $"the password of user \"{options.User}\" is missing; set Password",
+        };
+    }
 
     /// <summary>
     /// Why a call has no answer yet: the failure of its last attempt, or the state of each endpoint if it reached none.

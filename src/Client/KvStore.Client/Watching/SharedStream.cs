@@ -54,7 +54,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     public void Remove(Subscription watch)
     {
         _connection?.Cancel(watch);
-        (watch.Stream, watch.AtMember) = (null, null);
+        watch.Stream = null;
+        watch.AtMember = null;
         _watches.Remove(watch);
         if (_watches.Count > 0)
             return;
@@ -109,7 +110,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                         || !sender.Token.MayRetryAfter(failure.Message, connection.Token)
                     )
                         throw failure;
-                    (mayRenew, _refused) = (false, new RefusedToken(connection.Token));
+                    mayRenew = false;
+                    _refused = new RefusedToken(connection.Token);
                 }
 
                 OnInterrupted(failure, isNew: connection is { WasAnswered: true });
@@ -136,7 +138,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
             var token = _refused is { } old
                 ? await sender.Token.RenewAsync(old.Token, _closing.Token).ConfigureAwait(false)
                 : await sender.Token.CurrentAsync(_closing.Token).ConfigureAwait(false);
-            (_refused, connection) = (null, new Connection(token));
+            _refused = null;
+            connection = new Connection(token);
             using var call = sender.Duplex<WatchRequest, WatchResponse>(
                 "/etcdserverpb.Watch/Watch",
                 WatchResponse.Parser,
@@ -280,11 +283,9 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
             lock (_streams.Gate)
             {
                 connection.Revision = Math.Max(connection.Revision, current?.Revision ?? 0);
-                foreach (
-                    var watch in current is not null && _connection == connection
-                        ? StartingAfter(connection.Revision)
-                        : []
-                )
+                if (current is null || _connection != connection)
+                    continue;
+                foreach (var watch in StartingAfter(connection.Revision))
                 {
                     Remove(watch);
                     _streams.Assign(watch, avoided: this);
@@ -303,17 +304,17 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         {
             next = _watches.Min(static watch => (long?)watch.Request.StartRevision);
             var time = sender.Options.Time;
-            foreach (
-                var watch in _watches
-                    .Where(watch =>
-                        watch.OutageTimeout is { } limit
-                        && time.GetElapsedTime(watch.InterruptedAt ??= time.GetTimestamp()) >= limit
-                    )
-                    .ToList()
-            )
+            var timedOut = new List<Subscription>();
+            foreach (var watch in _watches)
             {
-                SharedStreams.Finish(watch, TooLong(watch, failure));
+                if (watch.OutageTimeout is not { } limit)
+                    continue;
+                watch.InterruptedAt ??= time.GetTimestamp();
+                if (time.GetElapsedTime(watch.InterruptedAt.Value) >= limit)
+                    timedOut.Add(watch);
             }
+            foreach (var watch in timedOut)
+                SharedStreams.Finish(watch, TooLong(watch, failure));
         }
 
         if (isNew && next is { } revision)
@@ -378,7 +379,12 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         /// <summary>The highest revision that the store is known to have.</summary>
         public long Revision { get; set; }
 
-        public void Create(Subscription watch) => Creates.Add(watch.AtMember = new MemberWatch(watch));
+        public void Create(Subscription watch)
+        {
+            var atMember = new MemberWatch(watch);
+            watch.AtMember = atMember;
+            Creates.Add(atMember);
+        }
 
         public void Confirm(MemberWatch watch, long id)
         {

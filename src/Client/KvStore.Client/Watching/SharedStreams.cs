@@ -109,7 +109,10 @@ internal sealed class SharedStreams(CallSender sender)
         var fitting = _open.FindAll(stream => stream.RequiresLeader == watch.RequiresLeader && stream != avoided);
         var chosen = fitting.Count < StreamsMax ? null : fitting.MinBy(static stream => stream.Count);
         if (chosen is null)
-            _open.Add(chosen = new SharedStream(sender, watch.RequiresLeader, refused));
+        {
+            chosen = new SharedStream(sender, watch.RequiresLeader, refused);
+            _open.Add(chosen);
+        }
         chosen.Add(watch);
     }
 

@@ -40,10 +40,9 @@ internal sealed class StoreRevisions(CallSender sender)
             {
                 try
                 {
-                    _last = (
-                        Interlocked.Increment(ref _readsBegun),
-                        await ReadAsync(watch.Request).ConfigureAwait(false)
-                    );
+                    var number = Interlocked.Increment(ref _readsBegun);
+                    var header = await ReadAsync(watch.Request).ConfigureAwait(false);
+                    _last = (number, header);
                 }
                 catch (GrpcException transient) when (transient.IsTransient())
                 {

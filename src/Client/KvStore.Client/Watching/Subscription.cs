@@ -63,7 +63,9 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
                 request.StartRevision = answer.Header.Revision + 1;
             TokenRefusals = 0;
             InterruptedAt = null;
-            return !_isConfirmed && (_isConfirmed = true);
+            var isFirstConfirmation = !_isConfirmed;
+            _isConfirmed = true;
+            return isFirstConfirmation;
         }
 
         if (answer.Events.Count == 0)

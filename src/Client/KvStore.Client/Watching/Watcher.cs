@@ -45,7 +45,8 @@ public sealed class Watcher
     {
         CheckLength();
         using var end = new WaitEnd(cancellationToken, _sender.Disposed);
-        var watch = _subscription = new Subscription(_request.Clone(), _requiresLeader, _outageTimeout);
+        var watch = new Subscription(_request.Clone(), _requiresLeader, _outageTimeout);
+        _subscription = watch;
         // At once, even if the reader never comes back.
         using var ending = end.Token.Register(() => _sender.Watches.End(watch));
         try
@@ -54,7 +55,8 @@ public sealed class Watcher
             for (var isCanceled = false; !isCanceled; )
             {
                 var next = await NextAsync(watch, end).ConfigureAwait(false);
-                (isCanceled, _request.StartRevision) = (next.Answer.Canceled, next.NextRevision);
+                isCanceled = next.Answer.Canceled;
+                _request.StartRevision = next.NextRevision;
                 yield return _prefix.Strip(next.Answer);
             }
         }
@@ -103,7 +105,9 @@ public sealed class Watcher
         {
             CreateRequest = new WatchCreateRequest(_request) { StartRevision = long.MaxValue, WatchId = long.MaxValue },
         };
-        if ((longest.CalculateSize(), _sender.Options.SendBytesMax) is var (length, lengthMax) && length > lengthMax)
+        var length = longest.CalculateSize();
+        var lengthMax = _sender.Options.SendBytesMax;
+        if (length > lengthMax)
             throw new GrpcException(
                 StatusCode.ResourceExhausted,
                 $"trying to send message larger than max ({length} vs. {lengthMax})"

@@ -80,17 +80,13 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
         try
         {
             if (_lease == 0 || !await RenewAsync(stopping).ConfigureAwait(false))
-                _lease = (
-                    await upstream
-                        .AskAsync(
-                            Paths.LeaseGrant,
-                            new LeaseGrantRequest { TTL = options.ResolverTtlSeconds },
-                            LeaseGrantResponse.Parser,
-                            default,
-                            stopping
-                        )
-                        .ConfigureAwait(false)
-                ).ID;
+            {
+                var grant = new LeaseGrantRequest { TTL = options.ResolverTtlSeconds };
+                var granted = await upstream
+                    .AskAsync(Paths.LeaseGrant, grant, LeaseGrantResponse.Parser, default, stopping)
+                    .ConfigureAwait(false);
+                _lease = granted.ID;
+            }
             var entry = new JsonObject
             {
                 ["Op"] = 0,
@@ -104,12 +100,8 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
                 Lease = _lease,
             };
             await upstream.AskAsync(Paths.Put, put, PutResponse.Parser, default, stopping).ConfigureAwait(false);
-            do await Task.Delay(
-                    LongTimes.Pause(TimeSpan.FromSeconds(options.ResolverTtlSeconds) / RenewalsPerTtl),
-                    options.Time,
-                    stopping
-                )
-                .ConfigureAwait(false);
+            var renewalPeriod = LongTimes.Pause(TimeSpan.FromSeconds(options.ResolverTtlSeconds) / RenewalsPerTtl);
+            do await Task.Delay(renewalPeriod, options.Time, stopping).ConfigureAwait(false);
             while (await RenewAsync(stopping).ConfigureAwait(false));
         }
         catch (GrpcException failure)
@@ -122,15 +114,14 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
     private async Task<bool> RenewAsync(CancellationToken stopping)
     {
         using var call = await upstream.OpenAsync(Paths.LeaseKeepAlive, default, stopping).ConfigureAwait(false);
-        return (
-                await call.ExchangeAsync(
-                        [new LeaseKeepAliveRequest { ID = _lease }],
-                        LeaseKeepAliveResponse.Parser,
-                        options.AnswerTimeMax,
-                        stopping
-                    )
-                    .ConfigureAwait(false)
-            ).TTL > 0;
+        var renewed = await call.ExchangeAsync(
+                [new LeaseKeepAliveRequest { ID = _lease }],
+                LeaseKeepAliveResponse.Parser,
+                options.AnswerTimeMax,
+                stopping
+            )
+            .ConfigureAwait(false);
+        return renewed.TTL > 0;
     }
 
     private ByteString KeyOf(string address) =>

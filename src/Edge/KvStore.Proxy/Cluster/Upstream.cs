@@ -115,11 +115,11 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         {
             ObjectDisposedException.ThrowIf(Endpoints.Count == 0, this);
             if (_channels.Find(counted => counted.Calls < options.CallsPerConnectionMax) is not { } free)
-                _channels.Add(
-                    free = new CountedChannel(
-                        new GrpcChannel(Endpoints, options.Channel with { RepeatsMax = ReadRounds })
-                    )
-                );
+            {
+                var channel = new GrpcChannel(Endpoints, options.Channel with { RepeatsMax = ReadRounds });
+                free = new CountedChannel(channel);
+                _channels.Add(free);
+            }
             free.Calls++;
             return free;
         }

@@ -34,13 +34,11 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
             throw EtcdErrors.TooManyRequests.ToException();
         try
         {
-            var answer =
-                options.OrdersReads
-                && call.Method.Path == Paths.Txn
-                && TxnRequest.Parser.ParseFrom(request) is { Success: [], Failure: [] } txn
-                    ? await CompareInOrderAsync(call, txn, cancellationToken).ConfigureAwait(false)
-                    : await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken)
-                        .ConfigureAwait(false);
+            var txn =
+                options.OrdersReads && call.Method.Path == Paths.Txn ? TxnRequest.Parser.ParseFrom(request) : null;
+            var answer = txn is { Success: [], Failure: [] }
+                ? await CompareInOrderAsync(call, txn, cancellationToken).ConfigureAwait(false)
+                : await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken).ConfigureAwait(false);
             if (
                 call.Method.Service
                 is "etcdserverpb.KV"
@@ -146,19 +144,14 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         );
         // A proxy that has just started does not know what its clients have read before.
         var maySerialize = range.Serializable && !(options.OrdersReads && Volatile.Read(ref _revision) == 0);
-        if (
-            maySerialize
-            && await ReadSerializableAsync(
-                    call,
-                    caller,
-                    cacheKey,
-                    new KeySpan(range.Key, range.RangeEnd),
-                    cancellationToken
-                )
-                .ConfigureAwait(false)
-                is { } recent
-        )
-            return recent;
+        if (maySerialize)
+        {
+            var span = new KeySpan(range.Key, range.RangeEnd);
+            var recent = await ReadSerializableAsync(call, caller, cacheKey, span, cancellationToken)
+                .ConfigureAwait(false);
+            if (recent is not null)
+                return recent;
+        }
 
         range.Serializable = false;
         var before = Volatile.Read(ref _revision);
@@ -203,12 +196,10 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         var path = call.Method.Path;
         var entered = keys.Enter(path, request);
         call.MayHaveEffect = path != Paths.Range;
-        return keys.Leave(
-            path,
-            await upstream
-                .CallAsync(path, entered, CallerHeaders.Of(call), call.TimeUntilCutOff, cancellationToken)
-                .ConfigureAwait(false)
-        );
+        var answer = await upstream
+            .CallAsync(path, entered, CallerHeaders.Of(call), call.TimeUntilCutOff, cancellationToken)
+            .ConfigureAwait(false);
+        return keys.Leave(path, answer);
     }
 
     private static long RevisionOf(byte[] answer) => _headers.ParseFrom(answer).Header?.Revision ?? 0;

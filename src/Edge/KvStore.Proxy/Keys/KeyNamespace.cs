@@ -23,52 +23,61 @@ internal sealed class KeyNamespace(ByteString prefix)
     /// <summary>A missing key stays missing, so that the member refuses it.</summary>
     public ByteString Enter(ByteString key) => key.IsEmpty ? key : Prefixed(key);
 
-    public byte[] Enter(string path, byte[] request) =>
-        prefix.IsEmpty
-            ? request
-            : path switch
-            {
-                Paths.Range or Paths.RangeStream => Changed(request, RangeRequest.Parser, Enter),
-                Paths.Put => Changed(request, PutRequest.Parser, Enter),
-                Paths.DeleteRange => Changed(request, DeleteRangeRequest.Parser, Enter),
-                Paths.Txn => Changed(request, TxnRequest.Parser, Enter),
-                Paths.Lock => Changed(request, LockRequest.Parser, message => message.Name = Prefixed(message.Name)),
-                Paths.Unlock => Changed(request, UnlockRequest.Parser, message => message.Key = Enter(message.Key)),
-                Paths.Campaign => Changed(request, CampaignRequest.Parser, message =>
-                    message.Name = Prefixed(message.Name)
-                ),
-                Paths.Leader or Paths.Observe => Changed(request, LeaderRequest.Parser, message =>
-                    message.Name = Prefixed(message.Name)
-                ),
-                Paths.Proclaim => Changed(request, ProclaimRequest.Parser, message => Enter(message.Leader)),
-                Paths.Resign => Changed(request, ResignRequest.Parser, message => Enter(message.Leader)),
-                _ => request,
-            };
+    public byte[] Enter(string path, byte[] request)
+    {
+        if (prefix.IsEmpty)
+            return request;
+        return path switch
+        {
+            Paths.Range or Paths.RangeStream => Changed(request, RangeRequest.Parser, Enter),
+            Paths.Put => Changed(request, PutRequest.Parser, Enter),
+            Paths.DeleteRange => Changed(request, DeleteRangeRequest.Parser, Enter),
+            Paths.Txn => Changed(request, TxnRequest.Parser, Enter),
+            Paths.Lock => Changed(request, LockRequest.Parser, message => message.Name = Prefixed(message.Name)),
+            Paths.Unlock => Changed(request, UnlockRequest.Parser, message => message.Key = Enter(message.Key)),
+            Paths.Campaign => Changed(request, CampaignRequest.Parser, message =>
+                message.Name = Prefixed(message.Name)
+            ),
+            Paths.Leader or Paths.Observe => Changed(request, LeaderRequest.Parser, message =>
+                message.Name = Prefixed(message.Name)
+            ),
+            Paths.Proclaim => Changed(request, ProclaimRequest.Parser, message => Enter(message.Leader)),
+            Paths.Resign => Changed(request, ResignRequest.Parser, message => Enter(message.Leader)),
+            _ => request,
+        };
+    }
 
-    public byte[] Leave(string path, byte[] answer) =>
-        prefix.IsEmpty
-            ? answer
-            : path switch
+    public byte[] Leave(string path, byte[] answer)
+    {
+        if (prefix.IsEmpty)
+            return answer;
+        return path switch
+        {
+            Paths.Range => Changed(answer, RangeResponse.Parser, message => Leave(message.Kvs)),
+            Paths.RangeStream => Changed(answer, RangeStreamResponse.Parser, message =>
+                Leave(message.RangeResponse?.Kvs)
+            ),
+            Paths.Put => Changed(answer, PutResponse.Parser, message => Leave(message.PrevKv)),
+            Paths.DeleteRange => Changed(answer, DeleteRangeResponse.Parser, message => Leave(message.PrevKvs)),
+            Paths.Txn => Changed(answer, TxnResponse.Parser, Leave),
+            Paths.LeaseTimeToLive => Changed(answer, LeaseTimeToLiveResponse.Parser, Leave),
+            Paths.Lock => Changed(answer, LockResponse.Parser, message => message.Key = Leave(message.Key)),
+            Paths.Campaign => Changed(answer, CampaignResponse.Parser, message =>
             {
-                Paths.Range => Changed(answer, RangeResponse.Parser, message => Leave(message.Kvs)),
-                Paths.RangeStream => Changed(answer, RangeStreamResponse.Parser, message =>
-                    Leave(message.RangeResponse?.Kvs)
-                ),
-                Paths.Put => Changed(answer, PutResponse.Parser, message => Leave(message.PrevKv)),
-                Paths.DeleteRange => Changed(answer, DeleteRangeResponse.Parser, message => Leave(message.PrevKvs)),
-                Paths.Txn => Changed(answer, TxnResponse.Parser, Leave),
-                Paths.LeaseTimeToLive => Changed(answer, LeaseTimeToLiveResponse.Parser, Leave),
-                Paths.Lock => Changed(answer, LockResponse.Parser, message => message.Key = Leave(message.Key)),
-                Paths.Campaign => Changed(answer, CampaignResponse.Parser, message =>
-                    (message.Leader.Name, message.Leader.Key) = (Leave(message.Leader.Name), Leave(message.Leader.Key))
-                ),
-                Paths.Leader or Paths.Observe => Changed(answer, LeaderResponse.Parser, message => Leave(message.Kv)),
-                _ => answer,
-            };
+                message.Leader.Name = Leave(message.Leader.Name);
+                message.Leader.Key = Leave(message.Leader.Key);
+            }),
+            Paths.Leader or Paths.Observe => Changed(answer, LeaderResponse.Parser, message => Leave(message.Kv)),
+            _ => answer,
+        };
+    }
 
     /// <summary>In a watch, a missing key means the smallest key.</summary>
-    public void Enter(WatchCreateRequest watch) =>
-        (watch.Key, watch.RangeEnd) = (Prefixed(watch.Key.IsEmpty ? Zero : watch.Key), EnterEnd(watch.RangeEnd));
+    public void Enter(WatchCreateRequest watch)
+    {
+        watch.Key = Prefixed(watch.Key.IsEmpty ? Zero : watch.Key);
+        watch.RangeEnd = EnterEnd(watch.RangeEnd);
+    }
 
     public void Leave(WatchResponse response)
     {
@@ -92,25 +101,36 @@ internal sealed class KeyNamespace(ByteString prefix)
 
     private ByteString EnterEnd(ByteString end) => end == Zero && !prefix.IsEmpty ? EndOf(prefix) : Enter(end);
 
-    private void Enter(RangeRequest range) =>
-        (range.Key, range.RangeEnd) = (Enter(range.Key), EnterEnd(range.RangeEnd));
+    private void Enter(RangeRequest range)
+    {
+        range.Key = Enter(range.Key);
+        range.RangeEnd = EnterEnd(range.RangeEnd);
+    }
 
     private void Enter(PutRequest put) => put.Key = Enter(put.Key);
 
-    private void Enter(DeleteRangeRequest delete) =>
-        (delete.Key, delete.RangeEnd) = (Enter(delete.Key), EnterEnd(delete.RangeEnd));
+    private void Enter(DeleteRangeRequest delete)
+    {
+        delete.Key = Enter(delete.Key);
+        delete.RangeEnd = EnterEnd(delete.RangeEnd);
+    }
 
     private void Enter(LeaderKey? leader)
     {
-        if (leader is not null)
-            (leader.Name, leader.Key) = (Prefixed(leader.Name), Enter(leader.Key));
+        if (leader is null)
+            return;
+        leader.Name = Prefixed(leader.Name);
+        leader.Key = Enter(leader.Key);
     }
 
     // The parser has limited the depth.
     private void Enter(TxnRequest txn)
     {
         foreach (var compare in txn.Compare)
-            (compare.Key, compare.RangeEnd) = (Enter(compare.Key), EnterEnd(compare.RangeEnd));
+        {
+            compare.Key = Enter(compare.Key);
+            compare.RangeEnd = EnterEnd(compare.RangeEnd);
+        }
         foreach (var operation in txn.Success.Concat(txn.Failure))
         {
             if (operation.RequestRange is { } range)

@@ -41,7 +41,8 @@ internal sealed class RangeCache(GrpcProxyOptions options)
                 Remove(node);
             if (node?.List is null)
             {
-                _entries.Add(cacheKey, node = _byAge.AddLast(new Entry(cacheKey, keys, options.Time.GetTimestamp())));
+                node = _byAge.AddLast(new Entry(cacheKey, keys, options.Time.GetTimestamp()));
+                _entries.Add(cacheKey, node);
                 _bytes += node.Value.Bytes;
                 Trim();
             }
@@ -65,7 +66,8 @@ internal sealed class RangeCache(GrpcProxyOptions options)
                 || answer.Length > options.CacheBytesMax / AnswerShare
             )
                 return;
-            (entry.Answer, entry.Revision) = (answer, revision);
+            entry.Answer = answer;
+            entry.Revision = revision;
             _bytes += answer.Length;
             Trim();
         }

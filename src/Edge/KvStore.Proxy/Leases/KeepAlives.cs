@@ -46,26 +46,22 @@ internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
         async Task ReadAsync(CancellationToken ending)
         {
             while (await requests.MoveNext(ending).ConfigureAwait(false))
-                await answers
-                    .Writer.WriteAsync(
-                        renewals.RenewAsync(
-                            LeaseKeepAliveRequest.Parser.ParseFrom(requests.Current.Bytes.Span).ID,
-                            ending
-                        ),
-                        ending
-                    )
-                    .ConfigureAwait(false);
+            {
+                var lease = LeaseKeepAliveRequest.Parser.ParseFrom(requests.Current.Bytes.Span).ID;
+                var renewal = renewals.RenewAsync(lease, ending);
+                await answers.Writer.WriteAsync(renewal, ending).ConfigureAwait(false);
+            }
             answers.Writer.Complete();
         }
 
         async Task WriteAsync(CancellationToken ending)
         {
             await foreach (var answer in answers.Reader.ReadAllAsync(ending).ConfigureAwait(false))
-                await call.WriteFrameAsync(
-                        responses,
-                        new EncodedAnswer { Body = (await answer.ConfigureAwait(false)).ToByteArray() }
-                    )
-                    .ConfigureAwait(false);
+            {
+                var renewed = await answer.ConfigureAwait(false);
+                var encoded = new EncodedAnswer { Body = renewed.ToByteArray() };
+                await call.WriteFrameAsync(responses, encoded).ConfigureAwait(false);
+            }
         }
     }
 

@@ -19,15 +19,13 @@ internal sealed class EventBatch(List<WatchResponse> fragments)
     public int Count => fragments.Sum(static fragment => fragment.Events.Count);
 
     /// <summary>The responses, without a watch ID and without the events below a revision.</summary>
-    public List<byte[]> From(long revision) =>
-        revision <= FirstRevision
-            ? _encoded
-            :
-            [
-                .. fragments
-                    .Where(fragment => fragment.Events[^1].Kv.ModRevision >= revision)
-                    .Select(fragment => Encode(fragment, revision)),
-            ];
+    public List<byte[]> From(long revision)
+    {
+        if (revision <= FirstRevision)
+            return _encoded;
+        var needed = fragments.Where(fragment => fragment.Events[^1].Kv.ModRevision >= revision);
+        return [.. needed.Select(fragment => Encode(fragment, revision))];
+    }
 
     private static byte[] Encode(WatchResponse fragment, long revision) =>
         new WatchResponse

@@ -88,11 +88,10 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
         {
             try
             {
-                return (
-                    await upstream
-                        .AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken)
-                        .ConfigureAwait(false)
-                ).Header;
+                var answer = await upstream
+                    .AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken)
+                    .ConfigureAwait(false);
+                return answer.Header;
             }
             catch (GrpcException failure)
             {

@@ -75,7 +75,11 @@ internal sealed class WatchClient(ResponseQueue queue)
             RequestProgress();
     }
 
-    public void SendProgress(ProxyWatcher watcher) => SendProgress(watcher.Id, watcher.ProgressMin = watcher.Next - 1);
+    public void SendProgress(ProxyWatcher watcher)
+    {
+        watcher.ProgressMin = watcher.Next - 1;
+        SendProgress(watcher.Id, watcher.ProgressMin);
+    }
 
     /// <summary>
     /// Feeds advance independently. If no single revision is true for all watchers, each gets its own.

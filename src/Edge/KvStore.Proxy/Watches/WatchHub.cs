@@ -249,7 +249,8 @@ internal sealed class WatchHub(GrpcProxyOptions options)
             watcher.Client.Queue.Add(new EventsResponse { Head = watcher.EncodedId, Body = body });
         watcher.Client.Header = batch.Header;
         watcher.Seen = Math.Max(watcher.Seen, batch.LastRevision);
-        (watcher.ProgressMin, watcher.Next) = (batch.LastRevision, batch.LastRevision + 1);
+        watcher.ProgressMin = batch.LastRevision;
+        watcher.Next = batch.LastRevision + 1;
         return true;
     }
 

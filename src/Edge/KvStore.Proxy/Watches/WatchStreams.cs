@@ -159,10 +159,8 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
             .ConfigureAwait(false);
         if (answer.Canceled || answer.Header.Revision >= seen)
             return answer;
-        if (
-            await feeds.CurrentAsync(request.CreateRequest, caller, ending).ConfigureAwait(false) is not { } current
-            || current.Revision >= seen
-        )
+        var current = await feeds.CurrentAsync(request.CreateRequest, caller, ending).ConfigureAwait(false);
+        if (current is null || current.Revision >= seen)
             return await feeds
                 .OpenAsync(request, caller, created => hub.Resume(watcher, created), ending)
                 .ConfigureAwait(false);
