@@ -92,13 +92,11 @@ internal static class GoNumbers
             return string.Create(CultureInfo.InvariantCulture, $"{bytes} B");
         var exponent = Math.Min((int)Math.Floor(Math.Log(bytes) / Math.Log(1000)), units.Length - 1);
         var value = Math.Floor((bytes / Math.Pow(1000, exponent) * 10) + 0.5) / 10;
-        return value < 10
-            ? string.Create(CultureInfo.InvariantCulture, $"{value:0.0} {units[exponent]}")
-            // Go rounds halves to the even number.
-            : string.Create(
-                CultureInfo.InvariantCulture,
-                $"{Math.Round(value, MidpointRounding.ToEven):0} {units[exponent]}"
-            );
+        if (value < 10)
+            return string.Create(CultureInfo.InvariantCulture, $"{value:0.0} {units[exponent]}");
+        // Go rounds halves to the even number.
+        var rounded = Math.Round(value, MidpointRounding.ToEven);
+        return string.Create(CultureInfo.InvariantCulture, $"{rounded:0} {units[exponent]}");
     }
 
     /// <summary>

@@ -195,16 +195,10 @@ internal static class GoUnquote
             'U' => 8,
             _ => 0,
         };
-        if (
-            digits == 0
-            || at + digits > text.Length
-            || !uint.TryParse(
-                text.AsSpan(at, digits),
-                NumberStyles.AllowHexSpecifier,
-                CultureInfo.InvariantCulture,
-                out var number
-            )
-        )
+        if (digits == 0 || at + digits > text.Length)
+            return false;
+        var hex = text.AsSpan(at, digits);
+        if (!uint.TryParse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number))
             return false;
         at += digits;
         if (letter == 'x')

@@ -64,15 +64,12 @@ internal static class CommandLine
         var shortened = command.Subcommands.Where(static child =>
             child != TopCommand.Definition && child != TakeoverCommands.Group && child != DoctorCommand.Definition
         );
-        if (
-            found is null
-            && shortened
-                .Where(child => word.Length > 0 && child.Name.StartsWith(word, StringComparison.Ordinal))
-                .Take(2)
-                .ToList()
-                is [var only]
-        )
-            found = only;
+        if (found is null && word.Length > 0)
+        {
+            var matches = shortened.Where(child => child.Name.StartsWith(word, StringComparison.Ordinal)).ToList();
+            if (matches is [var only])
+                found = only;
+        }
         (found as CtlCommand)?.Complete();
         return found;
     }

@@ -8,8 +8,10 @@ internal static class GlobalFlags
 {
     // as in gRPC's client; servers reject more frequent pings
     private static readonly TimeSpan KeepAliveTimeMin = TimeSpan.FromSeconds(10);
+
     // gRPC's default, for the value 0
     private static readonly TimeSpan KeepAliveTimeoutDefault = TimeSpan.FromSeconds(20);
+
     // as in etcd's client: more than a server accepts by default, less than gRPC's 4 MiB
     private const int SendBytesDefault = 2 * 1024 * 1024;
 
@@ -99,13 +101,9 @@ internal static class GlobalFlags
         var token = flags.GetRequiredValue<string>("--auth-jwt-token") is { Length: > 0 } given
             ? GoText.ToSecret(given)
             : null;
-        var (user, password) = token is null
-            ? Credentials(
-                flags.GetRequiredValue<string>("--user"),
-                flags.GetRequiredValue<string>("--password"),
-                askPassword
-            )
-            : (null, null);
+        var givenUser = flags.GetRequiredValue<string>("--user");
+        var givenPassword = flags.GetRequiredValue<string>("--password");
+        var (user, password) = token is null ? Credentials(givenUser, givenPassword, askPassword) : (null, null);
         return new KvClientOptions
         {
             Endpoints = endpoints,
@@ -197,16 +195,18 @@ internal static class GlobalFlags
             CertificateFiles.MustBeAPair(GoText.ToUnicode(words.Certificate), GoText.ToUnicode(words.Key));
         if (words.CaFile.Length > 0)
             CertificateFiles.MustBeAuthorities(GoText.ToUnicode(words.CaFile));
-        return skipsVerification || domain is not null || !words.IsInsecure || files.Any(file => file.Length > 0)
-            ? new TlsClientOptions
-            {
-                CaFile = File(words.CaFile),
-                CertificateFile = File(words.Certificate),
-                KeyFile = File(words.Key),
-                ServerName = domain,
-                InsecureSkipVerify = skipsVerification,
-            }
-            : null;
+        var usesTls =
+            skipsVerification || domain is not null || !words.IsInsecure || files.Any(file => file.Length > 0);
+        if (!usesTls)
+            return null;
+        return new TlsClientOptions
+        {
+            CaFile = File(words.CaFile),
+            CertificateFile = File(words.Certificate),
+            KeyFile = File(words.Key),
+            ServerName = domain,
+            InsecureSkipVerify = skipsVerification,
+        };
     }
 
     private static (string? User, string? Password) Credentials(string user, string password, Func<string> askPassword)

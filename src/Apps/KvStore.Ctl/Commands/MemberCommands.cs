@@ -81,18 +81,23 @@ internal static class MemberCommands
             );
         if (call.Line.GetValue<bool>("--auto-promote") && !request.IsLearner)
             throw new CtlException(ExitCode.BadArguments, "--auto-promote needs --learner");
-        var answer =
-            isReplica
-                ? Added(
-                    await SetReplicaAsync(
-                        call.Client,
-                        new() { PeerUrls = { request.PeerURLs }, IsReadReplica = true },
-                        call.Stopping
-                    )
-                )
-            : call.Line.GetValue(AutoPromote)
-                ? Added(await call.Client.Cluster.JoinAsync(new() { PeerUrls = { request.PeerURLs } }, call.Stopping))
-            : await call.Client.Cluster.AddAsync(request, call.Stopping);
+        MemberAddResponse answer;
+        if (isReplica)
+        {
+            var replica = new SetReplicaRequest { PeerUrls = { request.PeerURLs }, IsReadReplica = true };
+            answer = Added(await SetReplicaAsync(call.Client, replica, call.Stopping));
+        }
+        else if (call.Line.GetValue(AutoPromote))
+        {
+            answer = Added(
+                await call.Client.Cluster.JoinAsync(new() { PeerUrls = { request.PeerURLs } }, call.Stopping)
+            );
+        }
+        else
+        {
+            answer = await call.Client.Cluster.AddAsync(request, call.Stopping);
+        }
+
         call.Printer.MemberAdd(answer);
         if (call.Printer is SimplePrinter)
             WriteEnvironment(

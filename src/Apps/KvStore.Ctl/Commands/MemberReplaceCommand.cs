@@ -112,15 +112,13 @@ internal static class MemberReplaceCommand
             call.Printer.MemberList(new MemberListResponse { Header = seen.Header, Members = { state.Members } });
     }
 
-    private static string[] Urls(string text) =>
-        text.Length > 0
-            ?
-            [
-                .. text.Split(',')
-                    .Select(url => GoText.ToUnicode(FoundingFlags.PeerUrl(url)))
-                    .Order(StringComparer.Ordinal),
-            ]
-            : throw new CtlException(ExitCode.BadArguments, "member peer urls not provided");
+    private static string[] Urls(string text)
+    {
+        if (text.Length == 0)
+            throw new CtlException(ExitCode.BadArguments, "member peer urls not provided");
+        var urls = text.Split(',').Select(url => GoText.ToUnicode(FoundingFlags.PeerUrl(url)));
+        return [.. urls.Order(StringComparer.Ordinal)];
+    }
 }
 
 /// <summary>

@@ -40,7 +40,8 @@ internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, T
 
     private void WriteIfDue(CatchUpLine behind)
     {
-        var (at, hadProblem) = _written ??= (time.GetTimestamp(), HadProblem: false);
+        _written ??= (time.GetTimestamp(), HadProblem: false);
+        var (at, hadProblem) = _written.Value;
         if (behind.HasProblem == hadProblem && time.GetElapsedTime(at) < RepeatAfter)
             return;
         _written = (time.GetTimestamp(), behind.HasProblem);

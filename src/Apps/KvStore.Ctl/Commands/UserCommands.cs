@@ -54,7 +54,8 @@ internal static class UserCommands
         var colon = name.IndexOf(':', StringComparison.Ordinal);
         if (!withoutPassword && password.Length == 0 && colon >= 0)
         {
-            (name, password) = (name[..colon], name[(colon + 1)..]);
+            password = name[(colon + 1)..];
+            name = name[..colon];
             if (name.Length == 0)
                 throw new CtlException(ExitCode.BadArguments, "empty user name is not allowed");
         }

@@ -211,12 +211,10 @@ internal static class WatchCommand
                 ("ETCD_WATCH_VALUE", GoText.Quote(GoText.OfBytes(change.Kv.Value))),
             ];
             // A signal ends only the wait: the terminal sends its signals to the program too.
-            if (
-                await ChildProgram
-                    .RunAsync(program, hasInput: true, variables, CancellationToken.None)
-                    .WaitAsync(call.Stopping)
-                is not { } failure
-            )
+            var failure = await ChildProgram
+                .RunAsync(program, hasInput: true, variables, CancellationToken.None)
+                .WaitAsync(call.Stopping);
+            if (failure is null)
                 return;
             Complain(call, $"command {shown} error ({failure.Message})");
         }

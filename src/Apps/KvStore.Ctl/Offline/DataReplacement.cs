@@ -127,13 +127,14 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
                 // A dry run refuses only now, because it must show the data of every member.
                 CheckPlaces();
                 CheckExchange(WorkingCopy.PlaceIn(live));
-                return Outcome.IsDryRun(call)
-                    ? Outcome.Changed(Described(plan, revision))
-                    : Done(plan, Replace(plan, last, store =>
-                        {
-                            fill(store);
-                            return new RestoredData(revision, Source: null);
-                        }));
+                if (Outcome.IsDryRun(call))
+                    return Outcome.Changed(Described(plan, revision));
+                var mark = Replace(plan, last, store =>
+                {
+                    fill(store);
+                    return new RestoredData(revision, Source: null);
+                });
+                return Done(plan, mark);
             }
         );
     }
@@ -159,14 +160,11 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         static bool IsIn(string inner, string outer) =>
             (inner + "/").StartsWith(outer.TrimEnd('/') + "/", StringComparison.Ordinal);
 
-        if (
-            _hasOwnLog
-            && (
-                IsIn(live.WalDirectory, live.MemberDirectory)
-                || IsIn(live.WalDirectory, _work)
-                || IsIn(live.DataDirectory, live.WalDirectory)
-            )
-        )
+        var isLogNested =
+            IsIn(live.WalDirectory, live.MemberDirectory)
+            || IsIn(live.WalDirectory, _work)
+            || IsIn(live.DataDirectory, live.WalDirectory);
+        if (_hasOwnLog && isLogNested)
             throw Outcome.Refusal($"{Act} cannot exchange a log in {live.WalDirectory}; {InPlace}");
         foreach (
             var path in new[]
@@ -260,7 +258,11 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             _files,
             new RocksOrderedStoreProvider(new RocksStoreOptions()),
             NoTrace.Instance,
-            store => (data = Above(last, fill(store))).Revision,
+            store =>
+            {
+                data = Above(last, fill(store));
+                return data.Revision;
+            },
             plan,
             Staged
         );
@@ -399,29 +401,31 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     /// <summary>
     /// Clients may have seen the revisions of the last restore, unless that was from the same source.
     /// </summary>
-    private static RestoredData Above(Mark? last, RestoredData data) =>
-        data.Source is null
-        || last is null
-        || data.Revision > last.Revision
-        || last.Source.StartsWith(data.Source + " ", StringComparison.Ordinal)
-            ? data
-            : throw Outcome.Refusal(
-                $"the new revision {data.Revision} is not above {last.Revision}, that of the last restore; choose a higher bump (kvctl snapshot bump)"
-            );
+    private static RestoredData Above(Mark? last, RestoredData data)
+    {
+        if (data.Source is null || last is null)
+            return data;
+        var isSameSource = last.Source.StartsWith(data.Source + " ", StringComparison.Ordinal);
+        if (data.Revision > last.Revision || isSameSource)
+            return data;
+        throw Outcome.Refusal(
+            $"the new revision {data.Revision} is not above {last.Revision}, that of the last restore; choose a higher bump (kvctl snapshot bump)"
+        );
+    }
 
     /// <summary>Null also for a damaged file, because a restore is the remedy for damage.</summary>
     private static Mark? ReadMark(NodeOptions data)
     {
         try
         {
-            return
-                SmallFiles.ReadText(data.MemberDirectory + MarkName, MarkBytesMax).Split('\n')
-                    is [var source, var number, var kept, var log, ""]
-                && long.TryParse(number, CultureInfo.InvariantCulture, out var revision)
-                && kept.StartsWith(KeptPrefix, StringComparison.Ordinal)
-                && !kept.Contains('/', StringComparison.Ordinal)
-                ? new Mark(source, new Revision(revision), kept, log)
-                : null;
+            var lines = SmallFiles.ReadText(data.MemberDirectory + MarkName, MarkBytesMax).Split('\n');
+            if (lines is not [var source, var number, var kept, var log, ""])
+                return null;
+            if (!long.TryParse(number, CultureInfo.InvariantCulture, out var revision))
+                return null;
+            var isKeptName =
+                kept.StartsWith(KeptPrefix, StringComparison.Ordinal) && !kept.Contains('/', StringComparison.Ordinal);
+            return isKeptName ? new Mark(source, new Revision(revision), kept, log) : null;
         }
         catch (IOException)
         {

@@ -33,11 +33,15 @@ internal static class FoundingFlags
         var cluster = new SortedDictionary<string, List<string>>(StringComparer.Ordinal);
         foreach (var entry in Flag.Split(flags["--initial-cluster"]))
         {
-            var (name, url) = entry.IndexOf('=', StringComparison.Ordinal) is >= 0 and var at
-                ? (entry[..at], entry[(at + 1)..])
-                : (entry, "");
+            var parts = entry.Split('=', 2);
+            var name = parts[0];
+            var url = parts.Length > 1 ? parts[1] : "";
             if (!cluster.TryGetValue(name, out var urls))
-                cluster.Add(name, urls = []);
+            {
+                urls = [];
+                cluster.Add(name, urls);
+            }
+
             urls.Add(PeerUrl(url, isOwn: name == self));
         }
 
@@ -50,15 +54,14 @@ internal static class FoundingFlags
         [
             .. Flag.Split(flags["--initial-advertise-peer-urls"]).Select(url => PeerUrl(url, isOwn: true)),
         ];
-        if (
-            !await SameMember.IsAtAsync(
-                [.. own.Select(GoText.ToUnicode)],
-                [.. advertised.Select(GoText.ToUnicode)],
-                SameMember.Patience,
-                onUnresolved: null,
-                stopping
-            )
-        )
+        var isAdvertised = await SameMember.IsAtAsync(
+            [.. own.Select(GoText.ToUnicode)],
+            [.. advertised.Select(GoText.ToUnicode)],
+            SameMember.Patience,
+            onUnresolved: null,
+            stopping
+        );
+        if (!isAdvertised)
             CheckAdvertised(self, own, advertised);
         CheckDistinct(cluster);
         return BootstrapPlan.Found(

@@ -44,7 +44,8 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
         var left = request.Limit > 0 ? request.Limit : long.MaxValue;
         foreach (var key in Sorted(Found()))
         {
-            answer.More = left-- <= 0;
+            answer.More = left <= 0;
+            left--;
             if (answer.More && isStreamed)
                 break;
             if (isStreamed)
@@ -78,15 +79,13 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
             var key in keys.Find(request.Key.ToByteArray(), request.RangeEnd.ToByteArray(), at, isDescending, PassBytes)
         )
         {
-            if (
-                (_count++ <= request.Limit || !isLimited)
-                && !request.CountOnly
-                && IsWithin(key.Modified.Main.Value, request.MinModRevision, request.MaxModRevision)
-                && IsWithin(key.CreateRevision, request.MinCreateRevision, request.MaxCreateRevision)
-            )
-            {
+            var isWithinLimit = _count <= request.Limit || !isLimited;
+            _count++;
+            var passesFilters =
+                IsWithin(key.Modified.Main.Value, request.MinModRevision, request.MaxModRevision)
+                && IsWithin(key.CreateRevision, request.MinCreateRevision, request.MaxCreateRevision);
+            if (isWithinLimit && !request.CountOnly && passesFilters)
                 yield return key;
-            }
         }
 
         static bool IsWithin(long revision, long min, long max) =>

@@ -29,10 +29,12 @@ internal sealed class DecodingPrinter(
         if (ValueDisplay.Of(call.Line, call) is { } display)
             return new DecodingPrinter(display, call, valuesOnly, keysOnly);
         if (valuesOnly)
-            (
-                call.Printer as SimplePrinter
-                ?? throw new CtlException(ExitCode.BadArguments, "print-value-only is only for `--write-out=simple`")
-            ).ValuesOnly = true;
+        {
+            if (call.Printer is not SimplePrinter simple)
+                throw new CtlException(ExitCode.BadArguments, "print-value-only is only for `--write-out=simple`");
+            simple.ValuesOnly = true;
+        }
+
         return call.Printer;
     }
 
@@ -103,11 +105,9 @@ internal sealed class DecodingPrinter(
     {
         var json = new JsonObject();
         ValueDisplay.AddKey(json, pair.Key);
-        (json["create_revision"], json["mod_revision"], json["version"]) = (
-            pair.CreateRevision,
-            pair.ModRevision,
-            pair.Version
-        );
+        json["create_revision"] = pair.CreateRevision;
+        json["mod_revision"] = pair.ModRevision;
+        json["version"] = pair.Version;
         if (pair.Lease != 0)
             json["lease"] = pair.Lease;
         if (hasValue)

@@ -30,11 +30,10 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
         var rows = endpoints.Select(endpoint => Rows.Of(endpoint)[..heads.Length]).ToList();
         void AddIfAny(string head, Func<StatusResponse, string> cell)
         {
-            if (endpoints.Any(endpoint => cell(endpoint.Status).Length > 0))
-                (heads, rows) = (
-                    [.. heads, head],
-                    [.. rows.Zip(endpoints, (row, endpoint) => (string[])[.. row, cell(endpoint.Status)])]
-                );
+            if (!endpoints.Any(endpoint => cell(endpoint.Status).Length > 0))
+                return;
+            heads = [.. heads, head];
+            rows = [.. rows.Zip(endpoints, (row, endpoint) => (string[])[.. row, cell(endpoint.Status)])];
         }
 
         AddIfAny("archive", static status => status.Archive is { } archive ? Rows.Of(archive) : "");

@@ -24,10 +24,8 @@ internal sealed class ValueDisplay
     /// <param name="call">Has the format.</param>
     public ValueDisplay(ParseResult line, Invocation call)
     {
-        (_showsSecrets, _showsManagedFields) = (
-            line.GetValue<bool>("--show-secrets"),
-            line.GetValue<bool>("--show-managed-fields")
-        );
+        _showsSecrets = line.GetValue<bool>("--show-secrets");
+        _showsManagedFields = line.GetValue<bool>("--show-managed-fields");
         var format = call.Line.GetRequiredValue<string>("--write-out");
         if (format is not ("simple" or "json") || call.Line.GetValue(GlobalFlags.Hex))
             throw new CtlException(

@@ -31,15 +31,17 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     {
         static string[] Urls(JsonNode member, string name) => Flag.Split(FolderJson.Text(member, name));
 
-        static RecordedMember MemberOf(JsonNode? member) =>
-            member is null
-                ? throw new JsonException()
-                : new(
-                    FolderJson.Text(member, "name"),
-                    Urls(member, "peerUrls"),
-                    Urls(member, "clientUrls"),
-                    FolderJson.Settings(member)
-                );
+        static RecordedMember MemberOf(JsonNode? member)
+        {
+            if (member is null)
+                throw new JsonException();
+            return new(
+                FolderJson.Text(member, "name"),
+                Urls(member, "peerUrls"),
+                Urls(member, "clientUrls"),
+                FolderJson.Settings(member)
+            );
+        }
 
         var damaged =
             $"{folder.ShownOf(FileName)} is damaged; delete it, and run \"kvctl cluster create\" with the present members";

@@ -31,7 +31,8 @@ internal sealed class ConfigDirectory : IDisposable
             throw Outcome.Refusal($"there is no directory {path}; install the package kvstore first, or create it");
         if (!FileNames.MayChange(path))
             throw Outcome.Refusal($"cannot write in {path}; use sudo");
-        (SettingsPath, CertificatesPath) = (Path.Combine(path, "kvstore.env"), Path.Combine(path, "certs"));
+        SettingsPath = Path.Combine(path, "kvstore.env");
+        CertificatesPath = Path.Combine(path, "certs");
         if (
             Environment.IsPrivilegedProcess
             && UserAccount.Find(Service) is { } user
@@ -189,12 +190,8 @@ internal sealed class ConfigDirectory : IDisposable
         if (!isSound)
             throw Outcome.Refusal("the member would not work with these files, so nothing was changed");
         // A start only warns of these. Here it is certainly a typing error.
-        if (
-            settings
-                .Values.Keys.Except(Settings.Values.Keys)
-                .FirstOrDefault(name => lines.Contains(ServerCheck.Unrecognized + name)) is
-            { } unknown
-        )
+        var added = settings.Values.Keys.Except(Settings.Values.Keys);
+        if (added.FirstOrDefault(name => lines.Contains(ServerCheck.Unrecognized + name)) is { } unknown)
             throw Outcome.Refusal($"kvstore has no setting {unknown}, so nothing was changed; see \"kvstore --help\"");
     }
 }

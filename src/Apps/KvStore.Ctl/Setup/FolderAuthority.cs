@@ -53,16 +53,20 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     private X509Certificate2Collection Trusted => Certificates.Parse(Required(Bundle), folder.ShownOf(Bundle));
 
     /// <summary>A name is also that of files.</summary>
-    public static string CheckName(string name) =>
-        name.Length is > 0 and <= NameLengthMax
-        && char.IsAsciiLetterOrDigit(name[0])
-        && !IsOfAuthority(name)
-        && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or '@')
-            ? name
-            : throw Outcome.Refusal(
-                $"invalid name \"{name}\": use up to {NameLengthMax} letters, digits and -_.@, and not ca, ca-next or ca-old",
-                ExitCode.BadArguments
-            );
+    public static string CheckName(string name)
+    {
+        var isValid =
+            name.Length is > 0 and <= NameLengthMax
+            && char.IsAsciiLetterOrDigit(name[0])
+            && !IsOfAuthority(name)
+            && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or '@');
+        if (isValid)
+            return name;
+        throw Outcome.Refusal(
+            $"invalid name \"{name}\": use up to {NameLengthMax} letters, digits and -_.@, and not ca, ca-next or ca-old",
+            ExitCode.BadArguments
+        );
+    }
 
     /// <summary>Null if there is none.</summary>
     public X509Certificate2? Find(string name) =>

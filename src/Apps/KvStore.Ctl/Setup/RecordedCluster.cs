@@ -77,14 +77,12 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
             {
                 if (Find(seen, name) is not { Member.ID: var id })
                 {
-                    return
-                        record.Members.Find(static known => known.IsNameless) is { } nameless
-                        && !_isChanged
-                        && !wasListed
-                        ? throw Outcome.Refusal(
-                            $"no member has the name {name}, but the one at {nameless.PeerUrls[0]} has no name yet; to remove that one, use the name {nameless.Name}"
-                        )
-                        : true;
+                    var nameless = record.Members.Find(static known => known.IsNameless);
+                    if (nameless is null || _isChanged || wasListed)
+                        return true;
+                    throw Outcome.Refusal(
+                        $"no member has the name {name}, but the one at {nameless.PeerUrls[0]} has no name yet; to remove that one, use the name {nameless.Name}"
+                    );
                 }
 
                 if (seen.Members.FirstOrDefault(other => other.Replaces == id) is { } successor)

@@ -13,18 +13,18 @@ internal sealed partial class ServerCheck(string program)
     /// <summary>
     /// Prefers the server beside this program, which is of the same release. Null if this machine has none.
     /// </summary>
-    public static ServerCheck? Find(Invocation call) =>
-        call
+    public static ServerCheck? Find(Invocation call)
+    {
+        var program = call
             .Environment.Variables.GetValueOrDefault("PATH", "")
             .Split(':')
             .Select(GoText.ToShown)
             .Where(Path.IsPathRooted)
             .Prepend(AppContext.BaseDirectory)
             .Select(static folder => Path.Combine(folder, "kvstore"))
-            .FirstOrDefault(File.Exists)
-            is { } program
-            ? new ServerCheck(program)
-            : null;
+            .FirstOrDefault(File.Exists);
+        return program is null ? null : new ServerCheck(program);
+    }
 
     public (bool IsSound, string Output) Run(string settings, string? user)
     {

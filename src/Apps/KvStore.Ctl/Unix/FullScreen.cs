@@ -53,15 +53,16 @@ internal sealed class FullScreen : IDisposable
     }
 
     /// <summary>80 by 24 if the terminal does not tell.</summary>
-    public static (int Width, int Height) Size =>
-        (
-            OperatingSystem.IsLinux()
+    public static (int Width, int Height) Size
+    {
+        get
+        {
+            var size = OperatingSystem.IsLinux()
                 ? SystemCalls.TerminalSize(OutputDescriptor.Output)
-                : (Console.WindowWidth, Console.WindowHeight)
-        )
-            is (> 0, > 0) size
-            ? size
-            : (80, 24);
+                : (Console.WindowWidth, Console.WindowHeight);
+            return size is (> 0, > 0) ? size : (80, 24);
+        }
+    }
 
     public static bool IsPossible(CtlEnvironment environment) =>
         environment.PrintsToTerminal && Environment.GetEnvironmentVariable("TERM") != "dumb";

@@ -134,7 +134,8 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
         }
 
         var json = ArchiveListCommand.Json(change.At);
-        (json["user"], json["action"]) = (change.User, action);
+        json["user"] = change.User;
+        json["action"] = action;
         describe(json);
         call.Output.Write(json.ToJsonString() + "\n");
     }

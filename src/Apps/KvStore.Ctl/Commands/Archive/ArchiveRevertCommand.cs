@@ -187,20 +187,23 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
             RevertAction.Busy => " (changed by somebody else meanwhile)",
             _ => step.IsLeaseGone ? " (without its lease, which is gone)" : "",
         };
-        var json = isJson
-            ? new JsonObject
-            {
-                ["action"] = action,
-                ["key"] = step.Key.ToBase64(),
-                ["value"] = step.Then?.Value.ToBase64(),
-                ["lease_gone"] = step.IsLeaseGone,
-            }
-            : null;
-        if (json is not null)
-            _display?.AddRevert(json, step);
-        call.Output.Write(json is not null ? json.ToJsonString() + "\n" : $"{action} {Quote(step)}{note}\n");
-        if (json is null && step.Writes)
-            _display?.WriteRevert(call.Output, step);
+        if (!isJson)
+        {
+            call.Output.Write($"{action} {Quote(step)}{note}\n");
+            if (step.Writes)
+                _display?.WriteRevert(call.Output, step);
+            return;
+        }
+
+        var json = new JsonObject
+        {
+            ["action"] = action,
+            ["key"] = step.Key.ToBase64(),
+            ["value"] = step.Then?.Value.ToBase64(),
+            ["lease_gone"] = step.IsLeaseGone,
+        };
+        _display?.AddRevert(json, step);
+        call.Output.Write(json.ToJsonString() + "\n");
     }
 
     private void Summarize(ArchivePosition at, bool isDry)

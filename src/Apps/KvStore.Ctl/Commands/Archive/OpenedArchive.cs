@@ -113,10 +113,16 @@ internal sealed class OpenedArchive : IDisposable
             var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
         };
 
-    public ArchiveReader ReaderOf(ulong history) =>
-        _readers.TryGetValue(history, out var reader)
-            ? reader
-            : _readers[history] = new ArchiveReader(_store, history, _keys);
+    public ArchiveReader ReaderOf(ulong history)
+    {
+        if (!_readers.TryGetValue(history, out var reader))
+        {
+            reader = new ArchiveReader(_store, history, _keys);
+            _readers[history] = reader;
+        }
+
+        return reader;
+    }
 
     /// <summary>The way to the moment that one of these flags names, or to the latest.</summary>
     public ArchiveReplay Replay(string timeFlag, string revisionFlag, string? indexFlag) =>

@@ -98,7 +98,9 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
         if (_leasesAlive.TryGetValue(lease, out var isAlive))
             return isAlive;
         var answer = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease }, stopping);
-        return _leasesAlive[lease] = answer.TTL >= 0;
+        isAlive = answer.TTL >= 0;
+        _leasesAlive[lease] = isAlive;
+        return isAlive;
     }
 
     /// <summary>

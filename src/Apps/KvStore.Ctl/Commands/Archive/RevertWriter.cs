@@ -40,14 +40,15 @@ internal sealed class RevertWriter(
         for (var next = 0; next < steps.Count; )
         {
             var bytes = 0L;
-            var batch = steps
-                .Skip(next)
-                .Take(_keysMax)
-                .TakeWhile(
-                    (step, place) =>
-                        (bytes += (3L * step.Key.Length) + (step.Then?.Value.Length ?? 0)) <= TxnBytesMax || place == 0
-                )
-                .ToList();
+            var batch = new List<RevertStep>();
+            foreach (var step in steps.Skip(next).Take(_keysMax))
+            {
+                bytes += (3L * step.Key.Length) + (step.Then?.Value.Length ?? 0);
+                if (bytes > TxnBytesMax && batch.Count > 0)
+                    break;
+                batch.Add(step);
+            }
+
             next += batch.Count;
             while (batch.Count > 0)
                 batch = await TryWriteAsync(batch);
@@ -167,19 +168,7 @@ internal sealed class RevertWriter(
                     ModRevision = step.SeenRevision,
                 }
             );
-            txn.Success.Add(
-                step.Then is { } then
-                    ? new RequestOp
-                    {
-                        RequestPut = new PutRequest
-                        {
-                            Key = step.Key,
-                            Value = then.Value,
-                            Lease = step.IsLeaseGone ? 0 : then.Lease,
-                        },
-                    }
-                    : new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = step.Key } }
-            );
+            txn.Success.Add(WriteOf(step));
             txn.Failure.Add(
                 new RequestOp
                 {
@@ -189,5 +178,18 @@ internal sealed class RevertWriter(
         }
 
         return txn;
+    }
+
+    private static RequestOp WriteOf(RevertStep step)
+    {
+        if (step.Then is not { } then)
+            return new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = step.Key } };
+        var put = new PutRequest
+        {
+            Key = step.Key,
+            Value = then.Value,
+            Lease = step.IsLeaseGone ? 0 : then.Lease,
+        };
+        return new RequestOp { RequestPut = put };
     }
 }

@@ -77,13 +77,13 @@ internal static partial class TypedTime
         var weekday = clock.Groups["weekday"].Value;
         var zone = TypedZone.Parse(name);
         var time = TimeOf(clock);
-        if (
-            label.Length > 0
-            && (
-                name[0] is not ('+' or '-') || (TypedZone.OffsetOf(label) is { } offset && offset != zone.BaseUtcOffset)
-            )
-        )
-            throw new FormatException($"it has the two zones {name} and {label}; give one");
+        if (label.Length > 0)
+        {
+            var isOffset = name[0] is '+' or '-';
+            if (!isOffset || (TypedZone.OffsetOf(label) is { } offset && offset != zone.BaseUtcOffset))
+                throw new FormatException($"it has the two zones {name} and {label}; give one");
+        }
+
         var day = DayOf(clock, time, zone, now, earliest);
         var moment = InUtc(day, time, zone);
         // A time with weekday, date and seconds was printed by a program, which knows the season.

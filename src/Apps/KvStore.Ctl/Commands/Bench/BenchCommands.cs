@@ -138,15 +138,11 @@ internal static class BenchCommands
             CountOnly = call.Line.GetValue<bool>("--count-only"),
             Serializable = IsSerializable(call),
         };
-        return call.Line.GetValue<bool>("--stream")
-            ? new RangeStreamWorkload(request, options)
-            : new ListWorkload(
-                request.CountOnly ? "count"
-                    : request.Limit > 0 ? "page"
-                    : "list",
-                request,
-                options
-            );
+        if (call.Line.GetValue<bool>("--stream"))
+            return new RangeStreamWorkload(request, options);
+        if (request.CountOnly)
+            return new ListWorkload("count", request, options);
+        return new ListWorkload(request.Limit > 0 ? "page" : "list", request, options);
     }
 
     private static bool IsSerializable(Invocation call) =>

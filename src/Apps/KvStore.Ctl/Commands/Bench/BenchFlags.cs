@@ -68,16 +68,13 @@ internal static class BenchFlags
     public static double? Rate(Invocation call)
     {
         var text = call.Line.GetRequiredValue<string>("--rate");
-        if (
-            !double.TryParse(
-                text,
-                System.Globalization.NumberStyles.Float,
-                System.Globalization.CultureInfo.InvariantCulture,
-                out var rate
-            )
-            || !(rate >= 0)
-            || rate > 1e9
-        )
+        var isNumber = double.TryParse(
+            text,
+            System.Globalization.NumberStyles.Float,
+            System.Globalization.CultureInfo.InvariantCulture,
+            out var rate
+        );
+        if (!isNumber || rate is not (>= 0 and <= 1e9))
             throw new CtlException(
                 ExitCode.BadArguments,
                 $"--rate must be a number of calls per second, not {GoText.Quote(text)}"

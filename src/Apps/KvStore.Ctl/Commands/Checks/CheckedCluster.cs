@@ -82,11 +82,8 @@ internal sealed class CheckedCluster : IDisposable
         {
             var page = await member.Maintenance.MetricsAsync(_call.Stopping);
             var line = page.Split('\n').FirstOrDefault(line => line.StartsWith(Metric, StringComparison.Ordinal)) ?? "";
-            return double.TryParse(
-                line.AsSpan(Math.Min(Metric.Length, line.Length)),
-                System.Globalization.CultureInfo.InvariantCulture,
-                out var bytes
-            )
+            var number = line[Math.Min(Metric.Length, line.Length)..];
+            return double.TryParse(number, System.Globalization.CultureInfo.InvariantCulture, out var bytes)
                 ? bytes
                 : 0;
         }

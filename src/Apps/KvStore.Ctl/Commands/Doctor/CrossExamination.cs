@@ -65,16 +65,13 @@ internal static class CrossExamination
         foreach (var visit in visits)
             visit.SkipHash(obstacle ?? ObstacleOf(visit.Reading, committed));
         var able = visits.Where(static visit => visit.Reading.WhyNoHash is null).ToList();
-        if (
-            able.Count > 1
-            && await TryHashAsync(
-                able,
-                able.Min(static visit => visit.Reading.Status!.Header.Revision),
-                hashing,
-                stopping
-            )
-        )
-            return;
+        if (able.Count > 1)
+        {
+            var commonRevision = able.Min(static visit => visit.Reading.Status!.Header.Revision);
+            if (await TryHashAsync(able, commonRevision, hashing, stopping))
+                return;
+        }
+
         // A compaction has come between. Or the revision is that of the last one, for which only some members of etcd
         // have kept an older hash.
         if (able.Count > 1 && await TryHashAsync(able, revision: 0, hashing, stopping))

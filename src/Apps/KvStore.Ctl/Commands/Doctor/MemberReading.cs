@@ -132,6 +132,14 @@ internal sealed record MemberReading(EndpointName Name)
             error.StartsWith(KvStoreErrors.SuspendedPrefix, StringComparison.Ordinal)
         );
 
+    public static string? StallIn(StatusResponse status)
+    {
+        var stall = status.Errors.FirstOrDefault(static error =>
+            error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal)
+        );
+        return stall?[KvStoreErrors.StalledPrefix.Length..];
+    }
+
     public static string Words(Exception? failure)
     {
         var text = ConnectionFailure.Of(failure)?.Reason

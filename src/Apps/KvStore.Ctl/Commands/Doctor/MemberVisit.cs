@@ -103,7 +103,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             var isAtRest =
                 (before.RaftAppliedIndex, before.Header.Revision) == (status.RaftIndex, status.Header.Revision)
                 && status.RaftAppliedIndex == status.RaftIndex;
-            (before, started) = (status, time.GetTimestamp());
+            before = status;
+            started = time.GetTimestamp();
             Reading = Reading with { Status = status, Earlier = earlier, IsAtRest = isAtRest };
         }
 

@@ -171,15 +171,13 @@ internal static class ClusterCommands
         foreach (var (at, member) in members.Index())
         {
             // Some file systems ignore the case of names.
-            if (
-                members
-                    .Take(at)
-                    .FirstOrDefault(other =>
-                        other.Name.Equals(member.Name, StringComparison.OrdinalIgnoreCase)
-                        || other.SharesPortWith(member)
-                    ) is
-                { } other
-            )
+            var other = members
+                .Take(at)
+                .FirstOrDefault(earlier =>
+                    earlier.Name.Equals(member.Name, StringComparison.OrdinalIgnoreCase)
+                    || earlier.SharesPortWith(member)
+                );
+            if (other is not null)
                 throw Outcome.Refusal(
                     $"{other.Name} and {member.Name} have the same name or address; on one machine, each needs three ports",
                     ExitCode.BadArguments
@@ -211,9 +209,12 @@ internal static class ClusterCommands
         authority.EnsureMember(member);
         ClusterRecord.CheckFolder(folder, authority);
         WarnOfSettings(call, folder);
-        var (isAdded, isToStart) = isOffline
-            ? (false, AddOffline(record, member))
-            : await new RecordedCluster(call, record).AddAsync(member, replaced, isReplica);
+        var isAdded = false;
+        bool isToStart;
+        if (isOffline)
+            isToStart = AddOffline(record, member);
+        else
+            (isAdded, isToStart) = await new RecordedCluster(call, record).AddAsync(member, replaced, isReplica);
         if (isToStart)
             record.Describe(member, joins: true);
         ClusterRecord.Refresh(folder, authority, record);

@@ -145,16 +145,19 @@ internal static class MemberMachineCommands
             || directory.ReadCertificate(FolderAuthority.Bundle) is not { } authorities
         )
             return;
-        if (
-            !Certificates.IsIssuedBy(
+        var bundlePath = Path.Combine(directory.CertificatesPath, FolderAuthority.Bundle);
+        bool OldTrustsNew() =>
+            Certificates.IsIssuedBy(
                 Certificates.Parse(file.Certificate, path)[0],
-                Certificates.Parse(authorities, Path.Combine(directory.CertificatesPath, FolderAuthority.Bundle))
-            )
-            || !Certificates.IsIssuedBy(
+                Certificates.Parse(authorities, bundlePath)
+            );
+        bool NewTrustsOld() =>
+            Certificates.IsIssuedBy(
                 Certificates.Parse(certificate, own)[0],
                 Certificates.Parse(file.Authorities, path)
-            )
-        )
+            );
+
+        if (!OldTrustsNew() || !NewTrustsOld())
         {
             throw Outcome.Refusal(
                 $"the certificates in {path} and in {directory.CertificatesPath} do not trust each other: the file is of another cluster, or this member has "

@@ -46,7 +46,11 @@ internal static class TopCommand
         using var gatherer = new TopGatherer(call);
         var report = await gatherer.GatherAsync(query, call.Stopping);
         if (report.IsOfKubernetes && query.Prefix.IsEmpty && !call.Line.IsGiven("--depth"))
-            report = await gatherer.GatherAsync(query = query with { Depth = 2 }, call.Stopping);
+        {
+            query = query with { Depth = 2 };
+            report = await gatherer.GatherAsync(query, call.Stopping);
+        }
+
         if (interval != TimeSpan.Zero)
         {
             if (format != "json" && !call.Line.GetValue<bool>("--once") && FullScreen.IsPossible(call.Environment))

@@ -49,7 +49,9 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
                 ExitCode.Error,
                 "the endpoint was removed from its cluster; give the endpoint of a member"
             );
-        return _previous = new TopReport(query, call.Environment.Time.GetUtcNow(), members, _previous);
+        var report = new TopReport(query, call.Environment.Time.GetUtcNow(), members, _previous);
+        _previous = report;
+        return report;
 
         string[] UrlsOf(Member member) => AdvertisedUrls.Usable(member, newest.Members, call.ClientOptions.Endpoints);
     }
@@ -93,16 +95,13 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
         string[] urls,
         TopRequest request,
         CancellationToken cancellationToken
-    ) =>
-        urls.Length > 0
-            ? await AskAsync(urls, request, cancellationToken)
-            : new TopMember(string.Join(',', member.ClientURLs))
-            {
-                Failure = new CtlException(
-                    ExitCode.Error,
-                    AdvertisedUrls.NoneWithTls + "; add its address to --endpoints"
-                ),
-            };
+    )
+    {
+        if (urls.Length > 0)
+            return await AskAsync(urls, request, cancellationToken);
+        var failure = new CtlException(ExitCode.Error, AdvertisedUrls.NoneWithTls + "; add its address to --endpoints");
+        return new TopMember(string.Join(',', member.ClientURLs)) { Failure = failure };
+    }
 
     private async Task<TopMember> AskAsync(string[] endpoints, TopRequest request, CancellationToken cancellationToken)
     {
@@ -133,7 +132,11 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
         lock (_lock)
         {
             if (!_clients.TryGetValue(name, out var client))
-                _clients[name] = client = new KvClient(call.ClientOptions with { Endpoints = endpoints });
+            {
+                client = new KvClient(call.ClientOptions with { Endpoints = endpoints });
+                _clients[name] = client;
+            }
+
             return client;
         }
     }

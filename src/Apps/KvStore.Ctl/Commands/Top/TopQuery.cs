@@ -48,14 +48,14 @@ internal sealed record TopQuery
             { Rows: < 0 } => "--rows must not be negative",
             _ => Sorts.Contains(Sort) ? null : $"--sort must be one of {string.Join(", ", Sorts)}",
         };
-        return problem is null
-            ? new TopRequest
-            {
-                Prefix = Prefix,
-                Delimiter = Delimiter,
-                Depth = Depth,
-                WindowSeconds = WindowSeconds,
-            }
-            : throw new CtlException(ExitCode.BadArguments, problem);
+        if (problem is not null)
+            throw new CtlException(ExitCode.BadArguments, problem);
+        return new TopRequest
+        {
+            Prefix = Prefix,
+            Delimiter = Delimiter,
+            Depth = Depth,
+            WindowSeconds = WindowSeconds,
+        };
     }
 }

@@ -88,7 +88,11 @@ internal sealed class TopReport
             foreach (var row in table(answer))
             {
                 if (!lines.TryGetValue(row.Name, out var line))
-                    lines[row.Name] = line = new TopLine(hasSizes ? row : new TopRow(row) { Keys = 0, Bytes = 0 });
+                {
+                    line = new TopLine(hasSizes ? row : new TopRow(row) { Keys = 0, Bytes = 0 });
+                    lines[row.Name] = line;
+                }
+
                 line.Add(row, answer.WindowMicros);
             }
         }

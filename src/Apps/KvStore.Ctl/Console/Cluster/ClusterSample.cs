@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using KvStore.Protocol;
+using KvStore.Protocol.Archives;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -87,39 +87,37 @@ internal sealed record ClusterSample(
             ["catchUp"] = CatchUpLines.About(state.Member.ID, Statuses) is { } line
                 ? new JsonObject { ["text"] = line.Text, ["hasProblem"] = line.HasProblem }
                 : null,
-            ["status"] = state.Status is not { } status
-                ? null
-                : new JsonObject
-                {
-                    ["version"] = status.Version,
-                    ["release"] = state.Reading?.Release,
-                    ["reportsCalls"] = state.Reading?.ReportsCalls,
-                    ["reportsSyncs"] = state.Reading?.ReportsSyncs,
-                    ["hasLeader"] = status.Leader != 0,
-                    ["stall"] = status
-                        .Errors.FirstOrDefault(static error =>
-                            error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal)
-                        )
-                        ?[KvStoreErrors.StalledPrefix.Length..],
-                    ["hasWithdrawn"] = MemberReading.SuspensionIn(status) is not null,
-                    ["placement"] = status.Placement is { } placement
-                        ? new JsonObject { ["zone"] = placement.Zone, ["priority"] = placement.LeaderPriority }
-                        : null,
-                    ["term"] = status.RaftTerm.ToString(CultureInfo.InvariantCulture),
-                    ["applied"] = status.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture),
-                    ["behind"] = Behind(status),
-                    ["size"] = status.DbSize,
-                    ["sizeInUse"] = status.DbSizeInUse,
-                    ["quota"] = status.DbSizeQuota,
-                    ["archive"] = status.Archive is not { } archive
-                        ? null
-                        : new JsonObject
-                        {
-                            ["isWriter"] = archive.IsWriter,
-                            ["lagSeconds"] = archive.LagMs / 1000.0,
-                            ["problem"] = archive.Problem,
-                            ["gaps"] = archive.Gaps,
-                        },
-                },
+            ["status"] = state.Status is { } status ? DescribeStatus(status, state.Reading) : null,
+        };
+
+    private JsonObject DescribeStatus(StatusResponse status, MeterReading? reading) =>
+        new()
+        {
+            ["version"] = status.Version,
+            ["release"] = reading?.Release,
+            ["reportsCalls"] = reading?.ReportsCalls,
+            ["reportsSyncs"] = reading?.ReportsSyncs,
+            ["hasLeader"] = status.Leader != 0,
+            ["stall"] = MemberReading.StallIn(status),
+            ["hasWithdrawn"] = MemberReading.SuspensionIn(status) is not null,
+            ["placement"] = status.Placement is { } placement
+                ? new JsonObject { ["zone"] = placement.Zone, ["priority"] = placement.LeaderPriority }
+                : null,
+            ["term"] = status.RaftTerm.ToString(CultureInfo.InvariantCulture),
+            ["applied"] = status.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture),
+            ["behind"] = Behind(status),
+            ["size"] = status.DbSize,
+            ["sizeInUse"] = status.DbSizeInUse,
+            ["quota"] = status.DbSizeQuota,
+            ["archive"] = status.Archive is { } archive ? DescribeArchive(archive) : null,
+        };
+
+    private static JsonObject DescribeArchive(ArchiveStatus archive) =>
+        new()
+        {
+            ["isWriter"] = archive.IsWriter,
+            ["lagSeconds"] = archive.LagMs / 1000.0,
+            ["problem"] = archive.Problem,
+            ["gaps"] = archive.Gaps,
         };
 }

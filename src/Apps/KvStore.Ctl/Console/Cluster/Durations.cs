@@ -23,12 +23,9 @@ internal sealed record Durations(double MeanMillis, double P99Millis)
         var seconds =
             later.All(histogram + "_sum").Sum(static sum => sum.Value)
             - earlier.All(histogram + "_sum").Sum(static sum => sum.Value);
-        if (
-            added is not [.., (_, > 0 and var total)]
-            || seconds < 0
-            || earlier.StartTime != later.StartTime
-            || added.Exists(static bucket => bucket.Count < 0)
-        )
+        var hasRestarted =
+            seconds < 0 || earlier.StartTime != later.StartTime || added.Exists(static bucket => bucket.Count < 0);
+        if (hasRestarted || added is not [.., (_, > 0 and var total)])
             return null;
         // As Prometheus does, this assumes that the durations in a bucket are spread evenly.
         var index = added.FindIndex(bucket => bucket.Count >= Percentile * total);

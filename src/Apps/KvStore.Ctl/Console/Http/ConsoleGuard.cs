@@ -43,12 +43,9 @@ internal sealed class ConsoleGuard(Uri root)
 
     public void CheckToken(HttpListenerRequest request)
     {
-        if (
-            !CryptographicOperations.FixedTimeEquals(
-                Encoding.UTF8.GetBytes(request.Headers["Authorization"] ?? ""),
-                Encoding.UTF8.GetBytes("Bearer " + Token)
-            )
-        )
+        var given = Encoding.UTF8.GetBytes(request.Headers["Authorization"] ?? "");
+        var expected = Encoding.UTF8.GetBytes("Bearer " + Token);
+        if (!CryptographicOperations.FixedTimeEquals(given, expected))
             throw new ConsoleException(
                 HttpStatusCode.Unauthorized,
                 "missing or invalid token; open the address that kvctl console printed"

@@ -192,7 +192,11 @@ internal sealed class ConsoleServer : IDisposable
         await foreach (var line in lines)
         {
             if (!response.SendChunked)
-                (response.ContentType, response.SendChunked) = ("application/x-ndjson", true);
+            {
+                response.ContentType = "application/x-ndjson";
+                response.SendChunked = true;
+            }
+
             await WriteAsync(response, Line(line), stopping);
         }
     }
@@ -224,7 +228,8 @@ internal sealed class ConsoleServer : IDisposable
 
     private Task SendAsync(HttpListenerResponse response, string type, byte[] content, CancellationToken stopping)
     {
-        (response.ContentType, response.ContentLength64) = (type, content.Length);
+        response.ContentType = type;
+        response.ContentLength64 = content.Length;
         return WriteAsync(response, content, stopping);
     }
 

@@ -42,16 +42,17 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
         new()
         {
             ["value"] = _decoded.SecretsHidden ? null : value.ToBase64(),
-            ["decoded"] = !IsDecoded
-                ? null
-                : new JsonObject
-                {
-                    ["summary"] = _decoded.Summary,
-                    ["isHidden"] = _decoded.SecretsHidden,
-                    ["isEncrypted"] = _decoded.Kind == ValueKind.Encrypted,
-                    ["yaml"] = Base64(_decoded.ToYaml()),
-                    ["json"] = Base64(_decoded.ToJson()),
-                },
+            ["decoded"] = IsDecoded ? DescribeDecoded() : null,
+        };
+
+    private JsonObject DescribeDecoded() =>
+        new()
+        {
+            ["summary"] = _decoded.Summary,
+            ["isHidden"] = _decoded.SecretsHidden,
+            ["isEncrypted"] = _decoded.Kind == ValueKind.Encrypted,
+            ["yaml"] = Base64(_decoded.ToYaml()),
+            ["json"] = Base64(_decoded.ToJson()),
         };
 
     /// <summary>For a row of a history or a watch. A summary takes the place of the first bytes.</summary>

@@ -55,13 +55,24 @@ internal sealed class WatchedValues(KeyReader read, TimeProvider time)
         _reading += time.GetElapsedTime(startedAt);
         var rest = _reading * RestPerReading;
         if (hasFailed || rest >= Second)
-            (_periodBeganAt, _period, _reads) = (time.GetTimestamp(), rest > Second ? rest : Second, ReadsPerSecondMax);
+        {
+            _periodBeganAt = time.GetTimestamp();
+            _period = rest > Second ? rest : Second;
+            _reads = ReadsPerSecondMax;
+        }
     }
 
     private bool TryTakeRead()
     {
         if (time.GetElapsedTime(_periodBeganAt) >= _period)
-            (_periodBeganAt, _period, _reading, _reads) = (time.GetTimestamp(), Second, TimeSpan.Zero, 0);
-        return ++_reads <= ReadsPerSecondMax;
+        {
+            _periodBeganAt = time.GetTimestamp();
+            _period = Second;
+            _reading = TimeSpan.Zero;
+            _reads = 0;
+        }
+
+        _reads++;
+        return _reads <= ReadsPerSecondMax;
     }
 }

@@ -112,14 +112,14 @@ internal static class AgreementChecks
             )
         );
 
-    private static Symptom? OfHashes(ExaminedCluster cluster) =>
-        cluster.Compared.Where(static reading => reading.Hash is not null).ToList() is [var first, ..] hashed
-            ? Difference(
-                cluster,
-                Invariant($"at revision {first.Hash!.HashRevision}, the hash of the keys is"),
-                Sides(hashed, static reading => Invariant($"{reading.Hash!.Hash}"))
-            )
-            : null;
+    private static Symptom? OfHashes(ExaminedCluster cluster)
+    {
+        var hashed = cluster.Compared.Where(static reading => reading.Hash is not null).ToList();
+        if (hashed is not [var first, ..])
+            return null;
+        var what = Invariant($"at revision {first.Hash!.HashRevision}, the hash of the keys is");
+        return Difference(cluster, what, Sides(hashed, static reading => Invariant($"{reading.Hash!.Hash}")));
+    }
 
     private static Symptom? OfUsers(ExaminedCluster cluster, List<MemberReading> serving) =>
         Difference(
@@ -149,14 +149,14 @@ internal static class AgreementChecks
     private static List<IGrouping<string, MemberReading>>? Sides(
         IEnumerable<MemberReading> readings,
         Func<MemberReading, string> fact
-    ) =>
-        readings
+    )
+    {
+        var sides = readings
             .GroupBy(fact)
             .OrderByDescending(static side => side.DistinctBy(static reading => reading.Id).Count())
-            .ToList()
-            is { Count: > 1 } sides
-            ? sides
-            : null;
+            .ToList();
+        return sides.Count > 1 ? sides : null;
+    }
 
     private static Symptom? Difference(
         ExaminedCluster cluster,
@@ -171,21 +171,24 @@ internal static class AgreementChecks
         var odd = hasMajority
             ? cluster.Members.FirstOrDefault(member => sides[1].Any(reading => reading.Id == member.Member.ID))?.Member
             : null;
-        return odd is null
-            ? new(
+        if (odd is null)
+        {
+            return new(
                 Ailment.MembersDiffer,
                 Severity.Critical,
                 Member: null,
                 $"The members have different data: {what} {Describe(cluster, sides)}.",
                 $"No majority is known to agree. Stop the writers, and run `kvctl doctor --hash`. If that names no member, save a snapshot of each member with `kvctl snapshot save FILE`. Then {cluster.Advice.Recover}"
-            )
-            : new(
-                Ailment.MembersDiffer,
-                Severity.Critical,
-                cluster.NameOf(odd.ID),
-                $"has other data than the majority: {what} {Describe(cluster, sides)}.",
-                $"Keep a copy of its data, which may have writes that the others lack. Then {cluster.Advice.Rejoin(odd)}"
             );
+        }
+
+        return new(
+            Ailment.MembersDiffer,
+            Severity.Critical,
+            cluster.NameOf(odd.ID),
+            $"has other data than the majority: {what} {Describe(cluster, sides)}.",
+            $"Keep a copy of its data, which may have writes that the others lack. Then {cluster.Advice.Rejoin(odd)}"
+        );
     }
 
     private static bool IsMajority(ExaminedCluster cluster, IEnumerable<ulong> members)

@@ -179,32 +179,29 @@ internal static partial class HealthChecks
         var serves = cluster.Members.Any(member =>
             member.Member.ID == reading.Id && member.Member is { IsLearner: false } or { IsReadReplica: true }
         );
-        return
-            serves
-            && reading.ReadFailure is { } failure
-            && !Alarms(cluster).Any(static alarm => alarm.Kind == "CORRUPT")
-            ? new(
-                Ailment.MemberNotServing,
-                Severity.Critical,
-                name,
-                $"a linearizable read failed ({MemberReading.Words(failure)}).",
-                "Read the member's log. `kvctl endpoint health --cluster` repeats this read."
-            )
-            : null;
+        if (!serves || reading.ReadFailure is not { } failure)
+            return null;
+        if (Alarms(cluster).Any(static alarm => alarm.Kind == "CORRUPT"))
+            return null;
+        return new(
+            Ailment.MemberNotServing,
+            Severity.Critical,
+            name,
+            $"a linearizable read failed ({MemberReading.Words(failure)}).",
+            "Read the member's log. `kvctl endpoint health --cluster` repeats this read."
+        );
     }
 
-    private static string? Stall(MemberReading reading) =>
-        reading.Status is { } status
-            ? status
-                .Errors.FirstOrDefault(static error =>
-                    error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal)
-                )
-                ?[KvStoreErrors.StalledPrefix.Length..]
-            : reading
-                .Metrics?.All("kvstore_stalled_seconds")
-                .Where(static part => part.Value > 0)
-                .Select(static part => $"the part {part.Label("part")} has made no progress for {Time(part.Value)}")
-                .FirstOrDefault();
+    private static string? Stall(MemberReading reading)
+    {
+        if (reading.Status is { } status)
+            return MemberReading.StallIn(status);
+        return reading
+            .Metrics?.All("kvstore_stalled_seconds")
+            .Where(static part => part.Value > 0)
+            .Select(static part => $"the part {part.Label("part")} has made no progress for {Time(part.Value)}")
+            .FirstOrDefault();
+    }
 
     private static IEnumerable<Symptom> OfResources(ExaminedCluster cluster, MemberReading reading)
     {

@@ -63,21 +63,24 @@ internal static class MembershipChecks
             return new(Ailment.Unreachable, Severity.Critical, stray.Name.Text, text, CheckAccess);
         }
 
-        return stray.Id is null
-            ? new(
+        if (stray.Id is null)
+        {
+            return new(
                 Ailment.Unreachable,
                 Severity.Warning,
                 stray.Name.Text,
                 $"no answer ({stray.Error}), and no member advertises this address.",
                 CheckAccess
-            )
-            : new(
-                Ailment.ForeignMember,
-                Severity.Critical,
-                stray.Name.Text,
-                "the server at this address is not a member of the cluster of the other endpoints.",
-                OtherData
             );
+        }
+
+        return new(
+            Ailment.ForeignMember,
+            Severity.Critical,
+            stray.Name.Text,
+            "the server at this address is not a member of the cluster of the other endpoints.",
+            OtherData
+        );
     }
 
     /// <summary>
@@ -293,22 +296,20 @@ internal static class MembershipChecks
     /// <summary>
     /// A committed entry is the same on every member, so the member that knows of the most has the most.
     /// </summary>
-    private static string MostAdvanced(ExaminedCluster cluster) =>
-        cluster
-            .Readings.Where(static reading =>
-                reading.Status?.Errors.Any(static error =>
-                    error.StartsWith(
-                        KvStoreErrors.SuspendedPrefix + KvStoreErrors.DataDiffers,
-                        StringComparison.Ordinal
-                    )
-                ) == false
-            )
-            .MaxBy(static reading => reading.Status!.RaftIndex)
-            is { Status: { } status } best
-            ? FormattableString.Invariant(
-                $" Of the members that answer, {cluster.NameOf(best)} is the most advanced, at revision {status.Header.Revision}."
-            )
-            : "";
+    private static string MostAdvanced(ExaminedCluster cluster)
+    {
+        static bool SaysDataDiffers(string error) =>
+            error.StartsWith(KvStoreErrors.SuspendedPrefix + KvStoreErrors.DataDiffers, StringComparison.Ordinal);
+
+        var best = cluster
+            .Readings.Where(static reading => reading.Status?.Errors.Any(SaysDataDiffers) == false)
+            .MaxBy(static reading => reading.Status!.RaftIndex);
+        if (best is not { Status: { } status })
+            return "";
+        return FormattableString.Invariant(
+            $" Of the members that answer, {cluster.NameOf(best)} is the most advanced, at revision {status.Header.Revision}."
+        );
+    }
 
     /// <summary>
     /// Only the zones of voters count: read replicas at a second site are no attempt to survive without an operator.

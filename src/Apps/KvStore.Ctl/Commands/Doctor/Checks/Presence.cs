@@ -18,12 +18,10 @@ internal static class Presences
     public static Presence Of(ExaminedCluster cluster, ExaminedMember member)
     {
         var id = member.Member.ID;
-        if (
-            member.HasAnswered
-            || cluster.Readings.Any(reading =>
-                HasHeard(reading, id) || (reading.HasRead && reading.Status!.Leader == id)
-            )
-        )
+        bool ProvesUp(MemberReading reading) =>
+            HasHeard(reading, id) || (reading.HasRead && reading.Status!.Leader == id);
+
+        if (member.HasAnswered || cluster.Readings.Any(ProvesUp))
             return Presence.Up;
         // Only metrics tell whom a member hears.
         if (cluster.Readings.All(static reading => reading.Metrics is null))
@@ -33,14 +31,13 @@ internal static class Presences
         if (member.Reading is not { IsSilent: true })
             return Presence.Up;
         // Connections to a frozen process stay open. Only the leader hears from every member all the time.
-        return cluster.Readings.Any(static reading =>
+        var wasLeaderWatched = cluster.Readings.Any(static reading =>
             reading.Earlier?.Metrics is { } earlier
             && earlier != reading.Metrics
             && Leads(reading)
             && Leads(reading.Earlier)
-        )
-            ? Presence.Down
-            : Presence.Unknown;
+        );
+        return wasLeaderWatched ? Presence.Down : Presence.Unknown;
     }
 
     /// <summary>

@@ -58,15 +58,16 @@ internal static class SpaceChecks
             );
         }
 
-        return left < Horizon.TotalSeconds
-            ? new(
-                Ailment.SpaceRunsOut,
-                Severity.Warning,
-                cluster.NameOf(reading),
-                text,
-                $"{cluster.Advice.FindWriter}, run `kvctl compaction REVISION`, or {cluster.Advice.RaiseQuota}"
-            )
-            : null;
+        var runsOutSoon = left < Horizon.TotalSeconds;
+        if (!runsOutSoon)
+            return null;
+        return new(
+            Ailment.SpaceRunsOut,
+            Severity.Warning,
+            cluster.NameOf(reading),
+            text,
+            $"{cluster.Advice.FindWriter}, run `kvctl compaction REVISION`, or {cluster.Advice.RaiseQuota}"
+        );
     }
 
     /// <summary>Null if the data does not grow.</summary>

@@ -51,10 +51,8 @@ internal static class SpeedChecks
     private static IEnumerable<Symptom> Of(ExaminedCluster cluster, MemberReading reading)
     {
         var name = cluster.NameOf(reading);
-        if (
-            Slowness(reading, "etcd_disk_wal_fsync_duration_seconds", peer: null, LogSyncs, "syncs of the log") is
-            { } syncs
-        )
+        var syncs = Slowness(reading, "etcd_disk_wal_fsync_duration_seconds", peer: null, LogSyncs, "syncs of the log");
+        if (syncs is not null)
             yield return new(
                 Ailment.LogSyncSlow,
                 Severity.Warning,
@@ -63,16 +61,14 @@ internal static class SpeedChecks
                 MoveData
                     + " If it leads, `kvctl move-leader ID` with it as the endpoint makes another member the leader."
             );
-        if (
-            Slowness(
-                reading,
-                "etcd_disk_backend_commit_duration_seconds",
-                peer: null,
-                StoreWrites,
-                "writes to the store"
-            ) is
-            { } writes
-        )
+        var writes = Slowness(
+            reading,
+            "etcd_disk_backend_commit_duration_seconds",
+            peer: null,
+            StoreWrites,
+            "writes to the store"
+        );
+        if (writes is not null)
             yield return new(Ailment.StoreWriteSlow, Severity.Warning, name, writes, MoveData);
         foreach (var peer in cluster.Members.Select(static member => member.Member.ID))
         {
