@@ -12,7 +12,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class GoText
 {
-    private static readonly UTF8Encoding Strict = new(
+    private static readonly UTF8Encoding _strictUtf8 = new(
         encoderShouldEmitUTF8Identifier: false,
         throwOnInvalidBytes: true
     );
@@ -52,7 +52,7 @@ internal static class GoText
     {
         try
         {
-            return Strict.GetString(Encoding.Latin1.GetBytes(text));
+            return _strictUtf8.GetString(Encoding.Latin1.GetBytes(text));
         }
         catch (DecoderFallbackException)
         {

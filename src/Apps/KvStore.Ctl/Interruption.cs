@@ -8,7 +8,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class Interruption : IDisposable
 {
-    private const int OfShell = 128; // a shell adds it to the number of the signal that ended a program
+    private const int SignalExitCodeBase = 128; // a shell adds it to the number of the signal that ended a program
     private const int HangUp = 1;
     private const int Interrupt = 2;
     private const int BrokenPipe = 13;
@@ -18,7 +18,7 @@ internal sealed class Interruption : IDisposable
     /// .NET starts a thread for a signal's handler. So the end of a reader that the same interrupt has killed may be
     /// noticed first.
     /// </summary>
-    private static readonly TimeSpan HandlerDelayMax = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _handlerDelayMax = TimeSpan.FromMilliseconds(200);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly CancellationTokenSource _terminating = new();
@@ -89,7 +89,7 @@ internal sealed class Interruption : IDisposable
             return (int)code;
         if (!OperatingSystem.IsWindows())
             SystemCalls.EndBy(signal);
-        return OfShell + signal;
+        return SignalExitCodeBase + signal;
     }
 
     public void Dispose()
@@ -107,7 +107,7 @@ internal sealed class Interruption : IDisposable
     private int SignalBehind(ExitCode code)
     {
         if (_isReaderGone && code == ExitCode.Interrupted)
-            SpinWait.SpinUntil(() => _signal != 0, HandlerDelayMax);
+            SpinWait.SpinUntil(() => _signal != 0, _handlerDelayMax);
         if (_signal == HangUp || (code == ExitCode.Interrupted && _signal != 0))
             return _signal;
         return _isReaderGone ? BrokenPipe : 0;
@@ -116,8 +116,8 @@ internal sealed class Interruption : IDisposable
     private void Handle(PosixSignal signal, int number, Func<bool> secondEndsAtOnce) =>
         _registrations.Add(PosixSignalRegistration.Create(signal, context =>
             {
-                var isInsistent = secondEndsAtOnce();
-                context.Cancel = Interlocked.CompareExchange(ref _signal, number, 0) == 0 || !isInsistent;
+                var endsIfRepeated = secondEndsAtOnce();
+                context.Cancel = Interlocked.CompareExchange(ref _signal, number, 0) == 0 || !endsIfRepeated;
                 _ = _stopping.CancelAsync();
                 if (number != Interrupt)
                     _ = _terminating.CancelAsync();

@@ -10,7 +10,7 @@ namespace KvStore.Ctl;
 internal static class CommandLine
 {
     /// <summary>`@file` is a value, not a file with more arguments.</summary>
-    private static readonly ParserConfiguration Literally = new()
+    private static readonly ParserConfiguration _literalParsing = new()
     {
         EnablePosixBundling = false,
         ResponseFileTokenReplacer = null,
@@ -42,7 +42,7 @@ internal static class CommandLine
             complaint = refused.Message;
         }
 
-        var line = root.Parse(written, Literally);
+        var line = root.Parse(written, _literalParsing);
         complaint = FirstWrongValue(line) ?? complaint;
         if (complaint.Length > 0)
             refusal ??= new CtlException(ExitCode.Error, complaint) { UsageOf = path[^1] };
@@ -145,7 +145,7 @@ internal static class CommandLine
     {
         if (root.Name != ProgramName.Own)
             return "";
-        var line = root.Parse([root.Name, word], Literally);
+        var line = root.Parse([root.Name, word], _literalParsing);
         var action = (ParseErrorAction)line.Action!;
         action.ShowHelp = false;
         // Without this, System.CommandLine writes in red, and .NET changes the settings of the terminal for good.

@@ -4,7 +4,7 @@ namespace KvStore.Ctl;
 internal sealed class CtlCommand : Command
 {
     /// <summary>Some options belong to several commands, and a process may run several command lines at once.</summary>
-    private static readonly Lock Making = new();
+    private static readonly Lock _completionLock = new();
 
     /// <param name="name">One word.</param>
     /// <param name="summary">One line of help.</param>
@@ -57,7 +57,7 @@ internal sealed class CtlCommand : Command
     /// <summary>Adds the flags and arguments. Needed before parsing the command line or showing the help.</summary>
     public void Complete()
     {
-        lock (Making)
+        lock (_completionLock)
         {
             if (Arguments.Count > 0)
                 return;

@@ -7,10 +7,10 @@ namespace KvStore.Ctl;
 internal static class GlobalFlags
 {
     // as in gRPC's client; servers reject more frequent pings
-    private static readonly TimeSpan KeepAliveTimeMin = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _keepAliveTimeMin = TimeSpan.FromSeconds(10);
 
     // gRPC's default, for the value 0
-    private static readonly TimeSpan KeepAliveTimeoutDefault = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan _keepAliveTimeoutDefault = TimeSpan.FromSeconds(20);
 
     // as in etcd's client: more than a server accepts by default, less than gRPC's 4 MiB
     private const int SendBytesDefault = 2 * 1024 * 1024;
@@ -118,12 +118,12 @@ internal static class GlobalFlags
                     : Timeout.InfiniteTimeSpan,
             KeepAliveTime =
                 flags.GetValue<TimeSpan>("--keepalive-time") is var time && time <= TimeSpan.Zero ? null
-                : time < KeepAliveTimeMin ? KeepAliveTimeMin
+                : time < _keepAliveTimeMin ? _keepAliveTimeMin
                 : time,
             KeepAliveTimeout =
                 flags.GetValue<TimeSpan>("--keepalive-timeout") is var timeout && timeout > TimeSpan.Zero
                     ? timeout
-                    : KeepAliveTimeoutDefault,
+                    : _keepAliveTimeoutDefault,
             ReceiveBytesMax = Bytes(flags, "--max-recv-bytes", int.MaxValue),
             SendBytesMax = SendBytesMax(flags),
             OnTrace = flags.GetValue<bool>("--debug") ? trace : null,

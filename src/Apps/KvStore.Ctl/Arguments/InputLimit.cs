@@ -42,7 +42,7 @@ internal readonly struct InputLimit(int sendBytesMax)
     }
 
     /// <summary>Call this before more is added to a request that has this size already.</summary>
-    public void CheckRoom(long requestBytes)
+    public void CheckSize(long requestBytes)
     {
         if (requestBytes > Math.Min(sendBytesMax, BytesMax))
             throw TooLarge(requestBytes);

@@ -7,13 +7,13 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class Variables
 {
-    private static readonly string[] Prefixes = ["KVCTL_", "ETCDCTL_"];
+    private static readonly string[] _prefixes = ["KVCTL_", "ETCDCTL_"];
 
     /// <summary>
     /// Variables that are not flags: the default arguments of `watch`, and the API version that older versions of
     /// etcdctl read.
     /// </summary>
-    private static readonly string[] Others = ["WATCH_KEY", "WATCH_RANGE_END", "API"];
+    private static readonly string[] _nonFlagSuffixes = ["WATCH_KEY", "WATCH_RANGE_END", "API"];
 
     /// <summary>
     /// Reads the command line again, with each variable as a flag at its start, unless the line already has that flag.
@@ -28,7 +28,7 @@ internal static class Variables
     {
         foreach (var flag in GlobalFlags.All.Where(flag => !line.IsGiven(flag.Name)).ToList())
         {
-            var name = Prefixes
+            var name = _prefixes
                 .Select(prefix => prefix + SuffixOf(flag))
                 .FirstOrDefault(name =>
                     variables.TryGetValue(name, out var written) && Clean(flag, written).Length > 0
@@ -91,7 +91,7 @@ internal static class Variables
         foreach (var name in variables.Keys)
         {
             if (
-                Array.Find(Prefixes, prefix => name.StartsWith(prefix, StringComparison.Ordinal)) is { } prefix
+                Array.Find(_prefixes, prefix => name.StartsWith(prefix, StringComparison.Ordinal)) is { } prefix
                 && !IsKnown(name[prefix.Length..])
             )
                 unknown.Add(name);
@@ -113,7 +113,7 @@ internal static class Variables
     {
         foreach (var flag in GlobalFlags.All)
             errors.Write(
-                $"{Prefixes[0]}{SuffixOf(flag)}={(!line.IsGiven(flag.Name) ? flag.HelpName : IsSecret(flag) ? "***" : TextOf(line, flag))}\n"
+                $"{_prefixes[0]}{SuffixOf(flag)}={(!line.IsGiven(flag.Name) ? flag.HelpName : IsSecret(flag) ? "***" : TextOf(line, flag))}\n"
             );
     }
 
@@ -126,7 +126,7 @@ internal static class Variables
     private static bool IsSecret(Option flag) => flag.Name is "--password" or "--user" or "--auth-jwt-token";
 
     private static bool IsKnown(string suffix) =>
-        Array.IndexOf(Others, suffix) >= 0 || GlobalFlags.All.Any(flag => SuffixOf(flag) == suffix);
+        Array.IndexOf(_nonFlagSuffixes, suffix) >= 0 || GlobalFlags.All.Any(flag => SuffixOf(flag) == suffix);
 
     private static string SuffixOf(Option flag) => flag.Name[2..].ToUpperInvariant().Replace('-', '_');
 }

@@ -11,7 +11,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class HashKvCommand
 {
-    private static readonly Option<long> Revision = Flag.Integer(
+    private static readonly Option<long> _revision = Flag.Integer(
         "--rev",
         "0",
         "maximum revision to hash (default: latest revision)"
@@ -20,7 +20,7 @@ internal static class HashKvCommand
     public static CtlCommand Definition { get; } =
         new("hashkv", "Prints the KV history hash of a given file or data directory", "<filename> | --data-dir {dir}")
         {
-            Flags = () => [DataDirectory.Flag, Revision, DataDirectory.Timeout, DataDirectory.WalFlag],
+            Flags = () => [DataDirectory.Flag, _revision, DataDirectory.Timeout, DataDirectory.WalFlag],
             HasTimeout = false,
             NeedsCluster = false,
             Run = RunAsync,
@@ -37,7 +37,7 @@ internal static class HashKvCommand
             {
                 UsageOf = call.Command,
             };
-        var revision = new Revision(call.Line.GetValue(Revision));
+        var revision = new Revision(call.Line.GetValue(_revision));
         call.Printer.SnapshotHash(
             isDirectory ? await OfDirectoryAsync(call, revision) : OfFile(call.Arguments[0], revision)
         );

@@ -18,7 +18,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     /// <summary>
     /// etcd ignores a request for progress while the watcher is behind, and lets watchers catch up every 100 ms.
     /// </summary>
-    private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _progressInterval = TimeSpan.FromMilliseconds(250);
 
     private DecodedValue? _value;
     private long _lease;
@@ -100,7 +100,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
         for (var reached = 0L; reached < until; )
         {
             await call.Output.FlushAsync();
-            if (await watch.ReadWithinAsync(ProgressPause, call.Environment.Time, call.Stopping) is not { } batch)
+            if (await watch.ReadWithinAsync(_progressInterval, call.Environment.Time, call.Stopping) is not { } batch)
             {
                 // A watch waits for a lost cluster for ever. This call fails after --command-timeout.
                 await call.Client.Kv.RangeAsync(new RangeRequest { Key = key, CountOnly = true }, call.Stopping);

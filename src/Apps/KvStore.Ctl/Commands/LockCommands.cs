@@ -28,21 +28,21 @@ internal static class LockCommand
             );
         var ttl = call.Line.GetValue<long>("--ttl");
         var name = GoText.ToBytes(call.Arguments[0]);
-        var place = await Waiting.InLineAsync(
+        var acquired = await Waiting.AcquireAsync(
             call,
             ttl > 0 ? ttl : Waiting.SessionSeconds,
             "mutex: session is expired",
             async session => (await session.LockAsync(name, call.Stopping)).Key
         );
-        await using (place)
+        await using (acquired)
         {
-            var shown = await place.ReadKeyAsync();
+            var shown = await acquired.ReadKeyAsync();
             if (shown.Kvs.Count == 0)
                 throw new CtlException(ExitCode.Error, "lock lost on init");
             if (call.Arguments.Count > 1)
-                await ExecuteAsync(call, place, shown);
+                await ExecuteAsync(call, acquired, shown);
             else
-                await place.HoldAsync(shown, "session expired");
+                await acquired.HoldAsync(shown, "session expired");
         }
     }
 
@@ -50,12 +50,12 @@ internal static class LockCommand
     /// The program gets the lock's key and its revision (the fence) in environment variables. The lock is held until
     /// the program has ended, also after a signal.
     /// </summary>
-    private static async Task ExecuteAsync(Invocation call, WonPlace place, RangeResponse held)
+    private static async Task ExecuteAsync(Invocation call, AcquiredKey acquired, RangeResponse held)
     {
         var failure = await RunProgramAsync(call, held);
         try
         {
-            await place.ReleaseAsync();
+            await acquired.ReleaseAsync();
         }
         catch (Exception failed) when (failed is GrpcException or CtlException && failure is not null)
         {
@@ -139,10 +139,10 @@ internal static class ElectCommand
     {
         var name = GoText.ToBytes(call.Arguments[0]);
         var value = GoText.ToBytes(call.Arguments[1]);
-        var place = await Waiting.InLineAsync(call, Waiting.SessionSeconds, "election: not leader", async session =>
+        var acquired = await Waiting.AcquireAsync(call, Waiting.SessionSeconds, "election: not leader", async session =>
             (await session.CampaignAsync(name, value, call.Stopping)).Key
         );
-        await using (place)
-            await place.HoldAsync(await place.ReadKeyAsync(), "elect: session expired");
+        await using (acquired)
+            await acquired.HoldAsync(await acquired.ReadKeyAsync(), "elect: session expired");
     }
 }

@@ -12,13 +12,13 @@ namespace KvStore.Ctl;
 internal static class MakeMirrorCommand
 {
     /// <summary>How often to print the number of mirrored keys, as in etcdctl.</summary>
-    private static readonly TimeSpan ReportEvery = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _reportInterval = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// A cluster that takes longer to answer is reported. It is the default of `--command-timeout`, and outlasts an
     /// election.
     /// </summary>
-    private static readonly TimeSpan AnswerTimeMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _answerTimeout = TimeSpan.FromSeconds(5);
 
     public static Command Definition { get; } =
         new CtlCommand("make-mirror", "Makes a mirror at the destination etcd cluster", "[options] <destination>")
@@ -153,7 +153,7 @@ internal static class MakeMirrorCommand
 
     private static async Task ReportAsync(Invocation call, Mirror mirror, CancellationToken ended)
     {
-        using var timer = new PeriodicTimer(ReportEvery, call.Environment.Time);
+        using var timer = new PeriodicTimer(_reportInterval, call.Environment.Time);
         try
         {
             while (await timer.WaitForNextTickAsync(ended))
@@ -181,7 +181,7 @@ internal static class MakeMirrorCommand
         CancellationToken ended
     )
     {
-        using var timer = new PeriodicTimer(ReportEvery, call.Environment.Time);
+        using var timer = new PeriodicTimer(_reportInterval, call.Environment.Time);
         try
         {
             var total = 0L;
@@ -218,8 +218,8 @@ internal static class MakeMirrorCommand
         CancellationToken ended
     )
     {
-        using var patience = new CancellationTokenSource(AnswerTimeMax, time);
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, ended);
+        using var timeout = new CancellationTokenSource(_answerTimeout, time);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, ended);
         try
         {
             await cluster.Kv.RangeAsync(

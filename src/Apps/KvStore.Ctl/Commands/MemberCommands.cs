@@ -7,13 +7,13 @@ namespace KvStore.Ctl;
 
 internal static class MemberCommands
 {
-    private static readonly Option<string> PeerUrls = Flag.Text(
+    private static readonly Option<string> _peerUrls = Flag.Text(
         "--peer-urls",
         "",
         "comma separated peer URLs for the new member."
     );
 
-    private static readonly Option<bool> AutoPromote = Flag.Boolean(
+    private static readonly Option<bool> _autoPromote = Flag.Boolean(
         "--auto-promote",
         "promote the learner automatically when it has started and caught up"
     );
@@ -31,8 +31,8 @@ internal static class MemberCommands
                     Flags = () =>
                         [
                             Flag.Boolean("--learner", "indicates if the new member is raft learner"),
-                            PeerUrls,
-                            AutoPromote,
+                            _peerUrls,
+                            _autoPromote,
                             ReadReplica,
                         ],
                     Run = AddAsync,
@@ -54,7 +54,7 @@ internal static class MemberCommands
                 new CtlCommand("remove", "Removes a member from the cluster", "<memberID>") { Run = RemoveAsync },
                 new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]")
                 {
-                    Flags = () => [PeerUrls, ReadReplica],
+                    Flags = () => [_peerUrls, ReadReplica],
                     Run = UpdateAsync,
                 },
             },
@@ -74,7 +74,7 @@ internal static class MemberCommands
         var request = new MemberAddRequest { IsLearner = call.Line.GetValue<bool>("--learner") };
         request.PeerURLs.AddRange(Urls(call));
         var isReplica = call.Line.GetValue(ReadReplica);
-        if (isReplica && call.Line.GetValue(AutoPromote))
+        if (isReplica && call.Line.GetValue(_autoPromote))
             throw new CtlException(
                 ExitCode.BadArguments,
                 "a read replica is not promoted; leave out --auto-promote or --read-replica"
@@ -87,7 +87,7 @@ internal static class MemberCommands
             var replica = new SetReplicaRequest { PeerUrls = { request.PeerURLs }, IsReadReplica = true };
             answer = Added(await SetReplicaAsync(call.Client, replica, call.Stopping));
         }
-        else if (call.Line.GetValue(AutoPromote))
+        else if (call.Line.GetValue(_autoPromote))
         {
             answer = Added(
                 await call.Client.Cluster.JoinAsync(new() { PeerUrls = { request.PeerURLs } }, call.Stopping)
@@ -193,7 +193,7 @@ internal static class MemberCommands
         var id = OnlyId(call);
         if (call.Line.IsGiven(ReadReplica.Name))
         {
-            if (call.Line.IsGiven(PeerUrls.Name))
+            if (call.Line.IsGiven(_peerUrls.Name))
                 throw new CtlException(
                     ExitCode.BadArguments,
                     "change --peer-urls and --read-replica one after the other"

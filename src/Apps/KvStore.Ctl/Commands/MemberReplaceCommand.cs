@@ -13,12 +13,12 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class MemberReplaceCommand
 {
-    private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
     /// How long to wait for an answer. After the loss of a leader, a cluster answers again within seconds.
     /// </summary>
-    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan _retryTimeout = TimeSpan.FromSeconds(60);
 
     public static Command Definition { get; } =
         new CtlCommand(
@@ -40,15 +40,15 @@ internal static class MemberReplaceCommand
                 "member replace needs the ID or name of the old member and the peer URLs of the new one"
             );
         var urls = Urls(call.Arguments[1]);
-        using var silence = new RetryingClient(call, SilenceMax);
+        using var retrying = new RetryingClient(call, _retryTimeout);
         using var progress = new ReplacementProgress(call.Errors, call.Environment.HasTerminal, call.Environment.Time);
         var isAsked = false;
         while (true)
         {
-            var seen = await silence.BreakAsync(client => client.Cluster.ProgressAsync(call.Stopping));
+            var seen = await retrying.TryCallAsync(client => client.Cluster.ProgressAsync(call.Stopping));
             if (seen is not null)
             {
-                silence.Know(seen);
+                retrying.LearnEndpoints(seen);
                 var state = ReplacementState.Of(seen, call.Arguments[0], urls);
                 if (state.IsDone)
                 {
@@ -57,11 +57,11 @@ internal static class MemberReplaceCommand
                     return;
                 }
 
-                isAsked = isAsked || await AskAsync(call, silence, state, urls);
+                isAsked = isAsked || await AskAsync(call, retrying, state, urls);
                 progress.Show(state);
             }
 
-            await Task.Delay(LookAgain, call.Stopping);
+            await Task.Delay(_pollInterval, call.Stopping);
         }
     }
 
@@ -71,7 +71,7 @@ internal static class MemberReplaceCommand
     /// </summary>
     private static async Task<bool> AskAsync(
         Invocation call,
-        RetryingClient silence,
+        RetryingClient retrying,
         ReplacementState state,
         string[] urls
     )
@@ -79,7 +79,10 @@ internal static class MemberReplaceCommand
         if (state.Replaced is not null && state.IsToBeAsked)
         {
             var request = new JoinRequest { PeerUrls = { urls }, Replaces = state.Replaced.Member.ID };
-            if (await silence.BreakAsync(client => client.Cluster.JoinAsync(request, call.Stopping)) is not { } joined)
+            if (
+                await retrying.TryCallAsync(client => client.Cluster.JoinAsync(request, call.Stopping))
+                is not { } joined
+            )
                 return false;
             Introduce(call, joined.Member, joined.Members);
             return true;
@@ -213,7 +216,7 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     private long _since = Stopwatch.GetTimestamp();
 
     /// <summary>Null if no member answered this time.</summary>
-    public async Task<T?> BreakAsync<T>(Func<KvClient, Task<T>> ask)
+    public async Task<T?> TryCallAsync<T>(Func<KvClient, Task<T>> ask)
         where T : class
     {
         try
@@ -222,7 +225,7 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
             _since = Stopwatch.GetTimestamp();
             return answer;
         }
-        catch (GrpcException unanswered) when (MayRepeat(unanswered) && Stopwatch.GetElapsedTime(_since) < limit)
+        catch (GrpcException unanswered) when (MayRetry(unanswered) && Stopwatch.GetElapsedTime(_since) < limit)
         {
             return null;
         }
@@ -232,7 +235,7 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     /// Adds the endpoints of voting members, because learners do not answer these calls. If all endpoints of the user
     /// have https, adds only https, so that no password is sent without encryption.
     /// </summary>
-    public void Know(ProgressResponse seen)
+    public void LearnEndpoints(ProgressResponse seen)
     {
         var urls = seen
             .Members.Where(static member => !member.Member.IsLearner)
@@ -249,7 +252,7 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     public void Dispose() => _learned?.Dispose();
 
     /// <summary>The learner that refuses a call may be the one that is about to be promoted.</summary>
-    private bool MayRepeat(GrpcException unanswered) =>
+    private bool MayRetry(GrpcException unanswered) =>
         !call.Stopping.IsCancellationRequested
         && (unanswered.IsTransient() || unanswered.Message == "etcdserver: rpc not supported for learner");
 }

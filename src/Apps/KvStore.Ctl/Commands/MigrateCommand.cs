@@ -12,7 +12,7 @@ internal static class MigrateCommand
     /// <summary>The storage version that the server shows in its status.</summary>
     private const string StorageVersion = "3.7";
 
-    private static readonly Option<string> Target = Flag.Text(
+    private static readonly Option<string> _target = Flag.Text(
         "--target-version",
         "",
         "Target etcd version to migrate contents of data dir. Minimal value 3.5. Format \"X.Y\" for example 3.6."
@@ -29,7 +29,7 @@ internal static class MigrateCommand
                 [
                     DataDirectory.Flag,
                     Flag.Boolean("--force", "Has no effect; accepted for scripts written for etcdutl"),
-                    Target,
+                    _target,
                     DataDirectory.Timeout,
                     DataDirectory.WalFlag,
                 ],
@@ -40,8 +40,8 @@ internal static class MigrateCommand
 
     private static async Task RunAsync(Invocation call)
     {
-        Required.Check(call, DataDirectory.Flag, Target);
-        var target = Version(call.Line.GetRequiredValue(Target));
+        Required.Check(call, DataDirectory.Flag, _target);
+        var target = Version(call.Line.GetRequiredValue(_target));
         try
         {
             // As with etcdutl, the server must be stopped.

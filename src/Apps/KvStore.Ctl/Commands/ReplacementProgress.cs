@@ -9,7 +9,7 @@ namespace KvStore.Ctl;
 internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, TimeProvider time) : IDisposable
 {
     /// <summary>A replacement that takes less time writes nothing into the log of a script.</summary>
-    private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _repeatInterval = TimeSpan.FromSeconds(10);
 
     private string _shown = "";
     private (long At, bool HadProblem)? _written;
@@ -42,7 +42,7 @@ internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, T
     {
         _written ??= (time.GetTimestamp(), HadProblem: false);
         var (at, hadProblem) = _written.Value;
-        if (behind.HasProblem == hadProblem && time.GetElapsedTime(at) < RepeatAfter)
+        if (behind.HasProblem == hadProblem && time.GetElapsedTime(at) < _repeatInterval)
             return;
         _written = (time.GetTimestamp(), behind.HasProblem);
         End();

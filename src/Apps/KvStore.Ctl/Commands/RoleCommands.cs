@@ -8,8 +8,8 @@ namespace KvStore.Ctl;
 
 internal static class RoleCommands
 {
-    private static readonly Option<bool> Prefix = Flag.Boolean("--prefix", "grant a prefix permission");
-    private static readonly Option<bool> FromKey = Flag.Boolean(
+    private static readonly Option<bool> _prefix = Flag.Boolean("--prefix", "grant a prefix permission");
+    private static readonly Option<bool> _fromKey = Flag.Boolean(
         "--from-key",
         "grant a permission of keys that are greater than or equal to the given key using byte compare"
     );
@@ -28,13 +28,13 @@ internal static class RoleCommands
                     "[options] <role name> <permission type> <key> [endkey]"
                 )
                 {
-                    Flags = () => [FromKey, Prefix],
+                    Flags = () => [_fromKey, _prefix],
                     Run = GrantAsync,
                 },
                 new CtlCommand("list", "Lists all roles") { Run = ListAsync },
                 new CtlCommand("revoke-permission", "Revokes a key from a role", "<role name> <key> [endkey]")
                 {
-                    Flags = () => [FromKey, Prefix],
+                    Flags = () => [_fromKey, _prefix],
                     Run = RevokeAsync,
                 },
             },

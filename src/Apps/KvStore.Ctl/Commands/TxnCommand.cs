@@ -63,7 +63,7 @@ internal static class TxnCommand
                 throw new CtlException(ExitCode.InvalidInput, "EOF");
             if (GoText.Trim(line) is not { Length: > 0 } text)
                 return;
-            call.InputLimit.CheckRoom(bytes);
+            call.InputLimit.CheckSize(bytes);
             parts.Add(parse(text));
             bytes += CodedOutputStream.ComputeMessageSize(parts[^1]);
         }

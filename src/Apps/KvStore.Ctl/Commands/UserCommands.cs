@@ -4,7 +4,7 @@ namespace KvStore.Ctl;
 
 internal static class UserCommands
 {
-    private static readonly Option<bool> Interactive = Flag.Boolean(
+    private static readonly Option<bool> _interactive = Flag.Boolean(
         "--interactive",
         "Read password from stdin instead of interactive terminal",
         standard: true
@@ -19,7 +19,7 @@ internal static class UserCommands
                 {
                     Flags = () =>
                         [
-                            Interactive,
+                            _interactive,
                             Flag.Text("--new-user-password", "", "Supply password from the command line flag"),
                             Flag.Boolean("--no-password", "Create a user without password (CN based auth only)"),
                         ],
@@ -35,7 +35,7 @@ internal static class UserCommands
                 new CtlCommand("list", "Lists all users") { Run = ListAsync },
                 new CtlCommand("passwd", "Changes password of user", "<user name> [options]")
                 {
-                    Flags = () => [Interactive],
+                    Flags = () => [_interactive],
                     Run = PasswordAsync,
                 },
                 new CtlCommand("revoke-role", "Revokes a role from a user", "<user name> <role name>")

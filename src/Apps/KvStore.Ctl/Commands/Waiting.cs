@@ -11,7 +11,7 @@ internal static class Waiting
     public const long SessionSeconds = 60;
 
     /// <summary>The pause before a release is sent again.</summary>
-    private static readonly TimeSpan ReleasePause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _releaseBackoff = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// Opens a session and waits in the queue. The client waits itself, so it keeps its place if a member fails. After
@@ -22,7 +22,7 @@ internal static class Waiting
     /// <param name="ttlSeconds">The session's time to live.</param>
     /// <param name="lostText">etcdctl's error if the key or the lease is removed while waiting.</param>
     /// <param name="enter">Waits, and returns the key.</param>
-    public static async Task<WonPlace> InLineAsync(
+    public static async Task<AcquiredKey> AcquireAsync(
         Invocation call,
         long ttlSeconds,
         string lostText,
@@ -36,7 +36,7 @@ internal static class Waiting
             try
             {
                 session = await Session.OpenAsync(call.Client, timeToLive, call.Stopping);
-                return new WonPlace(call, session, await enter(session).WaitAsync(call.Stopping));
+                return new AcquiredKey(call, session, await enter(session).WaitAsync(call.Stopping));
             }
             catch (PlaceLostException)
                 when (session!.Lost.IsCancellationRequested && !call.Stopping.IsCancellationRequested)
@@ -68,12 +68,12 @@ internal static class Waiting
     public static async Task ReleaseAsync(KvClient client, Session session, CancellationToken limit)
     {
         await session.OrphanAsync();
-        for (var patience = client.Options.SilenceTimeout!.Value; ; await Task.Delay(ReleasePause, limit))
+        for (var attemptTimeout = client.Options.SilenceTimeout!.Value; ; await Task.Delay(_releaseBackoff, limit))
         {
             // etcd loses a write that a follower passed to a frozen leader, and says so only after --command-timeout
             // has passed.
             using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit);
-            attempt.CancelAfter(LongTimes.Limit(patience));
+            attempt.CancelAfter(LongTimes.Limit(attemptTimeout));
             try
             {
                 await client.Lease.RevokeAsync(session.Lease, attempt.Token);
@@ -85,7 +85,7 @@ internal static class Waiting
             }
             catch (OperationCanceledException) when (!limit.IsCancellationRequested)
             {
-                patience *= 2;
+                attemptTimeout *= 2;
             }
             catch (GrpcException unknown) when (unknown.IsTransient())
             {
@@ -118,7 +118,7 @@ internal static class Waiting
 }
 
 /// <summary>The first place in the queue of a lock or an election, with its own session.</summary>
-internal sealed class WonPlace(Invocation call, Session session, KvBytes key) : IAsyncDisposable
+internal sealed class AcquiredKey(Invocation call, Session session, KvBytes key) : IAsyncDisposable
 {
     public async Task<RangeResponse> ReadKeyAsync()
     {

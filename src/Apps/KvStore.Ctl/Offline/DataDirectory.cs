@@ -10,7 +10,7 @@ namespace KvStore.Ctl;
 internal static class DataDirectory
 {
     // short enough that the user does not notice it
-    private static readonly TimeSpan LockRetryInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _lockRetryInterval = TimeSpan.FromMilliseconds(100);
 
     public static Option<string> Flag { get; } =
         KvStore.Ctl.Flag.Text("--data-dir", "", "Path to the server's data directory");
@@ -50,7 +50,7 @@ internal static class DataDirectory
                     && (limit == TimeSpan.Zero || Stopwatch.GetElapsedTime(started) < limit)
                 )
             {
-                await Task.Delay(LockRetryInterval, call.Stopping);
+                await Task.Delay(_lockRetryInterval, call.Stopping);
             }
         }
     }

@@ -24,9 +24,9 @@ namespace KvStore.Ctl;
 /// </remarks>
 internal sealed class DataReplacement(Invocation call, NodeOptions live)
 {
-    private const string MarkName = "/restored";
+    private const string RecordName = "/restored";
     private const string KeptPrefix = "before-";
-    private const int MarkBytesMax = 16_384;
+    private const int RecordBytesMax = 16_384;
 
     private readonly OsFileSystem _files = new();
     private readonly string _work = live.DataDirectory + "/restoring";
@@ -43,7 +43,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     /// <summary>As the mark has it. Empty for a log in member/.</summary>
     private string Log => _hasOwnLog ? Uri.EscapeDataString(live.WalDirectory) : "";
 
-    private string MoveAway =>
+    private string MoveAwayAdvice =>
         IsRecovery
             ? "recover another member, or restore a backup"
             : $"move {live.MemberDirectory} away, and run this again";
@@ -51,7 +51,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     private string Act => IsRecovery ? "member recover" : "--replace";
 
     /// <summary>For directories that cannot be exchanged.</summary>
-    private string InPlace =>
+    private string InPlaceAdvice =>
         IsRecovery
             ? "keep a copy of the member's directories, and start it once with --force-new-cluster"
             : "move the old data away, and restore without --replace";
@@ -70,8 +70,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         Func<IOrderedStore, RestoredData> fill
     )
     {
-        using var only = Begin();
-        var last = ReadMark(live);
+        using var directoryLock = Begin();
+        var last = ReadRecord(live);
         var isRepeated = source is not null && last?.Source == WithMember(plan, source);
         if (isRepeated || IsUnfinished(last))
             CheckSameLog(last!);
@@ -83,7 +83,9 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         {
             if (!IsUnfinished(last) && FindStaged() is null)
                 CheckLog();
-            return Outcome.Changed(Described(plan, isRepeated ? last!.Revision : Above(last, verify()).Revision));
+            return Outcome.Changed(
+                Described(plan, isRepeated ? last!.Revision : RequireHigherRevision(last, verify()).Revision)
+            );
         }
 
         if (IsUnfinished(last))
@@ -105,8 +107,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     /// </param>
     public Outcome RunOnOwnData(Func<Func<BootstrapPlan, Revision, Action<IOrderedStore>, Outcome>, Outcome> work)
     {
-        using var only = Begin();
-        var last = ReadMark(live);
+        using var directoryLock = Begin();
+        var last = ReadRecord(live);
         if (Outcome.IsDryRun(call) && (IsUnfinished(last) || FindStaged() is not null))
             return Outcome.Changed(
                 $"an earlier run on {live.DataDirectory} was interrupted, and would be finished or repeated"
@@ -125,16 +127,16 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             (plan, revision, fill) =>
             {
                 // A dry run refuses only now, because it must show the data of every member.
-                CheckPlaces();
-                CheckExchange(WorkingCopy.PlaceIn(live));
+                CheckPaths();
+                CheckExchange(WorkingCopy.PathIn(live));
                 if (Outcome.IsDryRun(call))
                     return Outcome.Changed(Described(plan, revision));
-                var mark = Replace(plan, last, store =>
+                var restore = Replace(plan, last, store =>
                 {
                     fill(store);
                     return new RestoredData(revision, Source: null);
                 });
-                return Done(plan, mark);
+                return Done(plan, restore);
             }
         );
     }
@@ -144,18 +146,18 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         if (!OperatingSystem.IsLinux())
             throw new CtlException(ExitCode.BadFeature, "a member's data can be replaced only on Linux");
         if (!IsRecovery)
-            CheckPlaces();
+            CheckPaths();
         return Directory.Exists(live.DataDirectory) ? DirectoryLock.Take(live.DataDirectory) : null;
     }
 
-    private void CheckSameLog(Mark last)
+    private void CheckSameLog(RestoreRecord last)
     {
         var flag = last.Log.Length > 0 ? $"with --wal-dir {Uri.UnescapeDataString(last.Log)}" : "without --wal-dir";
         if (last.Log != Log)
-            throw Outcome.Refusal($"{live.DataDirectory} was restored {flag}; if that was wrong, {MoveAway}");
+            throw Outcome.Refusal($"{live.DataDirectory} was restored {flag}; if that was wrong, {MoveAwayAdvice}");
     }
 
-    private void CheckPlaces()
+    private void CheckPaths()
     {
         static bool IsIn(string inner, string outer) =>
             (inner + "/").StartsWith(outer.TrimEnd('/') + "/", StringComparison.Ordinal);
@@ -165,7 +167,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             || IsIn(live.WalDirectory, _work)
             || IsIn(live.DataDirectory, live.WalDirectory);
         if (_hasOwnLog && isLogNested)
-            throw Outcome.Refusal($"{Act} cannot exchange a log in {live.WalDirectory}; {InPlace}");
+            throw Outcome.Refusal($"{Act} cannot exchange a log in {live.WalDirectory}; {InPlaceAdvice}");
         foreach (
             var path in new[]
             {
@@ -179,7 +181,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         {
             if (FileNames.Obstacle(path) is { } obstacle)
                 throw Outcome.Refusal(
-                    $"{Act} must rename {path}, but it is {obstacle}; give the member a plain directory, or {InPlace}"
+                    $"{Act} must rename {path}, but it is {obstacle}; give the member a plain directory, or {InPlaceAdvice}"
                 );
         }
     }
@@ -188,7 +190,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     {
         if (Path.Exists(live.MemberDirectory) && !FileNames.CanExchangeIn(scratch))
             throw Outcome.Refusal(
-                $"the file system of {live.DataDirectory} cannot exchange two directories; {(IsRecovery ? InPlace : MoveAway)}"
+                $"the file system of {live.DataDirectory} cannot exchange two directories; {(IsRecovery ? InPlaceAdvice : MoveAwayAdvice)}"
             );
     }
 
@@ -203,26 +205,26 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             && !HasFiles(TakeoverFiles.InUse(_files, live).WalDirectory)
         )
             throw Outcome.Refusal(
-                $"the member has no log in {live.WalDirectory}; give its --wal-dir. If the log is lost, {MoveAway}"
+                $"the member has no log in {live.WalDirectory}; give its --wal-dir. If the log is lost, {MoveAwayAdvice}"
             );
     }
 
-    private Mark Replace(BootstrapPlan plan, Mark? last, Func<IOrderedStore, RestoredData> fill)
+    private RestoreRecord Replace(BootstrapPlan plan, RestoreRecord? last, Func<IOrderedStore, RestoredData> fill)
     {
         var isNew = !Path.Exists(live.DataDirectory);
-        Mark mark;
+        RestoreRecord restore;
         try
         {
-            mark = Stage(plan, last, fill);
+            restore = Stage(plan, last, fill);
             call.Stopping.ThrowIfCancellationRequested();
             if (_hasOwnLog && Path.Exists(live.WalDirectory))
-                Move(live.WalDirectory, $"{live.WalDirectory}.{mark.Kept}");
+                Move(live.WalDirectory, $"{live.WalDirectory}.{restore.Kept}");
             if (Path.Exists(live.MemberDirectory))
                 FileNames.Exchange(live.MemberDirectory, Staged.MemberDirectory);
             else
                 Move(Staged.MemberDirectory, live.MemberDirectory);
         }
-        catch when (!IsUnfinished(ReadMark(live)))
+        catch when (!IsUnfinished(ReadRecord(live)))
         {
             RemoveStaged();
             if (isNew && Directory.Exists(live.DataDirectory) && _files.List(live.DataDirectory).Count == 0)
@@ -230,8 +232,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             throw;
         }
 
-        Complete(mark);
-        return mark;
+        Complete(restore);
+        return restore;
     }
 
     private MemberLocks HoldMember()
@@ -248,7 +250,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         }
     }
 
-    private Mark Stage(BootstrapPlan plan, Mark? last, Func<IOrderedStore, RestoredData> fill)
+    private RestoreRecord Stage(BootstrapPlan plan, RestoreRecord? last, Func<IOrderedStore, RestoredData> fill)
     {
         var owner = CreateDataDirectory();
         _files.CreateDirectory(_work);
@@ -260,27 +262,34 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             NoTrace.Instance,
             store =>
             {
-                data = Above(last, fill(store));
+                data = RequireHigherRevision(last, fill(store));
                 return data.Revision;
             },
             plan,
             Staged
         );
-        var mark = new Mark(data.Source is null ? "" : WithMember(plan, data.Source), data.Revision, FreeName(), Log);
-        var text = FormattableString.Invariant($"{mark.Source}\n{mark.Revision.Value}\n{mark.Kept}\n{mark.Log}\n");
+        var restore = new RestoreRecord(
+            data.Source is null ? "" : WithMember(plan, data.Source),
+            data.Revision,
+            FreeName(),
+            Log
+        );
+        var text = FormattableString.Invariant(
+            $"{restore.Source}\n{restore.Revision.Value}\n{restore.Kept}\n{restore.Log}\n"
+        );
         SmallFiles.Create(
-            Staged.MemberDirectory + MarkName,
+            Staged.MemberDirectory + RecordName,
             Encoding.UTF8.GetBytes(text),
             SmallFiles.Private,
             owner: null
         );
         _files.SyncDirectory(Staged.MemberDirectory);
-        _files.Create($"{_work}/{mark.Kept}").Dispose();
+        _files.Create($"{_work}/{restore.Kept}").Dispose();
         _files.SyncDirectory(_work);
         owner?.GiveAll(_work);
         if (_hasOwnLog)
             owner?.GiveAll(Staged.WalDirectory);
-        return mark;
+        return restore;
     }
 
     /// <summary>
@@ -307,11 +316,11 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     }
 
     /// <summary>The steps after the exchange. Each can be repeated.</summary>
-    private void Complete(Mark mark)
+    private void Complete(RestoreRecord restore)
     {
-        CheckPlaces();
+        CheckPaths();
         if (_hasOwnLog && Directory.Exists(Staged.WalDirectory))
-            PlaceLog(Staged.WalDirectory);
+            MoveLogIntoPlace(Staged.WalDirectory);
 
         // The marker of a takeover belongs to the old data.
         if (File.Exists(TakeoverFiles.MarkerOf(live)))
@@ -322,13 +331,13 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             return;
         }
 
-        Move(_work, KeptOf(mark));
-        _files.Delete($"{KeptOf(mark)}/{mark.Kept}");
+        Move(_work, KeptOf(restore));
+        _files.Delete($"{KeptOf(restore)}/{restore.Kept}");
     }
 
-    private bool IsUnfinished(Mark? mark) => mark is not null && File.Exists($"{_work}/{mark.Kept}");
+    private bool IsUnfinished(RestoreRecord? restore) => restore is not null && File.Exists($"{_work}/{restore.Kept}");
 
-    private void PlaceLog(string log)
+    private void MoveLogIntoPlace(string log)
     {
         // A start that found no log has left an empty directory.
         if (Directory.Exists(live.WalDirectory))
@@ -339,14 +348,14 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     /// <summary>
     /// The mark of complete new data that was not exchanged. Refuses if restoring/ may have the old data instead.
     /// </summary>
-    private Mark? FindStaged()
+    private RestoreRecord? FindStaged()
     {
         var kept = _files
             .List(_work)
             .FirstOrDefault(static name => name.StartsWith(KeptPrefix, StringComparison.Ordinal));
         if (kept is null || !Directory.Exists(Staged.MemberDirectory))
             return null;
-        if (ReadMark(Staged) is not { } staged || staged.Kept != kept)
+        if (ReadRecord(Staged) is not { } staged || staged.Kept != kept)
             throw Outcome.Refusal(
                 $"{_work} may have the only copy of the old data, from a restore that was interrupted; move it away, and run this again"
             );
@@ -359,11 +368,11 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
 
     private void RemoveStaged()
     {
-        CheckPlaces();
+        CheckPaths();
         if (FindStaged() is { Kept: var kept })
         {
             if (_hasOwnLog && Directory.Exists($"{live.WalDirectory}.{kept}"))
-                PlaceLog($"{live.WalDirectory}.{kept}");
+                MoveLogIntoPlace($"{live.WalDirectory}.{kept}");
             // Without this file, half-deleted data is not mistaken for the old data.
             _files.Delete($"{_work}/{kept}");
             _files.SyncDirectory(_work);
@@ -387,7 +396,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             CultureInfo.InvariantCulture,
             $"{KeptPrefix}{call.Environment.Time.GetUtcNow():yyyyMMdd'T'HHmmss'Z'}"
         );
-        var last = ReadMark(live)?.Kept;
+        var last = ReadRecord(live)?.Kept;
         return Enumerable
             .Range(1, int.MaxValue - 1)
             .Select(count => count == 1 ? name : FormattableString.Invariant($"{name}-{count}"))
@@ -401,7 +410,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     /// <summary>
     /// Clients may have seen the revisions of the last restore, unless that was from the same source.
     /// </summary>
-    private static RestoredData Above(Mark? last, RestoredData data)
+    private static RestoredData RequireHigherRevision(RestoreRecord? last, RestoredData data)
     {
         if (data.Source is null || last is null)
             return data;
@@ -414,18 +423,18 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     }
 
     /// <summary>Null also for a damaged file, because a restore is the remedy for damage.</summary>
-    private static Mark? ReadMark(NodeOptions data)
+    private static RestoreRecord? ReadRecord(NodeOptions data)
     {
         try
         {
-            var lines = SmallFiles.ReadText(data.MemberDirectory + MarkName, MarkBytesMax).Split('\n');
+            var lines = SmallFiles.ReadText(data.MemberDirectory + RecordName, RecordBytesMax).Split('\n');
             if (lines is not [var source, var number, var kept, var log, ""])
                 return null;
             if (!long.TryParse(number, CultureInfo.InvariantCulture, out var revision))
                 return null;
             var isKeptName =
                 kept.StartsWith(KeptPrefix, StringComparison.Ordinal) && !kept.Contains('/', StringComparison.Ordinal);
-            return isKeptName ? new Mark(source, new Revision(revision), kept, log) : null;
+            return isKeptName ? new RestoreRecord(source, new Revision(revision), kept, log) : null;
         }
         catch (IOException)
         {
@@ -436,23 +445,23 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     private static string WithMember(BootstrapPlan plan, string source) =>
         $"{source} member {plan.Self} cluster {plan.Cluster}";
 
-    private string KeptOf(Mark mark) => $"{live.DataDirectory}/{mark.Kept}";
+    private string KeptOf(RestoreRecord restore) => $"{live.DataDirectory}/{restore.Kept}";
 
     private string Described(BootstrapPlan plan, Revision revision) =>
         $"{live.DataDirectory} is restored at revision {revision}, as member {plan.Self} of cluster {plan.Cluster}";
 
-    private Outcome Done(BootstrapPlan plan, Mark mark)
+    private Outcome Done(BootstrapPlan plan, RestoreRecord restore)
     {
         var kept = string.Join(
             " and ",
-            new[] { KeptOf(mark), $"{live.WalDirectory}.{mark.Kept}" }.Where(Directory.Exists)
+            new[] { KeptOf(restore), $"{live.WalDirectory}.{restore.Kept}" }.Where(Directory.Exists)
         );
         return Outcome.Changed(
-            Described(plan, mark.Revision) + (kept.Length > 0 ? $"; the old data is in {kept}" : "")
+            Described(plan, restore.Revision) + (kept.Length > 0 ? $"; the old data is in {kept}" : "")
         );
     }
 
-    private sealed record Mark(string Source, Revision Revision, string Kept, string Log);
+    private sealed record RestoreRecord(string Source, Revision Revision, string Kept, string Log);
 }
 
 /// <param name="Revision">The revision of the new data.</param>

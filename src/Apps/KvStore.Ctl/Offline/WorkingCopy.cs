@@ -14,7 +14,7 @@ internal sealed class WorkingCopy : IDisposable
 
     public WorkingCopy(NodeOptions member)
     {
-        Directories = new NodeOptions { DataDirectory = PlaceIn(member) };
+        Directories = new NodeOptions { DataDirectory = PathIn(member) };
         // A run that was killed may have left one.
         Dispose();
         try
@@ -31,7 +31,7 @@ internal sealed class WorkingCopy : IDisposable
 
     public NodeOptions Directories { get; }
 
-    public static string PlaceIn(NodeOptions member) => member.DataDirectory + "/recovering";
+    public static string PathIn(NodeOptions member) => member.DataDirectory + "/recovering";
 
     public void Dispose() => _files.DeleteDirectory(Directories.DataDirectory);
 

@@ -12,7 +12,7 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
     public static readonly TimeSpan Silence = TimeSpan.FromSeconds(1);
 
     /// <summary>How often the line is updated.</summary>
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _interval = TimeSpan.FromMilliseconds(200);
 
     private const int BarColumns = 30;
     private const string Wiped = "\r\u001b[K"; // go to the start of the line and clear it
@@ -23,7 +23,7 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
         if (hasTerminal && !await EndsWithinAsync(work, Silence))
         {
             do await WriteAsync($"{Wiped}{text()}");
-            while (!await EndsWithinAsync(work, Interval));
+            while (!await EndsWithinAsync(work, _interval));
             await WriteAsync(Wiped);
         }
 

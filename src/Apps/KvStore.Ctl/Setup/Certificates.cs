@@ -15,7 +15,7 @@ internal static class Certificates
     private const string ClientUsage = "1.3.6.1.5.5.7.3.2";
 
     /// <summary>The clocks of other machines may be behind.</summary>
-    private static readonly TimeSpan ClockErrorMax = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _clockErrorMax = TimeSpan.FromHours(1);
 
     /// <summary>Each CA has a name of its own, because some clients choose among CAs by name alone.</summary>
     public static (string Certificate, string Key) NewAuthority(DateTimeOffset now, TimeSpan life)
@@ -34,7 +34,7 @@ internal static class Certificates
         using var made = request.Create(
             request.SubjectName,
             X509SignatureGenerator.CreateForECDsa(key),
-            now - ClockErrorMax,
+            now - _clockErrorMax,
             now + life,
             NewSerial()
         );
@@ -76,7 +76,7 @@ internal static class Certificates
             ? X509SignatureGenerator.CreateForECDsa(curve)
             : X509SignatureGenerator.CreateForRSA(rsa!, RSASignaturePadding.Pkcs1);
         var end = EndOf(authority) < now + life ? EndOf(authority) : now + life;
-        using var made = request.Create(authority.SubjectName, signer, now - ClockErrorMax, end, NewSerial());
+        using var made = request.Create(authority.SubjectName, signer, now - _clockErrorMax, end, NewSerial());
         return (Pem(made), key.ExportECPrivateKeyPem() + "\n");
     }
 
@@ -143,7 +143,7 @@ internal static class Certificates
 internal sealed record CertificateHolder(X500DistinguishedName Subject, X509Extension? Hosts, bool IsMember)
 {
     /// <summary>Only members have this name, and the peer port accepts only certificates with it.</summary>
-    public const string MemberMark = "localhost";
+    public const string MemberHostName = "localhost";
 
     public static CertificateHolder Of(X509Certificate2 certificate) =>
         new(certificate.SubjectName, certificate.Extensions["2.5.29.17"], Certificates.Serves(certificate));
@@ -153,7 +153,7 @@ internal sealed record CertificateHolder(X500DistinguishedName Subject, X509Exte
     public static CertificateHolder Member(string name, IEnumerable<string> hosts)
     {
         var names = new SubjectAlternativeNameBuilder();
-        foreach (var host in hosts.Append(MemberMark).Distinct(StringComparer.Ordinal))
+        foreach (var host in hosts.Append(MemberHostName).Distinct(StringComparer.Ordinal))
         {
             if (IPAddress.TryParse(host, out var address))
                 names.AddIpAddress(address);

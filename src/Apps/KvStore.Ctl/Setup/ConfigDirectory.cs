@@ -175,7 +175,7 @@ internal sealed class ConfigDirectory : IDisposable
             ?? throw Outcome.Refusal(
                 "cannot find the program kvstore, which checks the settings; install it, or add its folder to PATH"
             );
-        var (isSound, output) = check.Run(StagedSettings, _service?.Name);
+        var (isValid, output) = check.Run(StagedSettings, _service?.Name);
         var lines = output
             .Replace(StagedSettings, SettingsPath, StringComparison.Ordinal)
             .Replace(StagedCertificates, CertificatesPath, StringComparison.Ordinal)
@@ -187,7 +187,7 @@ internal sealed class ConfigDirectory : IDisposable
             .ToList();
         lines.Remove($"warning: {OutdatedWarning}");
         lines.ForEach(line => _call.Errors.Write(GoText.Of(line + "\n")));
-        if (!isSound)
+        if (!isValid)
             throw Outcome.Refusal("the member would not work with these files, so nothing was changed");
         // A start only warns of these. Here it is certainly a typing error.
         var added = settings.Values.Keys.Except(Settings.Values.Keys);

@@ -27,7 +27,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     /// <summary>X.509's limit for a common name.</summary>
     private const int NameLengthMax = 64;
 
-    private static readonly TimeSpan AuthorityLifeMin = TimeSpan.FromDays(3650);
+    private static readonly TimeSpan _authorityLifeMin = TimeSpan.FromDays(3650);
 
     private readonly DateTimeOffset _now = call.Environment.Time.GetUtcNow();
 
@@ -87,7 +87,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
         Ensure(
             member.Name,
             CertificateHolder.Member(member.Name, member.Hosts),
-            [.. member.Hosts, CertificateHolder.MemberMark]
+            [.. member.Hosts, CertificateHolder.MemberHostName]
         );
 
     /// <param name="name">The member or client.</param>
@@ -165,7 +165,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     private static bool IsOfAuthority(string name) => name.ToUpperInvariant() is "CA" or "CA-NEXT" or "CA-OLD";
 
     private (string Certificate, string Key) NewAuthority() =>
-        Certificates.NewAuthority(_now, _life > AuthorityLifeMin ? _life : AuthorityLifeMin);
+        Certificates.NewAuthority(_now, _life > _authorityLifeMin ? _life : _authorityLifeMin);
 
     private List<X509Certificate2> AuthoritiesOf(string keyFile) =>
         folder.Read(keyFile) is { } key

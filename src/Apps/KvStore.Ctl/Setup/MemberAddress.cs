@@ -87,7 +87,7 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
             ["ETCD_PEER_KEY_FILE"] = key,
             ["ETCD_PEER_CLIENT_CERT_AUTH"] = "true",
             ["ETCD_PEER_TRUSTED_CA_FILE"] = authorities,
-            ["ETCD_PEER_CERT_ALLOWED_HOSTNAME"] = CertificateHolder.MemberMark,
+            ["ETCD_PEER_CERT_ALLOWED_HOSTNAME"] = CertificateHolder.MemberHostName,
         };
     }
 

@@ -11,15 +11,15 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _retryBackoff = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
     /// Longer than an election, and than the time for which a cluster refuses changes after a member has connected.
     /// </summary>
-    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan _retryTimeout = TimeSpan.FromSeconds(15);
 
     /// <summary>A member that is ready has caught up, so its exchange takes about a second.</summary>
-    private static readonly TimeSpan ExchangeMax = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan _replacementTimeout = TimeSpan.FromSeconds(60);
 
     private bool _isChanged;
 
@@ -27,7 +27,7 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     public async Task<(bool IsAdded, bool IsToStart)> AddAsync(MemberAddress member, string? replaced, bool isReplica)
     {
         var isToStart = false;
-        await InsistAsync(
+        await RetryAsync(
             async (client, seen) =>
             {
                 var present = record.HasAlready(member)
@@ -72,7 +72,7 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     {
         var started = Stopwatch.GetTimestamp();
         var wasListed = record.Members.Exists(known => known.Name == name);
-        await InsistAsync(
+        await RetryAsync(
             async (client, seen) =>
             {
                 if (Find(seen, name) is not { Member.ID: var id })
@@ -89,7 +89,7 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
                 {
                     if (
                         (successor.Member.Name.Length > 0 || successor.CatchingUp.Length > 0)
-                        && Stopwatch.GetElapsedTime(started) < ExchangeMax
+                        && Stopwatch.GetElapsedTime(started) < _replacementTimeout
                     )
                         return false;
                     var next = record.Members.Find(known => known.IsAt(successor.Member.PeerURLs))!.Name;
@@ -116,26 +116,26 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     }
 
     /// <summary>Repeats a step until it returns true.</summary>
-    private async Task InsistAsync(Func<KvClient, ProgressResponse, Task<bool>> step)
+    private async Task RetryAsync(Func<KvClient, ProgressResponse, Task<bool>> step)
     {
-        using var retrying = new RetryingClient(call, SilenceMax);
+        using var retrying = new RetryingClient(call, _retryTimeout);
         var isDone = false;
         while (true)
         {
-            await retrying.BreakAsync(async client =>
+            await retrying.TryCallAsync(async client =>
             {
                 var seen = await client.Cluster.ProgressAsync(call.Stopping);
-                Follow([.. seen.Members.Select(static member => member.Member)]);
+                UpdateRecord([.. seen.Members.Select(static member => member.Member)]);
                 isDone = await step(client, seen);
                 return seen;
             });
             if (isDone)
                 return;
-            await Task.Delay(Pause, call.Stopping);
+            await Task.Delay(_retryBackoff, call.Stopping);
         }
     }
 
-    private void Follow(List<Member> members)
+    private void UpdateRecord(List<Member> members)
     {
         if (
             record.Members.Count > 0

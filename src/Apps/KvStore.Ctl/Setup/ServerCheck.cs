@@ -26,7 +26,7 @@ internal sealed partial class ServerCheck(string program)
         return program is null ? null : new ServerCheck(program);
     }
 
-    public (bool IsSound, string Output) Run(string settings, string? user)
+    public (bool IsValid, string Output) Run(string settings, string? user)
     {
         string[] become = user is null ? [] : ["--user", user];
         try

@@ -10,16 +10,16 @@ internal static class GivenBytes
 {
     private const byte End = 0;
 
-    private static readonly List<string> CommandLine = Read("/proc/self/cmdline");
+    private static readonly List<string> _commandLine = Read("/proc/self/cmdline");
 
     /// <summary>The name that the caller used for the program. Null if the system does not show it.</summary>
-    public static string? Program => CommandLine.FirstOrDefault();
+    public static string? Program => _commandLine.FirstOrDefault();
 
     /// <param name="decoded">
     /// The arguments from .NET. Their number shows how many words before them belong to the program's name or to .NET.
     /// </param>
     public static List<string> Arguments(string[] decoded) =>
-        CommandLine.Count > decoded.Length ? CommandLine[^decoded.Length..] : [.. decoded.Select(GoText.Of)];
+        _commandLine.Count > decoded.Length ? _commandLine[^decoded.Length..] : [.. decoded.Select(GoText.Of)];
 
     public static Dictionary<string, string> Variables()
     {

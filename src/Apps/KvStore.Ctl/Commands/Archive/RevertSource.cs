@@ -10,7 +10,7 @@ internal static class RevertSource
 {
     /// <summary>Three seconds in all. A working archive has each change after one.</summary>
     private const int Listings = 6;
-    private static readonly TimeSpan ListingPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _listingInterval = TimeSpan.FromMilliseconds(500);
 
     public static ArchiveReplay Find(Invocation call, OpenedArchive archive)
     {
@@ -36,7 +36,7 @@ internal static class RevertSource
             i++
         )
         {
-            call.Stopping.WaitHandle.WaitOne(ListingPause);
+            call.Stopping.WaitHandle.WaitOne(_listingInterval);
             archive.CloseReaders();
             replay = ArchiveReplay.To(archive.Reader, moment);
         }

@@ -25,7 +25,7 @@ internal sealed class RevertWriter(
     private const int TxnBytesMax = 512 << 10;
 
     private const int WaitsBeforeHalving = 10;
-    private static readonly TimeSpan RatePause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _rateLimitBackoff = TimeSpan.FromMilliseconds(200);
 
     private int _keysMax = TxnKeysMax;
 
@@ -109,7 +109,7 @@ internal sealed class RevertWriter(
             }
             catch (GrpcException refused) when (IsTooFast(refused) && (batch.Count == 1 || waits < WaitsBeforeHalving))
             {
-                await Task.Delay(RatePause, stopping);
+                await Task.Delay(_rateLimitBackoff, stopping);
             }
         }
     }

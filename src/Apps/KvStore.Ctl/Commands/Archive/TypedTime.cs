@@ -37,8 +37,8 @@ internal static partial class TypedTime
                     - TimeSpan.FromSeconds(
                         ago.Groups["number"].Captures.Zip(ago.Groups["unit"].Captures, Seconds).Sum()
                     );
-            if (text is ['@', .. var number] && OfEpoch(number) is { } marked)
-                return marked;
+            if (text is ['@', .. var number] && OfEpoch(number) is { } epoch)
+                return epoch;
             // As `date +%s` prints it. Digits that mean a later time are rather a date or a revision.
             if (text.Split('.')[0].Length == EpochDigits && OfEpoch(text) is { } bare && bare <= now)
                 return bare;

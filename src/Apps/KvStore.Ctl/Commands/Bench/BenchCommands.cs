@@ -8,7 +8,7 @@ namespace KvStore.Ctl;
 /// <summary>`kvctl bench`: loads for any endpoint of etcd's API.</summary>
 internal static class BenchCommands
 {
-    private static readonly Option<string> Consistency = Flag.Text(
+    private static readonly Option<string> _consistency = Flag.Text(
         "--consistency",
         "l",
         "linearizable (l) or serializable (s) reads",
@@ -34,7 +34,7 @@ internal static class BenchCommands
                 Load(
                     "range",
                     "Reads single keys that `bench put` wrote",
-                    () => [.. BenchFlags.Keys(), Consistency],
+                    () => [.. BenchFlags.Keys(), _consistency],
                     (call, keys, options, _) => new RangeWorkload(keys, options, IsSerializable(call))
                 ),
                 Load(
@@ -56,7 +56,7 @@ internal static class BenchCommands
                     () =>
                         [
                             Flag.Text("--key-prefix", "", "prefix of the keys (empty: all keys)"),
-                            Consistency,
+                            _consistency,
                             Flag.Integer("--limit", "0", "maximum number of keys per answer (0: all)"),
                             Flag.Integer("--rev", "0", "read at this revision (0: the newest)"),
                             Flag.Boolean("--count-only", "read only the number of keys"),

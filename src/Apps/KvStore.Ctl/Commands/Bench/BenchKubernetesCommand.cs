@@ -11,9 +11,9 @@ namespace KvStore.Ctl;
 internal static class BenchKubernetesCommand
 {
     /// <summary>Each period has 180 lists. With a shorter one, the run would measure little else.</summary>
-    private static readonly TimeSpan PeriodMin = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _periodMin = TimeSpan.FromMilliseconds(500);
 
-    private static readonly TimeSpan PeriodMax = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _periodMax = TimeSpan.FromHours(1);
 
     public static Command Definition { get; } =
         new CtlCommand("kubernetes", "Checks whether the cluster carries the load of a Kubernetes with --nodes nodes")
@@ -104,7 +104,7 @@ internal static class BenchKubernetesCommand
             );
         var nodes = (int)BenchFlags.Within(call, "nodes", 1, KubernetesModel.NodesMax);
         var period = call.Line.GetValue<TimeSpan>("--period");
-        if (period < PeriodMin || period > PeriodMax)
+        if (period < _periodMin || period > _periodMax)
             throw new CtlException(ExitCode.BadArguments, "--period must be from 500ms to 1h");
         var duration = BenchFlags.Time(call, "duration") is { Ticks: > 0 } given
             ? given

@@ -69,16 +69,16 @@ internal sealed class CheckKeys(ByteString prefix, int keyBytes, int valueBytes)
 /// <param name="Duration">The duration of the load.</param>
 internal sealed record PerfLoad(int PutsPerSecond, int Clients, TimeSpan Duration)
 {
-    private static readonly TimeSpan Minute = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan _minute = TimeSpan.FromSeconds(60);
 
     /// <summary>One of etcd's four loads, or null.</summary>
     public static PerfLoad? Named(string name) =>
         name switch
         {
-            "s" or "small" => new PerfLoad(150, 50, Minute),
-            "m" or "medium" => new PerfLoad(1000, 200, Minute),
-            "l" or "large" => new PerfLoad(8000, 500, Minute),
-            "xl" or "xLarge" => new PerfLoad(15000, 1000, Minute),
+            "s" or "small" => new PerfLoad(150, 50, _minute),
+            "m" or "medium" => new PerfLoad(1000, 200, _minute),
+            "l" or "large" => new PerfLoad(8000, 500, _minute),
+            "xl" or "xLarge" => new PerfLoad(15000, 1000, _minute),
             _ => null,
         };
 }

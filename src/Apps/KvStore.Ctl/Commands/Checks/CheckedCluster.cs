@@ -8,7 +8,7 @@ namespace KvStore.Ctl;
 internal sealed class CheckedCluster : IDisposable
 {
     /// <summary>The time limit for cleaning up, as in etcdctl.</summary>
-    private static readonly TimeSpan CleanUpTime = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _cleanUpTimeout = TimeSpan.FromSeconds(30);
 
     private readonly Invocation _call;
     private readonly List<KvClient> _clients;
@@ -18,7 +18,7 @@ internal sealed class CheckedCluster : IDisposable
     {
         _call = call;
         _clients = [.. Enumerable.Range(0, clients).Select(_ => new KvClient(call.ClientOptions))];
-        _cleaner = new KvClient(call.ClientOptions with { CallTimeout = CleanUpTime });
+        _cleaner = new KvClient(call.ClientOptions with { CallTimeout = _cleanUpTimeout });
     }
 
     public IReadOnlyList<KvClient> Clients => _clients;

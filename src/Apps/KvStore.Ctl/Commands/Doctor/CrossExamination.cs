@@ -16,7 +16,7 @@ internal static class CrossExamination
     /// Reads from one server after the other, twice around. A linearizable read never shows a lower revision than one
     /// that has ended before it, so this finds a server that lacks revisions also in a cluster that never stands still.
     /// </summary>
-    public static async Task ReadInTurnAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
+    public static async Task ReadOneByOneAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
     {
         var readers = visits.Where(static visit => visit.Reading.HasRead).ToList();
         var seen = new Dictionary<ulong, long>();
@@ -134,7 +134,7 @@ internal static class CrossExamination
         foreach (var visit in visits)
             await visit.HashAsync(
                 new HashKVRequest { Revision = revision },
-                isPatient: hashing == Hashing.Always,
+                hasLongTimeout: hashing == Hashing.Always,
                 stopping
             );
         var hashes = visits.Select(static visit => visit.Reading.Hash).OfType<HashKVResponse>().ToList();

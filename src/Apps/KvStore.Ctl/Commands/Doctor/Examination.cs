@@ -15,7 +15,7 @@ internal sealed class Examination(Invocation call) : IDisposable
     /// <summary>
     /// Servers that disagree are asked again for this long. It is enough for an election, or a change of the members.
     /// </summary>
-    private static readonly TimeSpan SettlingMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _settleTimeout = TimeSpan.FromSeconds(3);
 
     private readonly List<MemberVisit> _visits = [];
     private IReadOnlyList<Member> _members = [];
@@ -60,15 +60,15 @@ internal sealed class Examination(Invocation call) : IDisposable
 
         for (
             var began = call.Environment.Time.GetTimestamp();
-            AgreementChecks.Of(Facts()).Any() && call.Environment.Time.GetElapsedTime(began) < SettlingMax;
+            AgreementChecks.Of(Facts()).Any() && call.Environment.Time.GetElapsedTime(began) < _settleTimeout;
 
         )
         {
             await Task.WhenAll(Compared().Select(visit => visit.AskAsync(stopping)));
-            await Task.WhenAll(Compared().Select(visit => visit.WatchAsync(SettlingMax / 4, stopping)));
+            await Task.WhenAll(Compared().Select(visit => visit.WatchAsync(_settleTimeout / 4, stopping)));
         }
 
-        await CrossExamination.ReadInTurnAsync(Compared(), stopping);
+        await CrossExamination.ReadOneByOneAsync(Compared(), stopping);
         await CrossExamination.PassTokenAsync(Compared(), stopping);
         await CrossExamination.HashAsync(Compared(), hashing, stopping);
         stopping.ThrowIfCancellationRequested();

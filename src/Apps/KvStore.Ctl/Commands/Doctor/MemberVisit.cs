@@ -15,12 +15,12 @@ namespace KvStore.Ctl;
 internal sealed class MemberVisit(string endpoint, KvClientOptions options, TimeProvider time) : IDisposable
 {
     /// <summary>Lets a call reach its own time limit first, because that error names the cause.</summary>
-    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
     /// <summary>Enough to hash the largest store on a slow disk.</summary>
-    private static readonly TimeSpan HashTimeMax = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _hashTimeout = TimeSpan.FromHours(1);
 
-    private static readonly RangeRequest AnyRead = new() { Key = ByteString.CopyFromUtf8("health"), CountOnly = true };
+    private static readonly RangeRequest _anyRead = new() { Key = ByteString.CopyFromUtf8("health"), CountOnly = true };
 
     private readonly KvClient _client = new(options with { Endpoints = [endpoint], FailsFast = true });
 
@@ -32,7 +32,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var metrics = TryAsync(MetricsAsync(limit.Token));
         var status = TryAsync(StatusAsync(limit.Token));
         var members = TryAsync(_client.Cluster.ListAsync(new MemberListRequest(), limit.Token));
-        var read = TryAsync(_client.Kv.RangeAsync(AnyRead, limit.Token));
+        var read = TryAsync(_client.Kv.RangeAsync(_anyRead, limit.Token));
         var auth = TryAsync(_client.Auth.StatusAsync(new AuthStatusRequest(), limit.Token));
         var handshake = Reading.Name.IsTls
             ? HandshakeAsync(status, limit.Token)
@@ -127,7 +127,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     public async Task<long?> ReadRevisionAsync(IReadOnlyDictionary<ulong, long> seen, CancellationToken stopping)
     {
         using var limit = Limited(TimeSpan.Zero, stopping);
-        var (answer, failure) = await TryAsync(_client.Kv.RangeAsync(AnyRead, limit.Token));
+        var (answer, failure) = await TryAsync(_client.Kv.RangeAsync(_anyRead, limit.Token));
         var higher = seen.Where(earlier => earlier.Value > answer?.Header?.Revision)
             .Select(static earlier => earlier.Key);
         Reading = Reading with { LowerThan = [.. Reading.LowerThan.Union(higher)], MayNotRead = IsAboutUsers(failure) };
@@ -164,7 +164,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
                 Token = token,
             }
         );
-        var (_, failure) = await TryAsync(client.Kv.RangeAsync(AnyRead, limit.Token));
+        var (_, failure) = await TryAsync(client.Kv.RangeAsync(_anyRead, limit.Token));
         Reading = Reading with
         {
             RefusesTokenOf =
@@ -172,13 +172,13 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         };
     }
 
-    public async Task HashAsync(HashKVRequest request, bool isPatient, CancellationToken stopping)
+    public async Task HashAsync(HashKVRequest request, bool hasLongTimeout, CancellationToken stopping)
     {
-        using var patient = isPatient
-            ? new KvClient(options with { Endpoints = [endpoint], FailsFast = true, CallTimeout = HashTimeMax })
+        using var slowClient = hasLongTimeout
+            ? new KvClient(options with { Endpoints = [endpoint], FailsFast = true, CallTimeout = _hashTimeout })
             : null;
-        using var limit = Limited(isPatient ? HashTimeMax : TimeSpan.Zero, stopping);
-        var (hash, failure) = await TryAsync((patient ?? _client).Maintenance.HashKvAsync(request, limit.Token));
+        using var limit = Limited(hasLongTimeout ? _hashTimeout : TimeSpan.Zero, stopping);
+        var (hash, failure) = await TryAsync((slowClient ?? _client).Maintenance.HashKvAsync(request, limit.Token));
         // Before 3.6, etcd does not say which revision it has hashed.
         if (hash is { HashRevision: 0 })
             hash.HashRevision = request.Revision > 0 ? request.Revision : hash.Header?.Revision ?? 0;
@@ -201,7 +201,9 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     private CancellationTokenSource Limited(TimeSpan pauses, CancellationToken stopping)
     {
         var source = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        source.CancelAfter(LongTimes.Limit(LongTimes.Pause(options.CallTimeout ?? TimeSpan.MaxValue) + pauses + Grace));
+        source.CancelAfter(
+            LongTimes.Limit(LongTimes.Pause(options.CallTimeout ?? TimeSpan.MaxValue) + pauses + _grace)
+        );
         return source;
     }
 

@@ -7,7 +7,7 @@ internal static class CertCommands
 {
     private const int WithinDaysMax = 100_000;
 
-    private static readonly Option<long> Within = Flag.Unsigned(
+    private static readonly Option<long> _within = Flag.Unsigned(
         "--within",
         "0",
         "Renew only certificates that end within this many days (all if none given)"
@@ -41,7 +41,7 @@ internal static class CertCommands
                     Renew,
                     ClusterFolder.Flag,
                     FolderAuthority.Days,
-                    Within
+                    _within
                 ),
             },
         };
@@ -59,8 +59,8 @@ internal static class CertCommands
     private static Outcome Renew(Invocation call)
     {
         var names = call.Arguments.ConvertAll(static word => FolderAuthority.CheckName(GoText.ToUnicode(word)));
-        TimeSpan? within = call.Line.IsGiven(Within.Name)
-            ? TimeSpan.FromDays(Math.Min(call.Line.GetValue(Within), WithinDaysMax))
+        TimeSpan? within = call.Line.IsGiven(_within.Name)
+            ? TimeSpan.FromDays(Math.Min(call.Line.GetValue(_within), WithinDaysMax))
             : null;
         return Change(call, "no certificate is due", authority =>
         {

@@ -8,17 +8,17 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class ClusterCommands
 {
-    private static readonly TimeSpan ConnectMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(1);
 
-    private static readonly Option<bool> Correct = Flag.Boolean(
+    private static readonly Option<bool> _correct = Flag.Boolean(
         "--correct",
         "Replace the folder's members with these, if no member has started yet"
     );
-    private static readonly Option<bool> Offline = Flag.Boolean(
+    private static readonly Option<bool> _offline = Flag.Boolean(
         "--offline",
         "Change only the folder, and call no cluster: before a restore onto other machines"
     );
-    private static readonly Option<string> Replace = Flag.Text(
+    private static readonly Option<string> _replace = Flag.Text(
         "--replace",
         "",
         "The name of a member that is removed when the new one has caught up; with --offline, at once"
@@ -39,9 +39,9 @@ internal static class ClusterCommands
                         Outcome.Sorted(
                             ClusterFolder.Flag,
                             FolderAuthority.Days,
-                            Offline,
+                            _offline,
                             MemberCommands.ReadReplica,
-                            Replace
+                            _replace
                         ),
                     Run = static call => Outcome.ReportAsync(call, () => AddAsync(call)),
                 },
@@ -50,13 +50,13 @@ internal static class ClusterCommands
                     "Makes a CA, certificates for clients, and one file for each member",
                     MemberAddress.Syntax + "...",
                     Create,
-                    Correct,
+                    _correct,
                     ClusterFolder.Flag,
                     FolderAuthority.Days
                 ),
                 new CtlCommand("remove", "Removes a member from the cluster, and its files from the folder", "<name>")
                 {
-                    Flags = static () => Outcome.Sorted(ClusterFolder.Flag, Offline),
+                    Flags = static () => Outcome.Sorted(ClusterFolder.Flag, _offline),
                     Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
                 },
             },
@@ -71,7 +71,7 @@ internal static class ClusterCommands
         var record = ClusterRecord.Read(folder);
         if (record is not null && !HasJust(record, members))
         {
-            if (record.HasRun || !call.Line.GetValue(Correct))
+            if (record.HasRun || !call.Line.GetValue(_correct))
             {
                 throw Outcome.Refusal(
                     $"{folder.Shown} is the folder of a cluster with other members: {record.InitialCluster}. "
@@ -134,7 +134,7 @@ internal static class ClusterCommands
                 using var client = new TcpClient();
                 try
                 {
-                    return client.ConnectAsync(url.IdnHost, url.Port).Wait(ConnectMax);
+                    return client.ConnectAsync(url.IdnHost, url.Port).Wait(_connectTimeout);
                 }
                 catch (AggregateException failed) when (failed.InnerException is SocketException)
                 {
@@ -190,8 +190,8 @@ internal static class ClusterCommands
         if (call.Arguments is not [var word])
             throw new CtlException(ExitCode.BadArguments, "cluster add needs one member, such as m4=10.0.0.4");
         var member = MemberAddress.Parse(word);
-        var replaced = call.Line.IsGiven(Replace.Name) ? GoText.ToUnicode(call.Line.GetRequiredValue(Replace)) : null;
-        var isOffline = call.Line.GetValue(Offline);
+        var replaced = call.Line.IsGiven(_replace.Name) ? GoText.ToUnicode(call.Line.GetRequiredValue(_replace)) : null;
+        var isOffline = call.Line.GetValue(_offline);
         if (replaced is "" || (replaced == member.Name && !isOffline))
             throw new CtlException(ExitCode.BadArguments, "--replace needs the name of another member");
         var isReplica = call.Line.GetValue(MemberCommands.ReadReplica);
@@ -269,7 +269,7 @@ internal static class ClusterCommands
             throw Outcome.Refusal($"{name} is a client, not a member");
         DropFiles(folder, name);
         ClusterRecord.CheckFolder(folder, authority);
-        var isRemoved = !call.Line.GetValue(Offline) && await new RecordedCluster(call, record).RemoveAsync(name);
+        var isRemoved = !call.Line.GetValue(_offline) && await new RecordedCluster(call, record).RemoveAsync(name);
         record.Members.RemoveAll(member => member.Name == name);
         ClusterRecord.Refresh(folder, authority, record);
         var files = folder.Commit($"{name} is not a member");
@@ -279,7 +279,7 @@ internal static class ClusterCommands
     private static ClusterRecord RecordOf(Invocation call, ClusterFolder folder) =>
         ClusterRecord.Read(folder)
         ?? (
-            call.Line.GetValue(Offline)
+            call.Line.GetValue(_offline)
                 ? throw Outcome.Refusal(
                     $"there is no {folder.ShownOf(ClusterRecord.FileName)}; check --dir, or first run \"kvctl cluster create\" with the present members"
                 )

@@ -11,8 +11,8 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class MemberMachineCommands
 {
-    private static readonly Option<string[]> Unset = Flag.Repeated("--unset", "Remove this variable; can be repeated");
-    private static readonly Option<bool> Undo = Flag.Boolean(
+    private static readonly Option<string[]> _unset = Flag.Repeated("--unset", "Remove this variable; can be repeated");
+    private static readonly Option<bool> _undo = Flag.Boolean(
         "--undo",
         "Put back the settings from before the last change"
     );
@@ -27,8 +27,8 @@ internal static class MemberMachineCommands
             "[<variable>=<value>...]",
             static call => OperatingSystem.IsLinux() ? RunConfigure(call) : throw OnlyLinux(),
             Directory,
-            Undo,
-            Unset
+            _undo,
+            _unset
         );
 
     public static Command Install { get; } =
@@ -170,7 +170,7 @@ internal static class MemberMachineCommands
     private static Outcome RunConfigure(Invocation call)
     {
         var changes = Changes(call);
-        var undoes = call.Line.GetValue(Undo);
+        var undoes = call.Line.GetValue(_undo);
         if (undoes == changes.Count > 0)
             throw new CtlException(
                 ExitCode.BadArguments,
@@ -183,11 +183,11 @@ internal static class MemberMachineCommands
             : changes.Aggregate(directory.Settings, static (file, change) => file.With(change.Name, change.Value));
         var before = new MemberSettings(directory.Settings);
         var after = new MemberSettings(settings);
-        var mark = new ForceMarker(new OsFileSystem(), after.Directories);
+        var marker = new ForceMarker(new OsFileSystem(), after.Directories);
         var arms =
             after.IsForced
             && changes.Exists(static change => change.Name == MemberSettings.ForceVariable)
-            && mark.IsSpent;
+            && marker.IsSpent;
         if (settings.Text == directory.Settings.Text && !arms)
             return Outcome.Unchanged($"{directory.SettingsPath} has these settings");
         after.RefuseConfigFile(directory.SettingsPath);
@@ -210,19 +210,19 @@ internal static class MemberMachineCommands
         else if (!Outcome.IsDryRun(call))
             directory.WriteSettings(settings, keptAs: directory.SettingsPath + ".undone");
         if (arms)
-            Arm(call, mark, after.Directories);
+            Arm(call, marker, after.Directories);
         return Outcome.Changed($"{directory.SettingsPath}; the member reads it at its next start");
     }
 
     [SupportedOSPlatform("linux")]
-    private static void Arm(Invocation call, ForceMarker mark, NodeOptions member)
+    private static void Arm(Invocation call, ForceMarker marker, NodeOptions member)
     {
         call.Errors.Write($"warning: {ForceMarker.Acts}\n");
         if (Outcome.IsDryRun(call))
             return;
-        mark.Arm();
+        marker.Arm();
         // `kvstore check` refuses a file that the member cannot write.
-        if (Environment.IsPrivilegedProcess && mark.Armed is { } armed)
+        if (Environment.IsPrivilegedProcess && marker.Armed is { } armed)
             FileOwner.Of(member.MemberDirectory).Give(armed);
     }
 
@@ -236,7 +236,7 @@ internal static class MemberMachineCommands
 
         List<(string Name, string? Value)> changes =
         [
-            .. call.Line.GetRequiredValue(Unset).Select(static name => (GoText.ToUnicode(name), (string?)null)),
+            .. call.Line.GetRequiredValue(_unset).Select(static name => (GoText.ToUnicode(name), (string?)null)),
             .. call
                 .Arguments.Select(static word => GoText.ToUnicode(word).Split('=', 2))
                 .Select(static parts =>

@@ -14,7 +14,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class MemberRecoverCommand
 {
-    private static readonly Option<string> Bump = Flag.Text(
+    private static readonly Option<string> _bump = Flag.Text(
         "--bump-revision",
         "",
         "Raise the revision by this number, instead of to the time in microseconds; 0 keeps it, and its history"
@@ -26,7 +26,7 @@ internal static class MemberRecoverCommand
             "Makes the stopped member on this machine a cluster of one, and keeps its old data (KvStore only)",
             "",
             Run,
-            Bump,
+            _bump,
             MemberMachineCommands.Directory,
             DataDirectory.Flag,
             DataDirectory.WalFlag
@@ -103,7 +103,7 @@ internal static class MemberRecoverCommand
     /// <summary>Null if the time decides.</summary>
     private static long? GivenBump(ParseResult flags)
     {
-        if (flags.GetRequiredValue(Bump) is not { Length: > 0 } text)
+        if (flags.GetRequiredValue(_bump) is not { Length: > 0 } text)
             return null;
         return GoNumbers.TryParseUnsigned(text, out var number, out var error)
             ? number

@@ -16,7 +16,7 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
     /// <summary>One hour.</summary>
     private const int SamplesMax = 1800;
 
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(2);
 
     private readonly MemberSurvey _survey = new(client);
     private readonly TaskCompletionSource _sampled = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -28,7 +28,7 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
 
     public async Task RunAsync(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(Interval, client.Options.Time);
+        using var timer = new PeriodicTimer(_interval, client.Options.Time);
         for (var number = 1L; ; number++)
         {
             var time = client.Options.Time.GetUtcNow();

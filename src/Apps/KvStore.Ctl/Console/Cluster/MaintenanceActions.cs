@@ -9,7 +9,7 @@ namespace KvStore.Ctl;
 internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor)
 {
     /// <summary>etcd rewrites its whole file, which takes far longer than `--command-timeout`.</summary>
-    private static readonly TimeSpan DefragmentTimeMax = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan _defragmentTimeout = TimeSpan.FromMinutes(10);
 
     /// <summary>Disarms only the alarm that the operator was asked about, not one that was raised since.</summary>
     public async Task<JsonObject> DisarmAsync(ulong member, string name, CancellationToken cancellation)
@@ -39,7 +39,7 @@ internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor
             client.Options with
             {
                 Endpoints = [endpoint],
-                CallTimeout = DefragmentTimeMax,
+                CallTimeout = _defragmentTimeout,
             }
         );
         // Behind a load balancer, a new connection may lead to another member.

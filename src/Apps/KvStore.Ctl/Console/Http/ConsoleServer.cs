@@ -25,7 +25,7 @@ internal sealed class ConsoleServer : IDisposable
     /// <summary>
     /// For one body or line on loopback. A tab that the browser has frozen loses its watch after this time.
     /// </summary>
-    private static readonly TimeSpan TransferTimeMax = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _transferTimeout = TimeSpan.FromMinutes(1);
 
     private readonly HttpListener _listener;
     private readonly ConsoleGuard _guard;
@@ -170,7 +170,7 @@ internal sealed class ConsoleServer : IDisposable
                 );
             var arguments = await ConsoleRequest
                 .ReadAsync(request, stopping)
-                .WaitAsync(TransferTimeMax, Time, stopping);
+                .WaitAsync(_transferTimeout, Time, stopping);
             if (_api.LinesOf(name, arguments, stopping) is { } lines)
                 await StreamAsync(response, lines, stopping);
             else
@@ -235,7 +235,7 @@ internal sealed class ConsoleServer : IDisposable
 
     /// <summary>HttpListener's streams ignore cancellation once a write has begun.</summary>
     private Task WriteAsync(HttpListenerResponse response, byte[] content, CancellationToken stopping) =>
-        response.OutputStream.WriteAsync(content, stopping).AsTask().WaitAsync(TransferTimeMax, Time, stopping);
+        response.OutputStream.WriteAsync(content, stopping).AsTask().WaitAsync(_transferTimeout, Time, stopping);
 
     private static byte[] Line(JsonObject json) => Encoding.UTF8.GetBytes(json.ToJsonString() + "\n");
 }

@@ -12,12 +12,12 @@ namespace KvStore.Ctl;
 internal static class DeletionSearch
 {
     /// <summary>About as long as a person waits.</summary>
-    private static readonly TimeSpan SearchTimeMax = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _searchTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// etcd ignores a request for progress while the watcher is behind, and lets watchers catch up every 100 ms.
     /// </summary>
-    private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _progressInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The revisions of the last deletions up to a revision, oldest first.</summary>
     public static async Task<IReadOnlyCollection<long>> FindAsync(
@@ -28,8 +28,8 @@ internal static class DeletionSearch
         CancellationToken cancellation
     )
     {
-        using var patience = new CancellationTokenSource(SearchTimeMax, client.Options.Time);
-        using var limited = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellation);
+        using var timeout = new CancellationTokenSource(_searchTimeout, client.Options.Time);
+        using var limited = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
         var from = new Revision(1);
         while (true)
         {
@@ -48,11 +48,11 @@ internal static class DeletionSearch
             {
                 from = compacted.CompactRevision;
             }
-            catch (OperationCanceledException) when (patience.IsCancellationRequested)
+            catch (OperationCanceledException) when (timeout.IsCancellationRequested)
             {
                 throw new ConsoleException(
                     HttpStatusCode.GatewayTimeout,
-                    $"the member did not finish the search within {SearchTimeMax.TotalSeconds} seconds"
+                    $"the member did not finish the search within {_searchTimeout.TotalSeconds} seconds"
                 );
             }
         }
@@ -69,7 +69,7 @@ internal static class DeletionSearch
         var found = new Queue<long>();
         while (true)
         {
-            if (await watch.ReadWithinAsync(ProgressPause, time, cancellation) is not { } batch)
+            if (await watch.ReadWithinAsync(_progressInterval, time, cancellation) is not { } batch)
             {
                 await watch.RequestProgressAsync(cancellation);
                 continue;

@@ -48,7 +48,7 @@ internal sealed class FolderScan(
     private const int GuessedPositionsMax = 4;
 
     /// <summary>A distant or busy cluster gives shorter pages instead of late ones.</summary>
-    private static readonly TimeSpan PageTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _pageTime = TimeSpan.FromSeconds(1);
 
     private readonly List<FolderChild> _children = [];
     private int _pathBytes;
@@ -66,7 +66,7 @@ internal sealed class FolderScan(
         {
             // Time does not end a page of one child: the tree opens an only child by itself, and must know that it is
             // the only one.
-            if (IsFull || (_children.Count > 1 && time.GetElapsedTime(started) > PageTime))
+            if (IsFull || (_children.Count > 1 && time.GetElapsedTime(started) > _pageTime))
                 return new(_children, cursor);
             var guess = GuessedEnds()
                 .FirstOrDefault(end => ScanRange.Compare(rest.First, end) < 0 && ScanRange.Compare(end, rest.End) < 0);

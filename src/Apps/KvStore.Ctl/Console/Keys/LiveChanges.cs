@@ -11,7 +11,7 @@ internal static class LiveChanges
     private const int EventsMax = 200;
 
     /// <summary>Only a failed write shows that the page is gone, so a quiet watch sends empty batches.</summary>
-    private static readonly TimeSpan Heartbeat = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(1);
 
     /// <summary>Without <paramref name="decoder"/>, the rows have the first bytes of the stored values.</summary>
     public static async IAsyncEnumerable<JsonObject> ReadAsync(
@@ -36,7 +36,7 @@ internal static class LiveChanges
             }
 
             yield return new() { ["count"] = events.Count, ["events"] = rows };
-            events = (await watch.ReadWithinAsync(Heartbeat, client.Options.Time, cancellation))?.Events ?? [];
+            events = (await watch.ReadWithinAsync(_heartbeat, client.Options.Time, cancellation))?.Events ?? [];
         }
     }
 
@@ -51,12 +51,12 @@ internal static class LiveChanges
     )
     {
         cancellation.ThrowIfCancellationRequested();
-        using var patience = new CancellationTokenSource(limit, time);
+        using var timeout = new CancellationTokenSource(limit, time);
         try
         {
-            return await watch.ReadAsync(patience.Token);
+            return await watch.ReadAsync(timeout.Token);
         }
-        catch (OperationCanceledException) when (patience.IsCancellationRequested)
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
         {
             return null;
         }
@@ -64,11 +64,11 @@ internal static class LiveChanges
 
     private static async Task<KeyWatch> StartAsync(KvClient client, KeyRange range, CancellationToken cancellation)
     {
-        using var patience = new CancellationTokenSource(
+        using var timeout = new CancellationTokenSource(
             Grpc.LongTimes.Limit(client.Options.CallTimeout ?? TimeSpan.MaxValue),
             client.Options.Time
         );
-        using var limited = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellation);
+        using var limited = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
         return await client.Watch.StartAsync(range, options: null, limited.Token);
     }
 

@@ -18,7 +18,7 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     private const int PartBytesMax = PageJson.KeyExcerptBytes;
 
     /// <summary>Often enough for a progress bar, and to stop soon when the page has gone.</summary>
-    private static readonly TimeSpan LinePause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _lineInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
     /// Finds the keys under `prefix`, from `from` on, that contain `part`. ASCII letters match in either case.
@@ -58,7 +58,7 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
                 scanned++;
             }
 
-            if (batch.SeenUntil is not null && (hits.Count > 0 || time.GetElapsedTime(sentAt) >= LinePause))
+            if (batch.SeenUntil is not null && (hits.Count > 0 || time.GetElapsedTime(sentAt) >= _lineInterval))
                 yield return Line(isLast: false, next: batch.SeenUntil);
         }
 
@@ -100,7 +100,7 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
 
             var passed = open.FindAll(folder => ScanRange.Compare(folder.Range.End, batch.SeenUntil) <= 0);
             open.RemoveAll(passed.Contains);
-            if (passed.Count > 0 || time.GetElapsedTime(sentAt) >= LinePause)
+            if (passed.Count > 0 || time.GetElapsedTime(sentAt) >= _lineInterval)
                 yield return Line(passed, isLast: false);
         }
 

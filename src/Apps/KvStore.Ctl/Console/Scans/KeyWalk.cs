@@ -36,7 +36,7 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
     /// <summary>
     /// etcd reads each value even if it returns only keys. Then only the time of a call shows that values are large.
     /// </summary>
-    private static readonly TimeSpan BatchTimeMax = TimeSpan.FromMilliseconds(400);
+    private static readonly TimeSpan _batchTimeMax = TimeSpan.FromMilliseconds(400);
 
     private int _batchKeys = FolderScan.ChildrenMax;
 
@@ -85,7 +85,7 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
             var (batch, took) = await pace.RunAsync(() => read(request, cancellation), cancellation);
             // How often the batch would fit into the limits. The next one aims at them, and grows slowly because values
             // differ.
-            var room = Math.Min(BatchTimeMax / took, (double)BatchBytesMax / batch.CalculateSize());
+            var room = Math.Min(_batchTimeMax / took, (double)BatchBytesMax / batch.CalculateSize());
             if (batch.More || room < 1)
                 _batchKeys = (int)Math.Clamp(_batchKeys * Math.Min(room, 2), BatchKeysMin, BatchKeysMax);
             return batch;

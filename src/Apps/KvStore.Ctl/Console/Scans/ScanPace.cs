@@ -7,14 +7,14 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ScanPace(TimeProvider time) : IDisposable
 {
-    private readonly SemaphoreSlim _turn = new(1);
+    private readonly SemaphoreSlim _permit = new(1);
     private long _endedAt;
     private TimeSpan _took;
 
     /// <summary>Returns the answer, and the time of the call without the wait before it.</summary>
     public async Task<(T Answer, TimeSpan Took)> RunAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
     {
-        await _turn.WaitAsync(cancellation);
+        await _permit.WaitAsync(cancellation);
         try
         {
             // Task.Delay rounds down to milliseconds.
@@ -29,9 +29,9 @@ internal sealed class ScanPace(TimeProvider time) : IDisposable
         }
         finally
         {
-            _turn.Release();
+            _permit.Release();
         }
     }
 
-    public void Dispose() => _turn.Dispose();
+    public void Dispose() => _permit.Dispose();
 }

@@ -18,13 +18,13 @@ internal sealed class WatchedValues(KeyReader read, TimeProvider time)
     /// <summary>
     /// Rows wait for the reads, so a rest follows slow ones. Otherwise the page would fall behind without end.
     /// </summary>
-    private const int RestPerReading = 4;
+    private const int BackoffFactor = 4;
 
-    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _oneSecond = TimeSpan.FromSeconds(1);
 
     private long _periodBeganAt = time.GetTimestamp();
-    private TimeSpan _period = Second;
-    private TimeSpan _reading;
+    private TimeSpan _period = _oneSecond;
+    private TimeSpan _readTime;
     private int _reads;
 
     public async Task DescribeAsync(KvEntry entry, JsonObject row, CancellationToken cancellation)
@@ -52,12 +52,12 @@ internal sealed class WatchedValues(KeyReader read, TimeProvider time)
             hasFailed = true;
         }
 
-        _reading += time.GetElapsedTime(startedAt);
-        var rest = _reading * RestPerReading;
-        if (hasFailed || rest >= Second)
+        _readTime += time.GetElapsedTime(startedAt);
+        var backoff = _readTime * BackoffFactor;
+        if (hasFailed || backoff >= _oneSecond)
         {
             _periodBeganAt = time.GetTimestamp();
-            _period = rest > Second ? rest : Second;
+            _period = backoff > _oneSecond ? backoff : _oneSecond;
             _reads = ReadsPerSecondMax;
         }
     }
@@ -67,8 +67,8 @@ internal sealed class WatchedValues(KeyReader read, TimeProvider time)
         if (time.GetElapsedTime(_periodBeganAt) >= _period)
         {
             _periodBeganAt = time.GetTimestamp();
-            _period = Second;
-            _reading = TimeSpan.Zero;
+            _period = _oneSecond;
+            _readTime = TimeSpan.Zero;
             _reads = 0;
         }
 

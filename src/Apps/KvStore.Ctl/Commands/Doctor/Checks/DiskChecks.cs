@@ -14,12 +14,12 @@ internal static class DiskChecks
     private const double FreeBytesMin = 10e9;
 
     /// <summary>Room for two more files of the log.</summary>
-    private const double FreeBytesLeast = 128e6;
+    private const double FreeBytesCritical = 128e6;
 
-    private static readonly TimeSpan Horizon = TimeSpan.FromHours(4);
+    private static readonly TimeSpan _horizon = TimeSpan.FromHours(4);
 
     /// <summary>A shorter time shows only a merge, or a file that another program writes.</summary>
-    private static readonly TimeSpan TrendMin = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _trendMin = TimeSpan.FromSeconds(30);
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
         cluster
@@ -37,13 +37,13 @@ internal static class DiskChecks
             page?.All(metric).FirstOrDefault(sample => sample.Labels == disk.Labels)?.Value;
         var free = disk.Value;
         var size = Same(reading.Metrics, "kvstore_disk_size_bytes") ?? 0;
-        var taken = reading.Watched >= TrendMin ? Same(reading.Earlier?.Metrics, FreeBytes) - free : null;
+        var taken = reading.Watched >= _trendMin ? Same(reading.Earlier?.Metrics, FreeBytes) - free : null;
         var left = taken > 0 ? free / taken * reading.Watched.TotalSeconds : null;
-        if (size == 0 || !(free < Math.Min(FreeRatioMin * size, FreeBytesMin) || left < Horizon.TotalSeconds))
+        if (size == 0 || !(free < Math.Min(FreeRatioMin * size, FreeBytesMin) || left < _horizon.TotalSeconds))
             return null;
         return new(
             Ailment.DiskLow,
-            free < FreeBytesLeast ? Severity.Critical : Severity.Warning,
+            free < FreeBytesCritical ? Severity.Critical : Severity.Warning,
             cluster.NameOf(reading),
             $"the disk of {disk.Label("directory")} has {Bytes(free)} of {Bytes(size)} free."
                 + (left is { } seconds ? $" At the present rate, it is full in {Time(seconds)}." : ""),

@@ -29,7 +29,7 @@ internal static partial class HealthChecks
     /// <summary>Entries that were committed an interval ago. At 5,000, a member refuses writes.</summary>
     private const ulong EntriesBehindMax = 1000;
 
-    private static readonly TimeSpan GapIsNews = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _recentGapAge = TimeSpan.FromHours(1);
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
         [
@@ -303,7 +303,7 @@ internal static partial class HealthChecks
             // A member counts gaps until its next start, and does not say when they happened.
             yield return new(
                 Ailment.ArchiveHasGap,
-                reading.UptimeSeconds(cluster.Now) < GapIsNews.TotalSeconds ? Severity.Warning : Severity.Notice,
+                reading.UptimeSeconds(cluster.Now) < _recentGapAge.TotalSeconds ? Severity.Warning : Severity.Notice,
                 cluster.NameOf(reading),
                 "the archive has got a gap since the member's start.",
                 "`kvctl archive list URL` shows which moments cannot be restored."

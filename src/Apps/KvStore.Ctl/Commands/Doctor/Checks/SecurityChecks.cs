@@ -10,7 +10,7 @@ internal static class SecurityChecks
     public const string Expirations = "kvstore_certificate_expiration_timestamp_seconds";
 
     /// <summary>As in the alert CertificateExpires.</summary>
-    private static readonly TimeSpan WarnBefore = TimeSpan.FromDays(30);
+    private static readonly TimeSpan _warnBefore = TimeSpan.FromDays(30);
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
         [.. OfCertificates(cluster), .. OfUrls(cluster), .. OfUsers(cluster), .. OfTokens(cluster)];
@@ -30,7 +30,7 @@ internal static class SecurityChecks
         );
         return from certificate in ofMembers.Concat(own)
             let left = certificate.End - cluster.Now.ToUnixTimeSeconds()
-            where left < WarnBefore.TotalSeconds
+            where left < _warnBefore.TotalSeconds
             orderby left
             select new Symptom(
                 Ailment.CertificateExpires,

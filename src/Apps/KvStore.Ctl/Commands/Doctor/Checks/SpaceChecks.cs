@@ -9,13 +9,13 @@ internal static class SpaceChecks
     private const double FillMax = 0.85;
 
     /// <summary>As in the alert SpaceRunsOut.</summary>
-    private static readonly TimeSpan Horizon = TimeSpan.FromHours(4);
+    private static readonly TimeSpan _horizon = TimeSpan.FromHours(4);
 
     /// <summary>Fewer old versions cost little, unless they fill half of the quota. A guess.</summary>
     private const double OldVersionsMax = 10_000;
 
     /// <summary>No server says whether it compacts by itself. Common settings do it at least daily.</summary>
-    private static readonly TimeSpan CompactionPeriodMax = TimeSpan.FromHours(25);
+    private static readonly TimeSpan _compactionPeriodMax = TimeSpan.FromHours(25);
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster)
     {
@@ -58,7 +58,7 @@ internal static class SpaceChecks
             );
         }
 
-        var runsOutSoon = left < Horizon.TotalSeconds;
+        var runsOutSoon = left < _horizon.TotalSeconds;
         if (!runsOutSoon)
             return null;
         return new(
@@ -94,7 +94,7 @@ internal static class SpaceChecks
             reading.UptimeSeconds(cluster.Now) ?? 0,
             cluster.Now.ToUnixTimeSeconds() - Value("db_compaction_last")
         );
-        var isOverdue = idle > CompactionPeriodMax.TotalSeconds;
+        var isOverdue = idle > _compactionPeriodMax.TotalSeconds;
         var isCostly = Fill(reading) > 0.5 && kept > 2 * keys;
         // Each revision that did not create one of today's keys has left an old version.
         if ((compacted > 0 && !isOverdue) || (kept - keys < OldVersionsMax && !isCostly))

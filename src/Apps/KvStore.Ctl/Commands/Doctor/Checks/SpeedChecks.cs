@@ -15,17 +15,17 @@ internal static class SpeedChecks
     /// </summary>
     private const int LeaderChangesMax = 4;
 
-    private static readonly TimeSpan LeaderChangesTime = TimeSpan.FromMinutes(15);
+    private static readonly TimeSpan _leaderChangesTime = TimeSpan.FromMinutes(15);
 
     // The first limit of each is the alert's, moved to the next bound of the buckets. A steadily slow disk never
     // reaches it.
-    private static readonly Limit[] LogSyncs =
+    private static readonly Limit[] _logSyncs =
     [
         new(0.512, Share: 0.01, CountMin: 3),
         new(0.016, Share: 0.5, CountMin: 10),
     ];
-    private static readonly Limit[] StoreWrites = [new(0.256, Share: 0.01, CountMin: 3)];
-    private static readonly Limit[] Links =
+    private static readonly Limit[] _storeWrites = [new(0.256, Share: 0.01, CountMin: 3)];
+    private static readonly Limit[] _links =
     [
         new(0.2048, Share: 0.01, CountMin: 3),
         new(0.1024, Share: 0.5, CountMin: 3),
@@ -38,7 +38,7 @@ internal static class SpeedChecks
         from reading in cluster.Readings
         let changes = reading.Metrics?.Value("etcd_server_leader_changes_seen_total") - 1 ?? 0
         let seconds = reading.UptimeSeconds(cluster.Now) ?? double.MaxValue
-        where changes >= LeaderChangesMax * Math.Max(1, seconds / LeaderChangesTime.TotalSeconds)
+        where changes >= LeaderChangesMax * Math.Max(1, seconds / _leaderChangesTime.TotalSeconds)
         orderby changes descending
         select new Symptom(
             Ailment.LeaderChangesOften,
@@ -51,7 +51,13 @@ internal static class SpeedChecks
     private static IEnumerable<Symptom> Of(ExaminedCluster cluster, MemberReading reading)
     {
         var name = cluster.NameOf(reading);
-        var syncs = Slowness(reading, "etcd_disk_wal_fsync_duration_seconds", peer: null, LogSyncs, "syncs of the log");
+        var syncs = Slowness(
+            reading,
+            "etcd_disk_wal_fsync_duration_seconds",
+            peer: null,
+            _logSyncs,
+            "syncs of the log"
+        );
         if (syncs is not null)
             yield return new(
                 Ailment.LogSyncSlow,
@@ -65,14 +71,14 @@ internal static class SpeedChecks
             reading,
             "etcd_disk_backend_commit_duration_seconds",
             peer: null,
-            StoreWrites,
+            _storeWrites,
             "writes to the store"
         );
         if (writes is not null)
             yield return new(Ailment.StoreWriteSlow, Severity.Warning, name, writes, MoveData);
         foreach (var peer in cluster.Members.Select(static member => member.Member.ID))
         {
-            if (Slowness(reading, RoundTrips, peer, Links, $"round trips to {cluster.NameOf(peer)}") is { } trips)
+            if (Slowness(reading, RoundTrips, peer, _links, $"round trips to {cluster.NameOf(peer)}") is { } trips)
                 yield return new(
                     Ailment.PeersSlow,
                     Severity.Warning,
