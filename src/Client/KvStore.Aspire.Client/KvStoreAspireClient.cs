@@ -4,7 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
 
-// The namespace of the extended type, so that the methods are found without another using directive.
+// The extended type's namespace, so callers need no extra using directive.
 namespace Microsoft.Extensions.Hosting;
 
 /// <summary>

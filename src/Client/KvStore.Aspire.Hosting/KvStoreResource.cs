@@ -1,4 +1,4 @@
-// Aspire's convention for resources.
+// Aspire's conventional namespace for resources.
 namespace Aspire.Hosting.ApplicationModel;
 
 /// <summary>A container with one KvStore member.</summary>

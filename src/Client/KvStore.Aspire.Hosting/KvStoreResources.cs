@@ -1,7 +1,7 @@
 using System.Reflection;
 using Aspire.Hosting.ApplicationModel;
 
-// The namespace of the extended type, so that the methods are found without another using directive.
+// The extended type's namespace, so callers need no extra using directive.
 namespace Aspire.Hosting;
 
 /// <summary>Adds KvStore to an app host.</summary>

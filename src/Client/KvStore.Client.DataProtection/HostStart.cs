@@ -3,17 +3,17 @@ using Microsoft.Extensions.Hosting;
 namespace KvStore.Client.DataProtection;
 
 /// <summary>
-/// Limits the first read of the key ring while the host starts. ASP.NET Core makes that read only to have the keys
-/// early: the host waits for it, and ignores its failure. Thread-safe.
+/// Sets a timeout for the first read of the key ring during host startup. ASP.NET Core only preloads the keys then: the
+/// host waits for the read, but ignores its failure. Thread-safe.
 /// </summary>
 internal sealed class HostStart : IHostedLifecycleService
 {
-    /// <summary>Enough for a first connection with TLS and a log-in.</summary>
+    /// <summary>Long enough to connect with TLS and log in.</summary>
     private static readonly TimeSpan _readTimeMax = TimeSpan.FromSeconds(2);
 
     private int _isLimited;
 
-    /// <summary>The time limit for a read that begins now.</summary>
+    /// <summary>Returns a short timeout for the first read during host startup, otherwise none.</summary>
     public TimeSpan TakeReadTime() =>
         Interlocked.Exchange(ref _isLimited, 0) == 1 ? _readTimeMax : Timeout.InfiniteTimeSpan;
 

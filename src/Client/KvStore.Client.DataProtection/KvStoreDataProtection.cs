@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 
-// The namespace of the extended type, so that the method is found without another using directive.
+// The extended type's namespace, so callers need no extra using directive.
 namespace Microsoft.AspNetCore.DataProtection;
 
 /// <summary>Keeps the keys of data protection in the store.</summary>

@@ -17,16 +17,14 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix, HostStart
 #endif
 {
     /// <summary>
-    /// A key has about 1,000 characters, and 3,000 if it is encrypted with a certificate. The limit also bounds the
-    /// nesting.
+    /// Maximum length of an XML element, which also bounds its nesting. A key has about 1,000 characters, or 3,000 if
+    /// encrypted with a certificate.
     /// </summary>
     private const int CharactersMax = 32 * 1024;
 
     public IReadOnlyCollection<XElement> GetAllElements() => ReadAll().ConvertAll(static stored => stored.Element);
 
-    /// <summary>
-    /// The friendly name is optional and may repeat, so a random part keeps one element from replacing another.
-    /// </summary>
+    /// <summary>The key gets a random suffix, because friendly names are optional and not unique.</summary>
     public void StoreElement(XElement element, string friendlyName)
     {
         var xml = element.ToString(SaveOptions.DisableFormatting);
@@ -71,7 +69,7 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix, HostStart
         }
     }
 
-    /// <summary>A damaged element must not be skipped, because it may be the revocation of a key.</summary>
+    /// <summary>Throws on invalid XML. Skipping the element is unsafe, because it may revoke a key.</summary>
     private static XElement Parse(KvEntry entry)
     {
         try

@@ -18,21 +18,21 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
     private const string NotEnabled = "etcdserver: authentication is not enabled";
 
     /// <summary>
-    /// Users or roles changed after the call was checked. Clients with a certificate get this error too, although they
-    /// have no token.
+    /// The error when users or roles changed after the call was checked. Clients with a certificate and no token get it
+    /// too.
     /// </summary>
     private const string OldRevision = "etcdserver: revision of auth store is old";
 
     /// <summary>
-    /// The errors that a new token corrects. After one of them, any call may be sent again, even a write: the server
-    /// checks the token before it proposes anything, or, for the second error, applies the proposal without effect.
+    /// The errors that a new token fixes. Even writes are safe to retry after them: the server checks the token before
+    /// proposing or, for OldRevision, applies the proposal without effect.
     /// </summary>
     private static readonly string[] _tokenErrors = ["etcdserver: invalid auth token", OldRevision, NoUser];
 
     /// <summary>
-    /// The errors of calls without a token that a first log-in may correct. Without a token, the server uses the name
-    /// in the client's certificate, which may be unknown or have fewer permissions. Older versions of etcd also return
-    /// the first error for a watch without any user.
+    /// Errors that logging in may fix if no token was sent. The server then used the name in the client's certificate,
+    /// which may be unknown or have fewer permissions. Older etcd versions also deny permission to a watch without a
+    /// user.
     /// </summary>
     private static readonly string[] _errorsWithoutToken =
     [
@@ -58,7 +58,7 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
     }
 
     /// <summary>
-    /// Whether the cause is a change of users. This can happen several times while many users are changed.
+    /// Whether the call was refused because users or roles changed. This can recur while many users are changed.
     /// </summary>
     public static bool IsOldAuthRevision(string refusal) => refusal.Contains(OldRevision, StringComparison.Ordinal);
 

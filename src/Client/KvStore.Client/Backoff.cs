@@ -2,21 +2,19 @@ using KvStore.Grpc;
 
 namespace KvStore.Client;
 
-/// <summary>Pauses that grow with each failure, by the factor of gRPC's connection back-off.</summary>
+/// <summary>Exponential backoff with jitter, using gRPC's factor for connections.</summary>
 internal static class Backoff
 {
     private const double Factor = 1.6;
 
     /// <summary>
-    /// Far less than gRPC's two minutes, because sessions and locks depend on finding a restarted member soon.
+    /// The backoff's cap. Far below gRPC's two minutes, because sessions and locks must find a restarted member soon.
     /// </summary>
     private const double MillisMax = 1_000;
 
-    /// <summary>
-    /// The next pause. It is up to a fifth shorter, so that clients that failed together do not come back together.
-    /// </summary>
-    /// <param name="backoffs">The number of pauses since the last success.</param>
-    /// <param name="first">The first pause.</param>
+    /// <summary>The next backoff, randomly shortened by up to 20% so that clients do not retry together.</summary>
+    /// <param name="backoffs">The number of backoffs since the last success.</param>
+    /// <param name="first">The first backoff.</param>
     public static TimeSpan After(int backoffs, TimeSpan first)
     {
         var firstMillis = Math.Max(1, LongTimes.Pause(first).TotalMilliseconds);

@@ -4,16 +4,14 @@ using KvStore.Grpc.Client;
 namespace KvStore.Client;
 
 /// <summary>
-/// Decides whether and when one failed call is sent again. Reads and idempotent writes are repeated if a member is
-/// unavailable, other writes only if they were certainly never sent. Every call is repeated if it was refused before
-/// anything was done: because of its token, because users changed, or by a learner. Made at the first failure, so that
-/// a call that succeeds at once does not pay for it.
+/// Decides whether and when to retry one call. Reads and idempotent writes are retried if a member is unavailable,
+/// other writes only if certainly never sent. Any call is retried after a refusal without effect: a bad token, changed
+/// users, or a learner. Created at the first failure, so successful calls pay nothing.
 /// </summary>
 internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? timeout, long started)
 {
     /// <summary>
-    /// The first pause after all members answered that they are unavailable, as in etcd's client. Most elections are
-    /// short.
+    /// The first backoff after all members answered "unavailable", as in etcd's client. Most elections are short.
     /// </summary>
     private static readonly TimeSpan _unavailableBackoff = TimeSpan.FromMilliseconds(25);
 
@@ -37,7 +35,7 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
         return renewed;
     }
 
-    /// <summary>Waits until the next attempt is due. If there is none, throws the error for the caller.</summary>
+    /// <summary>Waits before the next attempt, or throws the caller's error if no retry follows.</summary>
     public async Task BackOffOrThrowAsync(
         string path,
         GrpcException failure,
@@ -72,7 +70,7 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
                 : sender.Reachability.TimedOut(failure, !_wasSent);
     }
 
-    /// <summary>Null if the call must not be sent again.</summary>
+    /// <summary>The delay before the retry. Null: do not retry.</summary>
     private TimeSpan? BackoffAfter(GrpcException failure, string? token)
     {
         var endpoints = sender.Options.Endpoints.Count;
@@ -88,7 +86,7 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
             return Backoff.After(_unreached++, sender.Options.ResumePause);
         }
 
-        // A log-in has had its own repeats.
+        // A failed log-in has already been retried.
         if (rule != RepeatRule.IfUnavailable || failure.IsOfLogIn)
             return null;
         _unavailable++;
@@ -99,7 +97,7 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
             : TimeSpan.Zero;
     }
 
-    /// <summary>The token is replaced only once, unless the reason is that users are changing.</summary>
+    /// <summary>Whether to retry with a new token: only once, or repeatedly while users are changing.</summary>
     private bool MayRenewToken(GrpcException failure, string? token)
     {
         if (!_mayRenew || !sender.Token.MayRetryAfter(failure.Message, token))
@@ -109,9 +107,7 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
         return true;
     }
 
-    /// <summary>
-    /// The state of the whole call when it was cancelled, for callers that cancel at their own time limit.
-    /// </summary>
+    /// <summary>Describes how far a cancelled call got, for callers that enforce their own timeout.</summary>
     private GrpcException Canceled(GrpcException last, bool neverSent) =>
         new(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: last)
         {

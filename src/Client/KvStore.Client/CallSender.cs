@@ -8,11 +8,11 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Client;
 
 /// <summary>
-/// Sends typed calls with the caller's token, and sends them again as <see cref="CallRetries"/> decides. Thread-safe.
+/// Sends typed calls with the auth token, and retries them as <see cref="CallRetries"/> decides. Thread-safe.
 /// </summary>
 internal sealed class CallSender : IDisposable
 {
-    /// <summary>How often a refused call is sent again, as in etcd's client.</summary>
+    /// <summary>Limits the retries of a refused call, as in etcd's client.</summary>
     public const int RefusalsMax = 100;
 
     public const string NotForLearners = "etcdserver: rpc not supported for learner";
@@ -57,8 +57,7 @@ internal sealed class CallSender : IDisposable
         _token = new AuthToken(_channel, options);
         Watches = new SharedStreams(this);
         CleanUps = new CleanUps(options);
-        // etcd's client uses TLS for host:port if it has TLS settings. Released programs with such options rely on
-        // clear text.
+        // Only warn: etcd's client would use TLS for host:port here, but released programs rely on clear text.
         if (options.Tls is not null && !Array.Exists(endpoints, static endpoint => endpoint.IsTls))
             Telemetry.Log.TlsUnused(string.Join(", ", Reachability.Endpoints));
     }
@@ -76,8 +75,7 @@ internal sealed class CallSender : IDisposable
     public CleanUps CleanUps { get; }
 
     /// <summary>
-    /// Cancelled when the client is disposed. Ordinary unary calls do not use it, because they would pay for a linked
-    /// token.
+    /// Cancelled when the client is disposed. Ordinary unary calls ignore it, to save a linked token.
     /// </summary>
     public CancellationToken Disposed { get; }
 
@@ -166,7 +164,7 @@ internal sealed class CallSender : IDisposable
     }
 
     /// <summary>
-    /// Sends a read with a stream of answers. Until the first answer, it is sent again if its connection is lost.
+    /// Sends a server-streaming read. Retries after a lost connection, but only before the first response.
     /// </summary>
     public IAsyncEnumerable<TResponse> StreamAsync<TRequest, TResponse>(
         string path,
@@ -218,7 +216,8 @@ internal sealed class CallSender : IDisposable
                 }
                 catch (GrpcException failure)
                 {
-                    // Without a time limit, a backup of a member that is down would wait for ever instead of failing.
+                    // Without a call timeout, an unreachable member is not retried, or a backup of it would hang for
+                    // ever.
                     var isStatusOfServer =
                         failure is { Code: StatusCode.Unavailable, InnerException: null }
                         && failure.Message != NotForLearners;
@@ -266,10 +265,10 @@ internal sealed class CallSender : IDisposable
     public Task<string> GetTextAsync(string path, CancellationToken cancellationToken) =>
         _channel.GetTextAsync(path, new CallOptions { Timeout = _options.CallTimeout }, cancellationToken);
 
-    /// <summary>Waits before a broken stream is opened again.</summary>
-    /// <param name="backoffs">The number of pauses since the stream's last answer.</param>
+    /// <summary>Waits before a broken stream is reopened.</summary>
+    /// <param name="backoffs">The number of backoffs since the stream's last answer.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="KvConfigurationException">Opening it again cannot succeed.</exception>
+    /// <exception cref="KvConfigurationException">Reopening cannot succeed.</exception>
     public async Task BackOffAsync(int backoffs, CancellationToken cancellationToken)
     {
         Reachability.ThrowIfMisconfigured(last: null);
@@ -298,13 +297,11 @@ internal sealed class CallSender : IDisposable
     }
 
     /// <summary>
-    /// Whether a learner refused the call, so that another endpoint may accept it. Then any call may be sent again,
-    /// because a learner never proposes writes.
+    /// Whether to retry at another endpoint after a learner's refusal. Safe for any call, because learners never
+    /// propose writes.
     /// </summary>
     /// <param name="refused">The error.</param>
-    /// <param name="refusals">
-    /// How often this call was refused so far. The limit matters if all endpoints are learners.
-    /// </param>
+    /// <param name="refusals">This call's refusals so far. Limited, because all endpoints may be learners.</param>
     public bool MayTryNext(GrpcException refused, ref int refusals) =>
         refused.Message == NotForLearners && _options.Endpoints.Count > 1 && ++refusals < RefusalsMax;
 
@@ -331,8 +328,8 @@ internal sealed class CallSender : IDisposable
         CallRetries? retries = null;
         string? token = null;
         var isInDoubt = false;
-        // etcd loses a write that a follower passed to a frozen leader, and says so only after 7 s. A second attempt is
-        // faster.
+        // Idempotent writes get a timeout per attempt: etcd loses a write forwarded to a frozen leader, and reports
+        // that only after 7 s.
         var attemptTimeout =
             kind == CallKind.IdempotentWrite && _options.SilenceTimeout is { Ticks: > 0 } silence
                 ? LongTimes.Pause(silence)
@@ -416,9 +413,7 @@ internal sealed class CallSender : IDisposable
         observed?.End(failure);
     }
 
-    /// <summary>
-    /// A server's error does not name the endpoint, because programs compare its text. The log needs the endpoint.
-    /// </summary>
+    /// <summary>Adds the endpoint for the log. A server's error omits it, because programs compare the text.</summary>
     private static string WithEndpoint(Exception failure) =>
         failure is GrpcException { Detail: null, Endpoint: { } endpoint } and not KvConfigurationException
             ? $"{failure.Message} (at {endpoint})"

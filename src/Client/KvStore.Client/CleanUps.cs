@@ -6,25 +6,26 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace KvStore.Client;
 
 /// <summary>
-/// Finishes the calls that release something: it repeats them in the background until they succeed or the client is
-/// disposed. Their callers wait only for a while, so that a program can end in an outage. Thread-safe.
+/// Retries calls that release leases and locks in the background, until they succeed or the client is disposed. Callers
+/// wait only briefly, so a program can exit during an outage. Thread-safe.
 /// </summary>
 #pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
 internal sealed class CleanUps(KvClientOptions options)
 #pragma warning restore CA1001
 {
     /// <summary>
-    /// How long a caller waits: the default <see cref="KvClientOptions.SilenceTimeout"/>, and an election.
+    /// How long a caller waits for a clean-up: the default <see cref="KvClientOptions.SilenceTimeout"/> plus an
+    /// election.
     /// </summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Leases that wait for their revocation. Further ones are left to expire, so that an outage cannot fill the
-    /// memory. A guess.
+    /// Limits the revocations being retried, so an outage cannot fill the memory. Further leases are left to expire. A
+    /// guess.
     /// </summary>
     private const int LeasesMax = 10_000;
 
-    /// <summary>Repeats at a time, so that they do not flood a cluster that has just come back. A guess.</summary>
+    /// <summary>Keeps retries from flooding a cluster that has just recovered. A guess.</summary>
     private const int ConcurrentRetriesMax = 16;
 
     private readonly ILogger _log = options.LoggerFactory?.CreateLogger(KvClient.TelemetryName) ?? NullLogger.Instance;
@@ -44,10 +45,10 @@ internal sealed class CleanUps(KvClientOptions options)
         Interlocked.Decrement(ref _leases);
     }
 
-    /// <summary>Repeats a call until it succeeds, and never fails.</summary>
-    /// <param name="lease">The lease whose end makes the call needless.</param>
+    /// <summary>Retries a call until it succeeds, and never throws.</summary>
+    /// <param name="lease">The lease whose expiry makes the call unnecessary.</param>
     /// <param name="attempt">Sends the call.</param>
-    /// <param name="shouldRetry">Whether to go on after this failure.</param>
+    /// <param name="shouldRetry">Whether to retry after this failure.</param>
     public async Task RetryAsync(LeaseId lease, Func<Task> attempt, Func<GrpcException, bool> shouldRetry)
     {
         for (var backoffs = 0; ; backoffs++)
@@ -74,7 +75,7 @@ internal sealed class CleanUps(KvClientOptions options)
         }
     }
 
-    /// <summary>Waits for a clean-up, but not for the end of an outage.</summary>
+    /// <summary>Waits for a clean-up, but at most five seconds.</summary>
     public async Task WaitAsync(Task cleanUp, LeaseId lease, CancellationToken cancellationToken = default)
     {
         using var late = new CancellationTokenSource(_waitMax, options.Time);
@@ -87,8 +88,8 @@ internal sealed class CleanUps(KvClientOptions options)
     }
 
     /// <summary>
-    /// Runs a write that goes on for a while after its caller has cancelled. Only its answer tells what there is to
-    /// clean up, and a clean-up that is sent sooner may overtake it.
+    /// Lets a write run for five more seconds after its caller cancels. Only its response tells what to clean up, and
+    /// an earlier clean-up could overtake the write.
     /// </summary>
     public async Task<T> LingerAsync<T>(Func<CancellationToken, Task<T>> write, CancellationToken caller)
     {

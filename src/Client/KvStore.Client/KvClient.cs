@@ -8,10 +8,9 @@ namespace KvStore.Client;
 /// the connections.
 /// </summary>
 /// <remarks>
-/// Reads are repeated while members are unavailable. A write is sent again only if it was certainly never sent, or if
-/// it was refused before anything was done. So it is never applied twice. After an error with the code unavailable or
-/// deadline exceeded, the write may or may not be applied, and the caller has to check. Any other code proves that it
-/// was not.
+/// Reads are retried while members are unavailable. A write is retried only if it was certainly never sent, or was
+/// refused without effect, so it is never applied twice. After the code unavailable or deadline exceeded, the write may
+/// or may not be applied, and the caller has to check. Any other code proves that it was not.
 /// </remarks>
 public sealed class KvClient : IKvClient
 {

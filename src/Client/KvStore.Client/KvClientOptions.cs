@@ -34,8 +34,8 @@ public sealed record KvClientOptions
     public string? Token { get; init; }
 
     /// <summary>
-    /// Maximum time of a unary call, including repeats. Null: no limit. The default is longer than an election and the
-    /// server's own limit (7 s for a write) together.
+    /// Timeout of a unary call, including retries. Null: no limit. The default exceeds an election plus the server's
+    /// own timeout (7 s for a write).
     /// </summary>
     public TimeSpan? CallTimeout
     {
@@ -100,14 +100,12 @@ public sealed record KvClientOptions
     public bool FailsFast { get; init; } = true;
 
     /// <summary>
-    /// True: `kvctl top` leaves out this client's reads, as it does those of the console. For programs that only look
-    /// at the cluster.
+    /// True: `kvctl top` omits this client's reads, like the console's. For programs that only monitor the cluster.
     /// </summary>
     public bool IsObserver { get; init; }
 
     /// <summary>
-    /// The first pause before the client connects again, or opens a broken stream again. Further pauses grow to one
-    /// second.
+    /// The first backoff before the client reconnects or reopens a broken stream. It grows to one second.
     /// </summary>
     public TimeSpan ResumePause { get; init; } = TimeSpan.FromMilliseconds(100);
 
@@ -123,6 +121,6 @@ public sealed record KvClientOptions
         return $"{nameof(KvClientOptions)} {{ {members} }}";
     }
 
-    /// <summary>In .NET, <see cref="Timeout.InfiniteTimeSpan"/> also means "no limit".</summary>
+    /// <summary>Maps <see cref="Timeout.InfiniteTimeSpan"/> to null: both mean "no limit".</summary>
     private static TimeSpan? OrNone(TimeSpan? time) => time == Timeout.InfiniteTimeSpan ? null : time;
 }

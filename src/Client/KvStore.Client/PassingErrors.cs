@@ -3,18 +3,18 @@ using KvStore.Protocol;
 
 namespace KvStore.Client;
 
-/// <summary>The one rule for all loops that try again: which errors go away by themselves.</summary>
+/// <summary>Tells all retry loops which errors are transient.</summary>
 public static class PassingErrors
 {
     /// <summary>
-    /// Whether the same call may succeed later, without a change by anybody: the cluster was away, late or too busy. A
-    /// full store and a request that is too large are not passing. The failed call may have been done, so repeat only
-    /// what may happen twice.
+    /// Whether a retry may succeed without intervention: the cluster was unavailable, slow or too busy. A full store
+    /// and an oversized request are not transient. The failed call may have taken effect, so retry only idempotent
+    /// calls.
     /// </summary>
     public static bool IsTransient(this GrpcException failure)
     {
         ArgumentNullException.ThrowIfNull(failure);
-        // A call that its own caller has cancelled throws OperationCanceledException, so this Canceled is the server's.
+        // Canceled comes from the server here: a caller's own cancellation throws OperationCanceledException.
         return failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled
             || IsBusy(failure.Status.Message);
     }
@@ -23,8 +23,8 @@ public static class PassingErrors
     public static bool IsPassing(this GrpcException failure) => failure.IsTransient();
 
     /// <summary>
-    /// Whether a stream may be opened again. One that ended without a status is reported as internal, as in etcd's
-    /// client.
+    /// Whether a broken stream may be reopened. A stream that ended without a status has the code Internal, as in
+    /// etcd's client.
     /// </summary>
     public static bool MayResume(this GrpcException failure) =>
         failure.IsTransient() || failure.NeverSent || failure.Code == StatusCode.Internal;

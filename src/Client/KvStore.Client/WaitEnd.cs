@@ -15,7 +15,7 @@ internal sealed class WaitEnd(CancellationToken caller, CancellationToken dispos
 
     public CancellationToken Token => _either.Token;
 
-    /// <summary>The exception that the caller gets instead of this one. Null: the same.</summary>
+    /// <summary>Returns the exception to throw instead, or null to keep the original.</summary>
     public Exception? Replace(Exception ended)
     {
         if (!caller.IsCancellationRequested)

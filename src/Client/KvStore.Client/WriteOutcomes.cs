@@ -6,14 +6,13 @@ using KvStore.Protocol;
 namespace KvStore.Client;
 
 /// <summary>
-/// Decides whether a failed write is known to have changed nothing. That needs proof: the request was not sent, or the
-/// server's status is one that it gives only for requests without effect. Any other failure has an unknown outcome, and
-/// gets the code that says so.
+/// Decides whether a failed write certainly had no effect: it was never sent, or its status is one that servers give
+/// only to requests without effect. Any other failure gets a code that means "outcome unknown".
 /// </summary>
 internal static class WriteOutcomes
 {
     /// <summary>
-    /// Refusals that come with the code Unknown. The Lock and Election services give that code to all errors, also to
+    /// Texts of refusals with the code Unknown. The Lock and Election services use that code for all errors, even
     /// timeouts.
     /// </summary>
     private static readonly HashSet<string> _refusalsWithoutCode =
@@ -55,8 +54,8 @@ internal static class WriteOutcomes
             or StatusCode.OutOfRange
             or StatusCode.Unimplemented
             or StatusCode.Unauthenticated => true,
-            // gRPC has this code also for an answer that is too large, with the same text as for a request. Only the
-            // size tells them apart.
+            // gRPC uses this code and text for both oversized requests and oversized responses. Only the quoted size
+            // tells them apart.
             StatusCode.ResourceExhausted => failure.InnerException is null
                 && (IsOfStore(text) || NamesSizeOf(request, text)),
             StatusCode.DataLoss => text == EtcdErrors.Corrupt.Text,
@@ -68,7 +67,7 @@ internal static class WriteOutcomes
     public static bool SaysUnknown(GrpcException failure) =>
         failure is { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded, NeverSent: false };
 
-    /// <summary>The same failure as an unknown outcome. The original is its inner exception.</summary>
+    /// <summary>Wraps a failure with the code Unavailable, which means "outcome unknown".</summary>
     public static GrpcException AsUnknown(GrpcException failure) =>
         new(failure.Status with { Code = StatusCode.Unavailable }, failure.Trailers, failure)
         {
@@ -77,8 +76,7 @@ internal static class WriteOutcomes
         };
 
     /// <summary>
-    /// Whether <see cref="AsUnknown"/> made this from an error that is no sign of an outage, and so may come again each
-    /// time.
+    /// Whether <see cref="AsUnknown"/> wrapped an error other than an outage, which may recur on every retry.
     /// </summary>
     public static bool MayPersist(GrpcException failure) =>
         failure.InnerException

@@ -8,8 +8,8 @@ using Microsoft.Extensions.Hosting;
 namespace KvStore.TestServer;
 
 /// <summary>
-/// Serves gRPC and HTTP for a member. It reads no configuration, writes no log and handles no signals, because the
-/// process is the user's.
+/// Serves gRPC and HTTP for a member. It runs in the user's process, so it reads no configuration, writes no log and
+/// handles no signals.
 /// </summary>
 internal sealed class ClientListener : IAsyncDisposable
 {

@@ -14,9 +14,7 @@ namespace KvStore.TestServer;
 /// </summary>
 internal sealed class MemoryMember : IAsyncDisposable
 {
-    /// <summary>
-    /// A segment of the log is allocated as a whole. This size keeps it out of the large object heap.
-    /// </summary>
+    /// <summary>Log segments are preallocated. This size keeps them off the large object heap.</summary>
     private const int SegmentBytes = 64 * 1024;
 
     /// <summary>The lowest cost that bcrypt supports. The server's default would add 70 ms to each login.</summary>
@@ -94,14 +92,14 @@ internal sealed class MemoryMember : IAsyncDisposable
     /// <summary>Fails after an internal error, which would end the process of a real server.</summary>
     public Task Ended => _lanes.Ended;
 
-    /// <summary>Sends the ticks that the member needs to elect itself, without waiting for the timer.</summary>
+    /// <summary>Ticks the member until it has elected itself, without waiting for the timer.</summary>
     public async Task UntilReadyAsync(CancellationToken cancellationToken)
     {
         do await SettleAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         while (_node.Status is not { IsPublished: true, HasLeader: true });
     }
 
-    /// <summary>Makes the member read its clocks, and waits until it has done all that is due.</summary>
+    /// <summary>Ticks the member, and waits until all due work is done.</summary>
     public Task SettleAsync()
     {
         Tick();

@@ -1,7 +1,7 @@
 namespace KvStore.TestServer;
 
 /// <summary>
-/// The system's clock, or a frozen one, plus the time that the test has added. Timers are the system's. Any thread.
+/// The system's clock, or a frozen one, plus the time that the test has added. Timers use real time. Thread-safe.
 /// </summary>
 internal sealed class MovableClock(bool isFrozen) : TimeProvider
 {

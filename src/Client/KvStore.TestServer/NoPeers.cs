@@ -6,14 +6,15 @@ using KvStore.Primitives;
 
 namespace KvStore.TestServer;
 
-/// <summary>The network of a member that stays alone.</summary>
+/// <summary>The peer network of a single-member cluster.</summary>
 internal sealed class NoPeers : IPeerNetwork, IPeerCalls
 {
     public static GrpcStatus Refusal { get; } =
         new(StatusCode.FailedPrecondition, "kvstore: a member in memory cannot have other members");
 
     /// <summary>
-    /// Such a call must be refused: the new member could never answer, so the cluster would lose its majority for ever.
+    /// Whether the call adds a member. It must be refused: that member could never answer, so the quorum would be lost
+    /// for ever.
     /// </summary>
     public static bool AddsMember(GrpcCall call) =>
         call.Method.Path is "/etcdserverpb.Cluster/MemberAdd" or "/kvstore.membership.Membership/Join";

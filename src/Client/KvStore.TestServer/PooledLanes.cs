@@ -6,9 +6,8 @@ using KvStore.Platform;
 namespace KvStore.TestServer;
 
 /// <summary>
-/// Runs all lanes of a member in turn, in one task of the thread pool. Without a disk, no lane ever waits, so a member
-/// needs no thread of its own. The one task also knows when all lanes are empty: then every earlier message has had all
-/// its effects.
+/// Runs all lanes (message loops) of a member in one thread-pool task. Without a disk, no lane blocks, so none needs a
+/// thread. When all lanes are empty, every earlier message has taken full effect.
 /// </summary>
 internal sealed class PooledLanes : ILaneFactory
 {
@@ -61,7 +60,7 @@ internal sealed class PooledLanes : ILaneFactory
     {
         await foreach (var _ in _wakes.Reader.ReadAllAsync().ConfigureAwait(false))
         {
-            // A waiter that comes later may have posted after the last round. It wakes this loop again.
+            // Count the waiters first: a later waiter's message may miss this round. That waiter wakes the loop again.
             var waiters = _idleWaiters.Count;
             HandleAll();
             for (; waiters > 0 && _idleWaiters.TryDequeue(out var idle); waiters--)

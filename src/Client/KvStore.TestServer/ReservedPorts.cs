@@ -11,8 +11,8 @@ namespace KvStore.TestServer;
 internal sealed class ReservedPorts : IDisposable
 {
     /// <summary>
-    /// A child process that another thread is just starting keeps a closed socket open for a moment. These attempts
-    /// wait five seconds for it.
+    /// Retries a bind for five seconds, because a child process that is just starting briefly keeps a closed socket
+    /// open.
     /// </summary>
     private const int AttemptsMax = 500;
 

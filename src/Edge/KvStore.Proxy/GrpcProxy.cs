@@ -61,7 +61,7 @@ public sealed class GrpcProxy : IAsyncDisposable
 
     public ProxyMonitoring Monitoring { get; }
 
-    /// <summary>For the middleware, which ends the streams.</summary>
+    /// <summary>Tells the middleware to end the streams.</summary>
     public CancellationToken Stopping => _stopping.Token;
 
     public void Start()
@@ -73,7 +73,7 @@ public sealed class GrpcProxy : IAsyncDisposable
     }
 
     /// <summary>
-    /// Ends the calls that could wait for ever, and gives the others <see cref="GrpcProxyOptions.StopTime"/>.
+    /// Ends calls that could wait for ever. Other calls get <see cref="GrpcProxyOptions.StopTime"/> to finish.
     /// </summary>
     public void Stop()
     {
@@ -114,8 +114,7 @@ public sealed class GrpcProxy : IAsyncDisposable
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, stop);
         try
         {
-            // Clients probe a quiet connection with this call. They must hear from the proxy even if its member is
-            // silent.
+            // Clients probe idle connections with health checks. Send headers now, even if the member is silent.
             if (call.Method.Path == Paths.HealthCheck)
                 await context.WriteResponseHeadersAsync(global::Grpc.Core.Metadata.Empty).ConfigureAwait(false);
             // Requests are copied, because a cancelled call to a member may still read them when the web server reuses

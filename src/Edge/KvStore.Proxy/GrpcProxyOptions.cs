@@ -7,10 +7,10 @@ public sealed record GrpcProxyOptions
 {
     public required IReadOnlyList<EndpointName> Endpoints { get; init; }
 
-    /// <summary>For the connections to the members.</summary>
+    /// <summary>Options for connections to members.</summary>
     public required GrpcChannelOptions Channel { get; init; }
 
-    /// <summary>Called with a fixed text and an error. Any thread; must not throw.</summary>
+    /// <summary>Logs a fixed message and an error. Called on any thread; must not throw.</summary>
     public required Action<string, string> OnWarning { get; init; }
 
     /// <summary>The prefix of all keys. Empty: none.</summary>
@@ -31,15 +31,14 @@ public sealed record GrpcProxyOptions
     public bool OrdersReads { get; init; }
 
     /// <summary>
-    /// Open calls on one connection to a member. KvStore accepts 4,096; further calls would wait behind watches and
-    /// locks.
+    /// KvStore accepts 4,096 open calls per connection; further calls would queue behind watches and locks.
     /// </summary>
     public int CallsPerConnectionMax { get; init; } = 1000;
 
-    /// <summary>As in etcd. Each write compares its keys with all entries.</summary>
+    /// <summary>As in etcd. Each write scans all cache entries.</summary>
     public int CacheEntriesMax { get; init; } = 2048;
 
-    /// <summary>For requests, tokens and answers together. A guess.</summary>
+    /// <summary>Counts requests, tokens and responses. A guess.</summary>
     public long CacheBytesMax { get; init; } = 64 * 1024 * 1024;
 
     /// <summary>
@@ -47,18 +46,18 @@ public sealed record GrpcProxyOptions
     /// </summary>
     public TimeSpan CacheAgeMax { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Of all clients. A watcher that shares nothing has a call of its own to a member.</summary>
+    /// <summary>Across all clients. Each unshared watcher needs its own call to a member.</summary>
     public int WatchersMax { get; init; } = 100_000;
 
-    /// <summary>The keys of all watchers. Without this limit, each could hold a request of the largest size.</summary>
+    /// <summary>Total key bytes of all watchers. Otherwise each could hold a maximum-size request.</summary>
     public long WatchKeyBytesMax { get; init; } = 64 * 1024 * 1024;
 
     /// <summary>
-    /// Responses that wait for one client: a few values of the largest size. Above it, the client's watchers pause.
+    /// One client's response buffer: a few values of the largest size. Above it, the client's watchers pause.
     /// </summary>
     public long WatchStreamBytesMax { get; init; } = 4 * 1024 * 1024;
 
-    /// <summary>Responses that wait for all clients. Above it, watchers pause much earlier. A guess.</summary>
+    /// <summary>All clients' response buffers together. Above it, watchers pause much earlier. A guess.</summary>
     public long WatchBytesMax { get; init; } = 256 * 1024 * 1024;
 
     /// <summary>
@@ -67,25 +66,23 @@ public sealed record GrpcProxyOptions
     /// </summary>
     public TimeSpan LeaderSearchTime { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>
-    /// How long a member may take for a call that the proxy can repeat elsewhere. etcd's own limit for a request.
-    /// </summary>
+    /// <summary>Timeout of a call that the proxy can retry at another member. Equals etcd's request timeout.</summary>
     public TimeSpan AnswerTimeMax { get; init; } = TimeSpan.FromSeconds(7);
 
     /// <summary>
-    /// After this time a renewal goes to another member. Short, because the leases of many clients wait behind it.
+    /// After this time, a lease renewal goes to another member. Short, because many clients' renewals queue behind it.
     /// </summary>
     public TimeSpan RenewalTimeMax { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// How long open calls may go on when the proxy stops. Shorter than the listener's patience, so that each call gets
-    /// a status.
+    /// How long open calls may run when the proxy stops. Below the listener's shutdown timeout, so each call gets a
+    /// status.
     /// </summary>
     public TimeSpan StopTime { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long clients then have to read their last answers and close their connections. A guess; it matters only for
-    /// a client that stalls.
+    /// How long clients have after <see cref="StopTime"/> to read their last responses and disconnect. A guess; only
+    /// stalled clients need it.
     /// </summary>
     public TimeSpan CloseTime { get; init; } = TimeSpan.FromSeconds(2);
 

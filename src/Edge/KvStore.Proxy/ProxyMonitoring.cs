@@ -10,7 +10,7 @@ namespace KvStore.Proxy;
 /// <summary>The health and the metrics of a gRPC proxy and of its cluster. Thread-safe.</summary>
 public sealed class ProxyMonitoring
 {
-    /// <summary>As in etcd.</summary>
+    /// <summary>The same timeout as etcd's.</summary>
     private static readonly TimeSpan _healthTimeMax = TimeSpan.FromSeconds(1);
 
     private static readonly byte[] _healthRead = new RangeRequest
@@ -33,7 +33,9 @@ public sealed class ProxyMonitoring
         GrpcProxyOptions options
     ) => (_upstream, _hub, _cache, _keepAlives, _options) = (upstream, hub, cache, keepAlives, options);
 
-    /// <summary>Null if a member with a leader answers a linearizable read, or asks for a user.</summary>
+    /// <summary>
+    /// Null if healthy: a member with a leader answers a linearizable read, or demands authentication.
+    /// </summary>
     public async Task<string?> FindProblemAsync(CancellationToken cancellationToken)
     {
         try
@@ -81,7 +83,7 @@ public sealed class ProxyMonitoring
         return null;
     }
 
-    /// <summary>In Prometheus' text format. The metrics that etcd has too have its names and types.</summary>
+    /// <summary>The proxy's metrics in Prometheus' text format, with etcd's names and types where they exist.</summary>
     public string OwnMetrics()
     {
         var watches = _hub.Figures;

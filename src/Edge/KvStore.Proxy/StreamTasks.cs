@@ -1,10 +1,10 @@
 namespace KvStore.Proxy;
 
-/// <summary>Runs the tasks that serve one stream.</summary>
 internal static class StreamTasks
 {
     /// <summary>
-    /// The first failure cancels the other tasks, and is thrown when all have ended. So no task outlives its stream.
+    /// Runs a stream's tasks. The first failure cancels the rest and is thrown once all have ended, so no task outlives
+    /// the stream.
     /// </summary>
     public static async Task RunAsync(Func<CancellationToken, Task>[] tasks, CancellationToken cancellationToken)
     {

@@ -16,7 +16,7 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
     /// <summary>etcd's longest lease, about 285 years.</summary>
     private static readonly TimeSpan _leaseMax = TimeSpan.FromSeconds(9_000_000_000);
 
-    /// <summary>The default encoding replaces invalid characters, so two different keys could share an entry.</summary>
+    /// <summary>Throws on invalid characters. Replacing them could map two cache keys to one entry.</summary>
     private static readonly UTF8Encoding _strictUtf8 = new(
         encoderShouldEmitUTF8Identifier: false,
         throwOnInvalidBytes: true
@@ -134,7 +134,7 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         );
     }
 
-    // These two go on after a cancellation, because only their answers name the lease that has become empty.
+    // Puts and deletes outlive a cancellation, because only their responses name the old lease to revoke.
 
     private async Task PutAsync(KvBytes name, CacheEntry entry, LeaseId lease, CancellationToken token)
     {
@@ -153,7 +153,8 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         }
         catch (Exception failed) when (failed is GrpcException or OperationCanceledException)
         {
-            // If the value was written after all, it ends with its lease. The caller has waited for an outage already.
+            // Revoke the new lease, which also deletes the value if it was written. In an outage, do not make the
+            // caller wait again.
             var isOutage = failed is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded };
             await RevokeAsync(lease, isOutage ? new CancellationToken(canceled: true) : token).ConfigureAwait(false);
             throw;
@@ -169,22 +170,24 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
     }
 
     /// <summary>
-    /// Without this, a key that is written often would leave many empty leases in the members' memory. The token ends
-    /// only the wait.
+    /// Revokes an unused lease, so that frequent writes do not fill the members' memory with empty leases. The token
+    /// cancels only the wait.
     /// </summary>
     private Task RevokeAsync(LeaseId lease, CancellationToken token) =>
         lease.IsNone
             ? Task.CompletedTask
             : _cleanUps.WaitAsync(_cleanUps.RevokeAsync(client.Lease, lease), lease, token);
 
-    /// <summary>The lease of a value that another program wrote may have other keys, so it is left alone.</summary>
+    /// <summary>
+    /// The lease of a cache entry. None for a value that another program wrote, whose lease may have other keys.
+    /// </summary>
     private static LeaseId LeaseOf(KvEntry? stored) =>
         stored is not null && CacheEntry.Decode(stored.Value) is not null ? stored.Lease : default;
 
     private static TimeSpan? Capped(TimeSpan? life) => life > _leaseMax ? _leaseMax : life;
 
     /// <summary>
-    /// The empty key is valid in a cache, but not in a view with a prefix. So the cache adds its prefix itself.
+    /// Adds the prefix here, because a client view with a prefix rejects the empty key, which a cache allows.
     /// </summary>
     private KvBytes Encode(string key)
     {

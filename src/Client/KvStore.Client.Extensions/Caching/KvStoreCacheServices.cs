@@ -2,7 +2,7 @@ using KvStore.Client;
 using KvStore.Client.Extensions;
 using Microsoft.Extensions.Caching.Distributed;
 
-// The namespace of the extended type, so that the method is found without another using directive.
+// The extended type's namespace, so callers need no extra using directive.
 namespace Microsoft.Extensions.DependencyInjection;
 
 /// <summary>Registers the store as a cache.</summary>

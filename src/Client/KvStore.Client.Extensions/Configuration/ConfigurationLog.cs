@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Client.Extensions;
 
 /// <summary>
-/// Gives the host's log to the configuration providers. A host loads its configuration before it has a log.
+/// Gives the host's logger to the configuration providers, which are created before logging is set up.
 /// </summary>
 internal sealed class ConfigurationLog(IConfiguration? configuration = null, ILoggerFactory? logs = null)
     : IHostedService

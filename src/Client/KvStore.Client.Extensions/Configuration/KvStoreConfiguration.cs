@@ -1,7 +1,7 @@
 using KvStore.Client;
 using KvStore.Client.Extensions;
 
-// The namespace of the extended type, so that the methods are found without another using directive.
+// The extended type's namespace, so callers need no extra using directive.
 namespace Microsoft.Extensions.Configuration;
 
 /// <summary>Adds configuration from a cluster to an application.</summary>
@@ -17,7 +17,7 @@ public static class KvStoreConfiguration
         string prefix
     ) => builder.AddKvStore(new KvStoreConfigurationOptions { Client = client, Prefix = prefix });
 
-    /// <summary>Adds the keys of the options.</summary>
+    /// <summary>Adds the keys that the options select.</summary>
     public static IConfigurationBuilder AddKvStore(
         this IConfigurationBuilder builder,
         KvStoreConfigurationOptions options

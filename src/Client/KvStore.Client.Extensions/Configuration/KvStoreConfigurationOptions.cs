@@ -24,7 +24,7 @@ public sealed record KvStoreConfigurationOptions
     /// <summary>Maximum time of the first load. The application waits for it.</summary>
     public TimeSpan LoadTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>The pause after a failure before the keys are read again.</summary>
+    /// <summary>The backoff after a failure, before the keys are read again.</summary>
     public TimeSpan RetryPause { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>

@@ -12,8 +12,7 @@ namespace KvStore.Client.Extensions;
 public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDisposable
 {
     /// <summary>
-    /// An interruption of the watch is a failure after this time. An election or the restart of a member takes a few
-    /// seconds.
+    /// A watch interrupted for this long counts as failed. An election or a member's restart takes a few seconds.
     /// </summary>
     private static readonly TimeSpan _outageTimeout = TimeSpan.FromSeconds(10);
 
@@ -22,20 +21,19 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private readonly KvClient? _ownClient;
     private readonly CancellationTokenSource _closing = new();
 
-    // Several keys may have one path, such as Name and name. The last in the order of their bytes wins, so all of them
-    // are kept.
+    // All keys, sorted by bytes. If several map to one setting, such as Name and name, the last wins.
     private readonly SortedDictionary<KvBytes, (string Path, string Value)> _keys = new(
         Comparer<KvBytes>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span))
     );
 
-    // Guards the changes of the keys, Data, LastFailure and the follower, which is the task that watches the keys. A
-    // cancelled follower changes nothing.
+    // Guards changes of _keys, Data, LastFailure and the follower (the task that watches the keys). A cancelled
+    // follower changes nothing.
     private readonly Lock _gate = new();
     private CancellationTokenSource? _followerStop;
     private Task _follower = Task.CompletedTask;
     private volatile ILogger? _log;
 
-    // The revision of the last read or batch.
+    // The revision of the last read or watch batch.
     private Revision _seen;
 
     /// <param name="options">Which keys to read.</param>
@@ -51,7 +49,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     /// <summary>Why the keys could not be loaded or watched. Null after they were loaded again.</summary>
     public Exception? LastFailure { get; private set; }
 
-    /// <summary>The settings at one revision. They never change.</summary>
+    /// <summary>An immutable snapshot of the settings at one revision.</summary>
     internal IEnumerable<KeyValuePair<string, string?>> Snapshot => Data;
 
     /// <summary>Reads the keys, and starts to watch them if the options ask for it.</summary>
@@ -62,8 +60,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     {
         Exception? failure = null;
         var isNew = false;
-        // Revisions cannot tell which data is newer, because a restored cluster may have a lower one. So the lock is
-        // held during the read: no batch is applied meanwhile, and a new watch continues from the revision of the read.
+        // Hold the lock during the read, so that no watch batch is applied meanwhile and the new watch continues from
+        // the read's revision. Comparing revisions would not do: a restore may lower them.
         lock (_gate)
         {
             Revision? loaded = null;
@@ -96,15 +94,14 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         if (_closing.IsCancellationRequested)
             return;
         _closing.Cancel();
-        // It does not wait for the follower, because a listener that the follower runs may be the caller, or may wait
-        // for the caller.
+        // Do not wait for the watch task: a reload listener on that task may be our caller, or wait for it.
         lock (_gate)
             _followerStop?.Dispose();
         _ownClient?.Dispose();
         _closing.Dispose();
     }
 
-    /// <summary>Logs failures from now on, and the one that happened before there was a log.</summary>
+    /// <summary>Starts logging failures, including an earlier one that is still current.</summary>
     internal void LogTo(ILoggerFactory logs)
     {
         if (_log is not null)
@@ -114,7 +111,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             Warn(failed);
     }
 
-    /// <summary>Returns true if the failure differs from the last one.</summary>
+    /// <summary>Records the failure. True if it differs from the previous one.</summary>
     private bool Remember(Exception failed)
     {
         var isNew = LastFailure?.Message != failed.Message;
@@ -190,7 +187,10 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private Task<RangeResult> ReadAsync(CancellationToken cancellationToken) =>
         _client.Kv.GetRangeAsync(KeyRange.Prefix(_options.Prefix), cancellationToken: cancellationToken);
 
-    /// <summary>Null unless the store has gone back. A watch cannot tell that if it has ended in the outage.</summary>
+    /// <summary>
+    /// Returns an error if the store's revision went back, otherwise null. A watch that ended during the outage cannot
+    /// detect this.
+    /// </summary>
     private CompactedException? Replacement(RangeResult held)
     {
         lock (_gate)
@@ -218,8 +218,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         var stop = _followerStop.Token;
         _follower = Task.Run(async () =>
         {
-            // Load cannot wait for the previous follower, because a listener that this follower runs may be the caller
-            // of Load.
+            // Wait for the previous watch task here, not in Load, which a reload listener on that task may have called.
             await previous.ConfigureAwait(false);
             await FollowAsync(loaded, stop).ConfigureAwait(false);
         });
@@ -235,7 +234,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
                 if (loaded is not { } revision)
                 {
                     var held = await ReadAsync(stop).ConfigureAwait(false);
-                    // After a reload, this read may be older than the settings.
+                    // Report a replaced store, unless a reload cancelled this task: this read may then just be
+                    // outdated.
                     if (!isReported && Replacement(held) is { } replaced && !stop.IsCancellationRequested)
                         Report(replaced, isNew: true);
                     lock (_gate)
@@ -306,7 +306,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     }
 
     /// <summary>
-    /// Changes only the settings of the batch's keys, so that values that the program has set for others stay.
+    /// Updates only the settings of the batch's keys, so other values that the program has set survive.
     /// </summary>
     private void Apply(WatchBatch batch)
     {

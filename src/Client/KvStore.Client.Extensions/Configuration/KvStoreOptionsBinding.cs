@@ -4,7 +4,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Primitives;
 
-// The namespace of the other extensions of OptionsBuilder, so that the method is found without another using directive.
+// The namespace of OptionsBuilder's other extensions, so callers need no extra using directive.
 namespace Microsoft.Extensions.DependencyInjection;
 
 /// <summary>Binds options to keys of a cluster.</summary>
@@ -60,7 +60,7 @@ public static class KvStoreOptionsBinding
         return builder.Configure<IServiceProvider>(
             (options, services) =>
             {
-                // The binder reads key by key, so it gets a copy that no transaction changes meanwhile.
+                // Bind a snapshot: the binder reads key by key, and must not see half a transaction.
                 var keys = services.GetRequiredKeyedService<KvStoreConfigurationProvider>(key).Snapshot;
                 new ConfigurationBuilder().AddInMemoryCollection(keys).Build().Bind(options);
             }

@@ -4,7 +4,7 @@ using KvStore.Client.Extensions;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 
-// The namespace of the extended type, so that the methods are found without another using directive.
+// The extended type's namespace, so callers need no extra using directive.
 namespace Microsoft.Extensions.DependencyInjection;
 
 /// <summary>
@@ -76,7 +76,9 @@ public static class KvClientServices
             );
     }
 
-    /// <summary>Also finds a client that the application registered itself, only as <see cref="KvClient"/>.</summary>
+    /// <summary>
+    /// Resolves <see cref="IKvClient"/>, or else a <see cref="KvClient"/> that the application registered itself.
+    /// </summary>
     internal static IKvClient Resolve(IServiceProvider services, object? key) =>
         key is null
             ? services.GetService<IKvClient>() ?? services.GetRequiredService<KvClient>()

@@ -43,11 +43,11 @@ internal sealed class KvStoreHealthCheck(IKvClient client) : IHealthCheck
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.PermissionDenied)
         {
-            // "Permission denied" also needs a leader and a majority.
+            // This still shows health, because "permission denied" also needs a leader and a majority.
         }
     }
 
-    // Only administrators may list alarms. For other users, there are none.
+    // Returns no alarms for non-administrators, who may not list them.
     private async Task<List<string>> AlarmsAsync(CancellationToken cancellationToken)
     {
         try

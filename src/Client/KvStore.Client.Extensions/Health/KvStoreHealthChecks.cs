@@ -1,13 +1,13 @@
 using KvStore.Client.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
-// The namespace of the extended type, so that the method is found without another using directive.
+// The extended type's namespace, so callers need no extra using directive.
 namespace Microsoft.Extensions.DependencyInjection;
 
 /// <summary>Adds the cluster to an application's health checks.</summary>
 public static class KvStoreHealthChecks
 {
-    /// <summary>Longer than an election.</summary>
+    /// <summary>Longer than a leader election takes.</summary>
     private static readonly TimeSpan _timeoutDefault = TimeSpan.FromSeconds(5);
 
     /// <summary>

@@ -12,8 +12,8 @@ namespace KvStore.Client.Extensions;
 public abstract class LeaderService : BackgroundService
 {
     /// <summary>
-    /// The pause before a new campaign. It doubles while campaigns or the work fail, so that a lasting error does not
-    /// flood the log.
+    /// The first backoff before a new campaign. It doubles while campaigns or the work fail, so a persistent error does
+    /// not flood the log.
     /// </summary>
     private static readonly TimeSpan _backoffMin = TimeSpan.FromMilliseconds(250);
 
@@ -85,7 +85,9 @@ public abstract class LeaderService : BackgroundService
         }
     }
 
-    /// <summary>Closing the session resigns. That happens only after the work has ended.</summary>
+    /// <summary>
+    /// Campaigns and runs the leader's work. Only after the work has ended does it resign, by closing the session.
+    /// </summary>
     private async Task CampaignAndLeadAsync(CancellationToken stopping)
     {
         var session = await _client.OpenSessionAsync(TimeToLive, stopping).ConfigureAwait(false);
@@ -102,12 +104,12 @@ public abstract class LeaderService : BackgroundService
         catch (OperationCanceledException)
             when (term.IsCancellationRequested || leadership.Lost.IsCancellationRequested)
         {
-            // The work has stopped as it should.
+            // Expected: the leadership ended or the host is stopping.
         }
         finally
         {
             await term.CancelAsync().ConfigureAwait(false);
-            // An error of the guard must not replace one of the work.
+            // An error of the key's watch must not hide an error of LeadAsync.
             await guard.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (_client.Options.Time.GetElapsedTime(elected) > _backoffMax)
                 _backoff = _backoffMin;
@@ -118,8 +120,8 @@ public abstract class LeaderService : BackgroundService
     }
 
     /// <summary>
-    /// The next candidate leads as soon as the key is deleted. The session alone would notice a revoked lease only at
-    /// its next renewal, and a deleted key never.
+    /// Cancels the term once the leader's key is deleted, because the next candidate then leads. The session notices a
+    /// revoked lease only at its next renewal, and never notices a deleted key.
     /// </summary>
     private async Task CancelWhenDeletedAsync(ILeadership leadership, CancellationTokenSource term)
     {
@@ -164,7 +166,7 @@ public abstract class LeaderService : BackgroundService
         }
         catch (GrpcException transient) when (transient.MayResume())
         {
-            // In an outage, the session decides when the leadership ends.
+            // Retry. During an outage, only the session's expiry ends the leadership.
             await Task.Delay(_backoffMin, _client.Options.Time, cancellationToken).ConfigureAwait(false);
         }
 

@@ -21,7 +21,7 @@ public sealed class ElectionCalls
     }
 
     /// <summary>
-    /// Waits without a time limit until this client is elected. To repeat it, use a new lease, as with
+    /// Waits without a time limit until this client is elected. To retry, use a new lease, as with
     /// <see cref="LockCalls.LockAsync"/>.
     /// </summary>
     public async Task<CampaignResponse> CampaignAsync(
@@ -103,7 +103,7 @@ public sealed class ElectionCalls
         }
     }
 
-    // Without a leader key, the server returns the error.
+    // A missing leader key is passed on, so that the server rejects it.
     private LeaderKey? Prefixed(LeaderKey? leader)
     {
         if (leader is null)

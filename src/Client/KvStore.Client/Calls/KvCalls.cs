@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// Reads and writes keys. Each operation has two methods: one with .NET types, and one with the message of etcd's API,
-/// for options that the first does not have. Thread-safe.
+/// Reads and writes keys. Each operation has a method with .NET types, and one that takes etcd's request message for
+/// further options. Thread-safe.
 /// </summary>
 public sealed class KvCalls : IKvCalls
 {

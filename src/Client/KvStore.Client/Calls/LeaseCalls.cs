@@ -22,8 +22,7 @@ public sealed class LeaseCalls : ILeaseCalls
     private const long TtlSecondsMax = 9_000_000_000;
 
     /// <summary>
-    /// IDs that one grant tries. A second one is needed only if a proxy has repeated the request, or after a long
-    /// outage.
+    /// How many lease IDs one grant tries. A second ID is needed only after a proxy's retry or a long outage.
     /// </summary>
     private const int IdsMax = 3;
 
@@ -159,7 +158,7 @@ public sealed class LeaseCalls : ILeaseCalls
                 try
                 {
                     answer = await RenewWithinAsync(stream, id, period, cancellationToken).ConfigureAwait(false);
-                    // The next member gets more time, because the whole cluster may be slow.
+                    // After a timeout, double it for the next member: the whole cluster may be slow.
                     period = answer is null && period > TimeSpan.Zero ? LongTimes.Pause(2 * period) : period;
                 }
                 catch (GrpcException refused) when (!isRefused && _sender.Token.MayRetryAfter(refused.Message, token))
@@ -197,8 +196,8 @@ public sealed class LeaseCalls : ILeaseCalls
     internal static long Seconds(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds);
 
     /// <summary>
-    /// Creates a lease with an ID that the client chooses. So the call can be repeated, and a lease that its caller
-    /// does not get can be revoked.
+    /// Creates a lease with an ID that the client chooses, so the grant can be retried, and revoked if its caller never
+    /// gets the result.
     /// </summary>
     internal async Task<LeaseGrantResponse> GrantOwnedAsync(long seconds, CancellationToken cancellationToken)
     {
@@ -227,7 +226,7 @@ public sealed class LeaseCalls : ILeaseCalls
         }
     }
 
-    /// <summary>Revokes a lease, for a caller that only wants it gone.</summary>
+    /// <summary>Revokes a lease, with retries. A missing lease counts as success.</summary>
     internal async Task RevokeIdempotentAsync(LeaseId lease)
     {
         try
@@ -244,7 +243,7 @@ public sealed class LeaseCalls : ILeaseCalls
         }
         catch (GrpcException gone) when (gone.Status.Message == NotFound)
         {
-            // An earlier attempt has revoked it, or it has expired.
+            // An earlier attempt revoked the lease, or it expired.
         }
     }
 
@@ -270,8 +269,7 @@ public sealed class LeaseCalls : ILeaseCalls
     }
 
     /// <summary>
-    /// Not from <see cref="Random"/>, whose state is copied with a process: two clones of a machine would draw the same
-    /// IDs.
+    /// Avoids <see cref="Random"/>: clones of a machine share its state, and would draw the same IDs.
     /// </summary>
     private static long NewId() =>
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
@@ -304,7 +302,7 @@ public sealed class LeaseCalls : ILeaseCalls
                     continue;
             }
 
-            // An earlier attempt has created it. A renewal gives it its full time, and tells that time.
+            // An earlier attempt created the lease. Renew it to reset and learn its TTL.
             try
             {
                 var renewed = await KeepAliveOnceAsync(request.ID, cancellationToken).ConfigureAwait(false);
@@ -317,15 +315,12 @@ public sealed class LeaseCalls : ILeaseCalls
             }
             catch (GrpcException expired) when (expired.Code == StatusCode.NotFound)
             {
-                // The next attempt has a new ID, because the old one may belong to a revocation that is still on its
-                // way.
+                // Retry with a new ID, because a revocation of the old ID may still be in flight.
             }
         }
     }
 
-    /// <summary>
-    /// Null also if the answer does not come in time, so that the lease can still be renewed at another member.
-    /// </summary>
+    /// <summary>Renews once. Null after a broken stream or a timeout, so the caller can try another member.</summary>
     private async Task<LeaseKeepAliveResponse?> RenewWithinAsync(
         DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream,
         long id,
@@ -345,7 +340,7 @@ public sealed class LeaseCalls : ILeaseCalls
         }
     }
 
-    /// <summary>Repeats a log-in while it reaches no member.</summary>
+    /// <summary>Retries a log-in while no member is reachable.</summary>
     private async Task<string?> TokenAsync(Func<Task<string?>> logIn, CancellationToken cancellationToken)
     {
         var retries = new CallRetries(

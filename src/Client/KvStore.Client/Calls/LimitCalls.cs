@@ -15,9 +15,9 @@ public sealed class LimitCalls
     internal LimitCalls(CallSender sender) => _sender = sender;
 
     /// <summary>
-    /// Creates the limit of a prefix, or changes the figures that the request has. A figure of 0 is unlimited. If the
-    /// member's release has no bytes per second, a request with that figure fails with FailedPrecondition; its other
-    /// figures may have been set.
+    /// Creates the limit of a prefix, or changes the values that the request sets. 0 means unlimited. If the member's
+    /// release cannot limit bytes per second, a request for that fails with FailedPrecondition, but may have set its
+    /// other values.
     /// </summary>
     public async Task<LimitSetResponse> SetAsync(LimitSetRequest request, CancellationToken cancellationToken = default)
     {

@@ -19,9 +19,8 @@ public sealed class LockCalls
     }
 
     /// <summary>
-    /// Waits for the lock without a time limit. The client does not repeat this call, and a caller that repeats it must
-    /// use a new lease. With the same lease, the first member could release the lock of the second call, because it
-    /// removes a client that disconnected from the queue.
+    /// Waits for the lock without a time limit. The client does not retry this call. Retry only with a new lease: a
+    /// member deletes the key of a disconnected client, which with the same lease could release the retry's lock.
     /// </summary>
     public async Task<LockResponse> LockAsync(LockRequest request, CancellationToken cancellationToken = default)
     {

@@ -39,7 +39,8 @@ public sealed class Leadership : ILeadership
     }
 
     /// <summary>
-    /// Resigns. The next candidate becomes the leader. An outage is handled as by <see cref="HeldLock.DisposeAsync"/>.
+    /// Resigns. The next candidate becomes the leader. In an outage, this behaves like
+    /// <see cref="HeldLock.DisposeAsync"/>.
     /// </summary>
     public async ValueTask DisposeAsync()
     {

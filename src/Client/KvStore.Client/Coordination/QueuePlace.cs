@@ -1,14 +1,14 @@
 namespace KvStore.Client;
 
 /// <summary>
-/// What a session knows about its key in one queue. The key's name is the same each time that the session enters, so
-/// only its creation revision tells one use from the next. Thread-safe.
+/// Tracks a session's key in the queue of one lock or election. The key's name never changes, so only its creation
+/// revision tells its uses apart. Thread-safe.
 /// </summary>
 /// <remarks>
 /// A request with an unknown outcome may be applied at any later time (ADR 0043). So:
 /// a deletion names the creation revision, and the session never holds a key for which it has sent a deletion.
-/// after an entry with an unknown outcome, the session watches the key until it ends, and deletes it whenever
-///   nobody uses it.
+/// after a put with an unknown outcome, the session watches the key for the rest of its life, and deletes the key
+///   whenever it is unused.
 /// </remarks>
 internal sealed class QueuePlace
 {
@@ -18,7 +18,7 @@ internal sealed class QueuePlace
     private bool _isTaken;
     private bool _isGuarded;
 
-    /// <summary>True if nobody uses the key, and no request about it may still be on its way.</summary>
+    /// <summary>True if the key is unused, and no request for it can be in flight.</summary>
     public bool IsSettled
     {
         get
@@ -37,7 +37,9 @@ internal sealed class QueuePlace
         }
     }
 
-    /// <summary>Begins a use. <see cref="Release"/> and then <see cref="OnLeft"/> end it.</summary>
+    /// <summary>
+    /// Reserves the key for one lock or campaign. Call <see cref="Release"/>, then <see cref="OnLeft"/>, when done.
+    /// </summary>
     public bool TryTake()
     {
         lock (_lock)
@@ -50,7 +52,9 @@ internal sealed class QueuePlace
         }
     }
 
-    /// <summary>Allows the next use, and the deletion of the key with this creation revision.</summary>
+    /// <summary>
+    /// Frees the key for the next lock or campaign, and allows deleting it at this creation revision.
+    /// </summary>
     public void Release(long created)
     {
         lock (_lock)
@@ -66,7 +70,9 @@ internal sealed class QueuePlace
             _uses--;
     }
 
-    /// <summary>Whether a deletion of the key with this creation revision may be on its way .</summary>
+    /// <summary>
+    /// Whether a deletion of the key with this creation revision may be in flight, so the key must not be held.
+    /// </summary>
     public bool IsCondemned(long created)
     {
         lock (_lock)
@@ -74,8 +80,7 @@ internal sealed class QueuePlace
     }
 
     /// <summary>
-    /// Allows the deletion of a key that was found. False if the place is taken: its user then holds the key, or
-    /// deletes it.
+    /// Allows deleting a stray key. False if a lock or campaign has reserved the key, and so will hold or delete it.
     /// </summary>
     public bool TryCondemn(long created)
     {
@@ -83,12 +88,13 @@ internal sealed class QueuePlace
         {
             if (!_isTaken)
                 _condemnedUpTo = Math.Max(_condemnedUpTo, created);
-            // Not even a revision below the mark is safe: after a restore, the user's new key has one.
+            // While the key is reserved, even an old revision is unsafe to delete: after a restore, the new key has
+            // one.
             return !_isTaken;
         }
     }
 
-    /// <summary>True for the first caller, which must start the watch of Q-2.</summary>
+    /// <summary>True for the first caller, which must start the watch that deletes stray keys .</summary>
     public bool TryGuard()
     {
         lock (_lock)

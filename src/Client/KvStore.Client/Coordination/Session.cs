@@ -18,7 +18,7 @@ public sealed class Session : IKvSession
     private readonly CancellationTokenSource _closing = new();
     private readonly Dictionary<KvBytes, QueuePlace> _places = [];
 
-    // Never disposed, because that would drop callbacks that have not run yet. It has no timer.
+    // Never disposed, because that would drop pending callbacks. It holds no timer.
     private readonly CancellationTokenSource _lost = new();
     private int _isClosed;
 
@@ -64,8 +64,7 @@ public sealed class Session : IKvSession
             .ConfigureAwait(false);
         if (client.Options.Time.GetElapsedTime(sentAt).TotalSeconds >= granted.TTL * 2.0 / 3)
         {
-            // The grant waited for the end of an outage. Counted from its start, the session would be lost before its
-            // first renewal.
+            // The grant was slow, as in an outage. Renew now, or the session would time out before its first renewal.
             sentAt = client.Options.Time.GetTimestamp();
             try
             {
@@ -90,7 +89,7 @@ public sealed class Session : IKvSession
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
             return;
         await StopAsync().ConfigureAwait(false);
-        // A lease that was not renewed in time may still exist, because a new leader starts all leases again.
+        // Revoke even a lease that was not renewed in time, because a new leader restarts all TTLs.
         if (await Ended.ConfigureAwait(false) != SessionEnd.LeaseGone)
             await WaitForAsync(_client.Sender.CleanUps.RevokeAsync(_client.Lease, Lease)).ConfigureAwait(false);
         _closing.Dispose();
@@ -117,10 +116,7 @@ public sealed class Session : IKvSession
         CancellationToken cancellationToken
     ) => await Elections.CampaignAsync(this, election, value, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>
-    /// Marks the session as being in a queue. Null if it already is, because a session has only one place in each
-    /// queue.
-    /// </summary>
+    /// <summary>Reserves the session's only place in a queue. Null if it is already taken.</summary>
     internal QueuePlace? TryEnter(KvBytes queueName)
     {
         lock (_places)
@@ -134,7 +130,7 @@ public sealed class Session : IKvSession
         }
     }
 
-    /// <summary>Forgets a place when nothing more can happen to its key.</summary>
+    /// <summary>Drops a place once its key is unused and has no requests in flight.</summary>
     internal void Forget(KvBytes queueName, QueuePlace place)
     {
         lock (_places)
@@ -144,7 +140,7 @@ public sealed class Session : IKvSession
         }
     }
 
-    /// <summary>Waits for a clean-up. After a loss it does not, because the outage has lasted long already.</summary>
+    /// <summary>Waits for a clean-up, unless renewals timed out: the outage has then lasted long already.</summary>
     internal Task WaitForAsync(Task cleanUp) =>
         Ended is { IsCompletedSuccessfully: true, Result: SessionEnd.NotRenewed }
             ? Task.CompletedTask
@@ -158,13 +154,13 @@ public sealed class Session : IKvSession
 
     private async Task<SessionEnd> KeepAsync(long sentAt)
     {
-        // Returns to the caller at once. The first renewal is later.
+        // Let the constructor return at once.
         await Task.Yield();
         var end = await UntilEndAsync(sentAt).ConfigureAwait(false);
         if (end != SessionEnd.Closed)
             _client.Telemetry.OnSessionLost(Lease, end);
-        // The work must hear of the end before its locks are released. After a loss, a callback may dispose the
-        // session, and wait for this task.
+        // On a close, await the callbacks of Lost, so work stops before its locks are released. On a loss, do not: a
+        // callback may dispose the session, which awaits this task.
         var signaled = SignalLostAsync();
         if (end == SessionEnd.Closed)
             await signaled.ConfigureAwait(false);
@@ -182,7 +178,7 @@ public sealed class Session : IKvSession
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _client.Sender.Disposed);
         while (true)
         {
-            // A replaced store may lack the lease, so that ends the wait early.
+            // Renew early if the store was replaced, because the lease may be gone.
             await _client
                 .Sender.Watches.NextReplacement.WaitAsync(LongTimes.Pause(wait), time, stop.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -196,7 +192,7 @@ public sealed class Session : IKvSession
             var attemptTimeout = TimeSpan.FromTicks(Math.Min(left.Ticks, timeToLive.Ticks / 3));
             if (await TryRenewAsync(attemptTimeout, stop.Token).ConfigureAwait(false) is not { } renewed)
             {
-                // Try again soon. The attempt took time, and the pause must not outlast the lease.
+                // Retry soon. The attempt took time, and the backoff must not outlast the lease.
                 left = timeToLive - time.GetElapsedTime(sentAt);
                 if (left <= TimeSpan.Zero && !_closing.IsCancellationRequested)
                     return SessionEnd.NotRenewed;

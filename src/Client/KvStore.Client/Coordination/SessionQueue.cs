@@ -8,18 +8,18 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// The queue of a lock or an election, with the same keys as in etcd's client, so that both can wait in it. Each
-/// session has a key `name/lease-in-hex` with its lease. The oldest key is the first in the queue. Each session watches
-/// only the key before its own, so that a release wakes only one session.
+/// The queue of a lock or an election, compatible with etcd's client. Each session has a key `name/lease-in-hex` with
+/// its lease, and the oldest key is first. Each session watches only the preceding key, so a release wakes only one
+/// session.
 /// </summary>
 /// <remarks>
-/// An instance is one stay in the queue. All operations are repeated while members are unavailable. Each write has a
-/// condition, so that it does no harm if it is applied twice, or late (<see cref="QueuePlace"/>).
+/// An instance serves one lock or campaign. All operations are retried while members are unavailable. Each write is
+/// conditional, so it is harmless if applied twice or late (<see cref="QueuePlace"/>).
 /// </remarks>
 internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSession)
 {
     /// <summary>
-    /// Repeats after errors that are no outage, such as a busy member or an answer that is too large. Enough for a
+    /// Limits retries after errors other than outages, such as a busy member or an oversized response. Enough for a
     /// reset stream. A guess.
     /// </summary>
     private const int PersistentRetriesMax = 4;
@@ -28,7 +28,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     private readonly KeyRange _queueKeys = KeyRange.Prefix(PrefixOf(name));
     private QueuePlace _place = null!;
 
-    // The revisions of the key, as last seen. Zero before the entry is answered.
+    // The last seen revisions of the session's key. Zero until its put is answered.
     private long _created;
     private long _modified;
 
@@ -61,7 +61,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
                         waiting.Token
                     )
                     .ConfigureAwait(false);
-            // The key may have been deleted while waiting. Then another session is the first.
+            // Our key may have been deleted during the wait. Another session is then first.
             return await IsThereAsync(entry, waiting.Token).ConfigureAwait(false) ? entry : throw Gone();
         }
         catch (Exception failed)
@@ -75,7 +75,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         }
     }
 
-    /// <summary>Enters the queue only if this session is the first.</summary>
+    /// <summary>Enters the queue, but leaves again and returns null unless this session is first.</summary>
     public async Task<SessionQueueEntry?> TryAsync(KvBytes value, CancellationToken cancellationToken)
     {
         TakePlace(cancellationToken);
@@ -96,8 +96,8 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     }
 
     /// <summary>
-    /// Changes the value of the key. It names the last change, so a late attempt cannot replace a newer value. False if
-    /// the key is gone.
+    /// Sets the key's value. Compares the mod revision, so a late attempt cannot overwrite a newer value. False if the
+    /// key is gone.
     /// </summary>
     public async Task<bool> TryChangeAsync(KvBytes value, CancellationToken cancellationToken)
     {
@@ -152,7 +152,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         {
             Compare = { Condition.Missing(Key).Compare },
             Success = { Put(value), first },
-            // If the call is repeated, it finds the existing key.
+            // A retry finds the existing key.
             Failure = { Operation.Get(Key).Request, first },
         };
         while (true)
@@ -167,7 +167,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
                 continue;
             }
 
-            // A late attempt of an earlier campaign has its own value.
+            // A late put of an earlier campaign may have stored another value. Replace it.
             if (
                 found is not null
                 && found.Value != value.ToByteString()
@@ -188,7 +188,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             _ = Task.Run(GuardAsync);
     }
 
-    /// <summary>Deletes the key whenever a late entry has created it .</summary>
+    /// <summary>Deletes the unused key whenever a late put creates it .</summary>
     private async Task GuardAsync()
     {
         for (var backoffs = 0; !session.Lost.IsCancellationRequested; backoffs++)
@@ -210,17 +210,18 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     }
 
     /// <summary>
-    /// The owner of a session that ends with the failure revokes its lease, and waits for that instead.
+    /// Leaves the queue, unless the session exists only for this lock: the caller then revokes the lease and waits for
+    /// that.
     /// </summary>
     private Task LeaveAfterFailureAsync() => ownsSession ? Task.CompletedTask : LeaveAsync();
 
     private async Task DeleteAsync()
     {
         _place.Release(_created);
-        // The guard has left a key alone while the place was taken, even if this stay has sent nothing.
+        // Delete even if we sent no put: GuardAsync skips stray keys while the place is taken.
         if (_created != 0 || _place.IsGuarded)
         {
-            // Even a refusal is repeated while the session lives, because nothing else would end the key.
+            // Retry even refusals while the session lives, because nothing else would delete the key.
             await session
                 .Client.Sender.CleanUps.RetryAsync(session.Lease, AttemptAsync, _ =>
                     !session.Lost.IsCancellationRequested
@@ -243,7 +244,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     }
 
     /// <summary>
-    /// Deletes the key if it has this creation revision. Returns the creation revision of a key that stays.
+    /// Deletes the key if it has this creation revision. Otherwise returns its actual creation revision, if any.
     /// </summary>
     private async Task<long?> DeleteIfAsync(long created, CancellationToken cancellationToken)
     {
@@ -257,7 +258,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         return answer.Succeeded ? null : answer.Responses[0].ResponseRange.Kvs.FirstOrDefault()?.CreateRevision;
     }
 
-    /// <summary>A key must be deleted even if its value is too large to receive.</summary>
+    /// <summary>Omits the value, so that a key too large to receive can still be deleted.</summary>
     private RangeRequest WithoutValue() => new() { Key = Key, KeysOnly = true };
 
     private RequestOp Put(KvBytes value) => Operation.Put(Key, value, new PutOptions { Lease = session.Lease }).Request;
@@ -269,7 +270,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             cancellationToken
         );
 
-    /// <summary>A session that has a place keeps waiting for as long as it lives.</summary>
+    /// <summary>Retries even after timeouts, because a queued session waits as long as it lives.</summary>
     private Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellationToken) =>
         RetryAsync(() => _kv.RangeAsync(request, cancellationToken), outlastsTimeout: true, cancellationToken);
 

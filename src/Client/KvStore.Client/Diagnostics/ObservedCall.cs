@@ -50,7 +50,8 @@ internal sealed class ObservedCall
 
     public void EndAttempt(GrpcException failure)
     {
-        // An endpoint may look connected, and refuse the new connection that the attempt needs.
+        // Record no unsent attempt. An endpoint may look connected, yet refuse the new connection that the attempt
+        // needs.
         if (failure.NeverSent)
             _sentAt = null;
         EndAttempt(failure.Code);

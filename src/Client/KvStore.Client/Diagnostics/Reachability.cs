@@ -11,8 +11,7 @@ namespace KvStore.Client;
 internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string> endpoints, Telemetry telemetry)
 {
     /// <summary>
-    /// How often the same failure is a warning again, so that a long outage neither floods the log nor disappears from
-    /// it.
+    /// How often an unchanged failure is logged as a warning, so a long outage stays visible without flooding the log.
     /// </summary>
     private static readonly TimeSpan _warningPeriod = TimeSpan.FromSeconds(30);
 
@@ -21,7 +20,7 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     );
     private volatile bool _wasConnected;
 
-    /// <summary>The endpoints as they may be shown. Those of the options may contain passwords.</summary>
+    /// <summary>The endpoints, safe to display. The URLs in the options may contain passwords.</summary>
     public IReadOnlyList<string> Endpoints => endpoints;
 
     public void OnDialed(EndpointName endpoint, ConnectionFailure? failure)
@@ -47,8 +46,8 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     }
 
     /// <summary>
-    /// Throws if no endpoint can work with these options. Options that have worked once are not wrong: somebody is
-    /// changing certificates, and watches must outlive that.
+    /// Throws if no endpoint can work with these options. Never throws once a connection has succeeded: certificates
+    /// may be rotating, and watches must survive that.
     /// </summary>
     public void ThrowIfMisconfigured(GrpcException? last)
     {
@@ -63,8 +62,8 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
             throw new KvConfigurationException(failures, last);
     }
 
-    /// <summary>The error of a call whose time is over.</summary>
-    /// <param name="last">The last failure before that.</param>
+    /// <summary>The error of a call that timed out.</summary>
+    /// <param name="last">The last attempt's failure.</param>
     /// <param name="neverSent">True if no attempt left the process.</param>
     public GrpcException TimedOut(GrpcException? last, bool neverSent) =>
         new(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded), inner: last)
@@ -75,11 +74,10 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
         };
 
     /// <summary>
-    /// The same failure with its endpoint in the message. The texts of servers are left alone, because programs compare
-    /// them.
+    /// Adds the endpoint to a failure's message. A server's error text is kept, because programs compare it.
     /// </summary>
     /// <param name="failure">The failure that ends the call.</param>
-    /// <param name="before">The failure of the attempt before.</param>
+    /// <param name="before">The previous attempt's failure.</param>
     public GrpcException Explained(GrpcException failure, GrpcException? before = null)
     {
         var isLate = failure.Status == new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
@@ -99,8 +97,8 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     }
 
     /// <summary>
-    /// Explains a refusal that a user without a password causes. Such options are no error by themselves: they work
-    /// with a client certificate, or while authentication is off.
+    /// Adds a hint to a refusal if User is set without Password. Such options are valid with a client certificate, or
+    /// while authentication is off.
     /// </summary>
     public GrpcException WithMissingPassword(GrpcException refused)
     {
@@ -137,7 +135,7 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
 
 /// <summary>
 /// No endpoint can work with the client's options, for example because of a missing file, a wrong scheme or an unknown
-/// CA. Nothing was sent. Correct the options or the files; repeating the call does not help before that.
+/// CA. Nothing was sent. Correct the options or the files before retrying.
 /// </summary>
 public sealed class KvConfigurationException : GrpcException
 {

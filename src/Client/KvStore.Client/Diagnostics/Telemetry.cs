@@ -30,7 +30,7 @@ internal sealed class Telemetry
     public Telemetry(KvClientOptions options)
     {
         Log = options.LoggerFactory?.CreateLogger(KvClient.TelemetryName) ?? NullLogger.Instance;
-        // A meter returns the same instrument for the same name, so further clients add none.
+        // A meter reuses instruments by name, so further clients add no duplicates.
         var meter = options.MeterFactory?.Create(KvClient.TelemetryName) ?? _sharedMeter;
         Operations = meter.CreateHistogram(
             "db.client.operation.duration",

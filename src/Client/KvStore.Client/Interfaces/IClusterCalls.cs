@@ -26,13 +26,13 @@ public interface IClusterCalls
 
     /// <summary>
     /// Adds a learner, which the leader promotes automatically when it has started and caught up. If the request names
-    /// a voting member to replace, that member is removed in the same step. Safe to repeat. etcd does not support this
-    /// call and answers with the code unimplemented.
+    /// a voting member to replace, that member is removed in the same step. Safe to retry. etcd answers Unimplemented.
     /// </summary>
     Task<JoinResponse> JoinAsync(JoinRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Adds a read replica, or changes whether a learner is one. Safe to repeat. etcd does not support this call.
+    /// Adds a read replica, or sets whether a learner is a read replica. Safe to retry. etcd does not support this
+    /// call.
     /// </summary>
     Task<JoinResponse> SetReplicaAsync(SetReplicaRequest request, CancellationToken cancellationToken = default) =>
         throw new NotSupportedException();

@@ -9,13 +9,14 @@ public interface IHeldLock : IAsyncDisposable
     KvBytes Key { get; }
 
     /// <summary>
-    /// A number that is larger for each new holder. A resource can remember the largest one and refuse former holders.
+    /// A fencing token: larger for each new holder. A resource can remember the largest token and refuse former
+    /// holders.
     /// </summary>
     Revision Fence { get; }
 
     /// <summary>A condition for transactions. It holds while this client has the lock.</summary>
     Condition IsHeld { get; }
 
-    /// <summary>Cancelled when the session ends, and with it the lock.</summary>
+    /// <summary>Cancelled when the session ends, which ends the lock.</summary>
     CancellationToken Lost { get; }
 }

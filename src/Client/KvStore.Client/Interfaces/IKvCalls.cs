@@ -56,8 +56,8 @@ public interface IKvCalls
     );
 
     /// <summary>
-    /// Deletes keys. This is never sent twice, as
-    /// <see cref="PutAsync(KvBytes, KvBytes, PutOptions?, CancellationToken)"/>.
+    /// Deletes keys. Like <see cref="PutAsync(KvBytes, KvBytes, PutOptions?, CancellationToken)"/>, this is never sent
+    /// twice.
     /// </summary>
     /// <param name="range">The keys. A string means one key.</param>
     /// <param name="withPrevious">True: return the deleted entries.</param>
@@ -70,8 +70,7 @@ public interface IKvCalls
     );
 
     /// <summary>
-    /// Sends a transaction. <see cref="KvStore.Client.Transaction.CommitAsync"/> calls this method, so a mock sets it
-    /// up.
+    /// Sends a transaction. Mock this method to intercept <see cref="KvStore.Client.Transaction.CommitAsync"/>.
     /// </summary>
     /// <exception cref="Grpc.GrpcException">The transaction was refused, or its outcome is unknown.</exception>
     Task<TransactionOutcome> CommitAsync(Transaction transaction, CancellationToken cancellationToken = default);
@@ -85,7 +84,7 @@ public interface IKvCalls
     /// <exception cref="Grpc.GrpcException">The call was refused, or its outcome is unknown.</exception>
     Task CompactAsync(Revision revision, bool isPhysical = false, CancellationToken cancellationToken = default);
 
-    /// <summary>Reads keys. This is repeated while members are unavailable.</summary>
+    /// <summary>Reads keys. Retried while members are unavailable.</summary>
     Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>
@@ -107,7 +106,7 @@ public interface IKvCalls
         CancellationToken cancellationToken = default
     );
 
-    /// <summary>Runs a transaction. If it only reads, it is repeated while members are unavailable.</summary>
+    /// <summary>Runs a transaction. If it only reads, it is retried while members are unavailable.</summary>
     Task<TxnResponse> TxnAsync(TxnRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>Deletes the history before a revision.</summary>

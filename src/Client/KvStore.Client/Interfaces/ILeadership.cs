@@ -8,19 +8,19 @@ public interface ILeadership : IAsyncDisposable
     /// <summary>The leader's key. Its value is what the leader proclaims.</summary>
     KvBytes Key { get; }
 
-    /// <summary>A number that is larger for each new leader.</summary>
+    /// <summary>A fencing token: larger for each new leader.</summary>
     Revision Fence { get; }
 
     /// <summary>A condition for transactions. It holds while this client is the leader.</summary>
     Condition IsHeld { get; }
 
-    /// <summary>Cancelled when the session ends, and with it the leadership.</summary>
+    /// <summary>Cancelled when the session ends, which ends the leadership.</summary>
     CancellationToken Lost { get; }
 
-    /// <summary>Changes the value that the leader proclaims. This is repeated while members are unavailable.</summary>
+    /// <summary>Changes the value that the leader proclaims. Retried while members are unavailable.</summary>
     /// <exception cref="PlaceLostException">This client is no longer the leader.</exception>
     /// <exception cref="Grpc.GrpcException">
-    /// The server refused the call, for example because of missing permissions.
+    ///  The server refused the call, for example because of missing permissions.
     /// </exception>
     Task ProclaimAsync(KvBytes value, CancellationToken cancellationToken = default);
 }

@@ -17,8 +17,8 @@ public interface IMaintenanceCalls
     Task<AlarmResponse> AlarmsAsync(CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Disarms an alarm. If a member does not answer or is stopping, the call is repeated at another one. The answer
-    /// contains no alarm if the first call had already disarmed it.
+    /// Disarms an alarm. If a member does not answer or is stopping, the call is retried at another member. The answer
+    /// contains no alarm if the first attempt disarmed it.
     /// </summary>
     Task<AlarmResponse> DisarmAsync(AlarmMember alarm, CancellationToken cancellationToken = default);
 

@@ -11,7 +11,6 @@ public sealed class Condition
 {
     internal Condition(Compare compare) => Compare = compare;
 
-    /// <summary>The message that is sent.</summary>
     internal Compare Compare { get; }
 
     /// <summary>The key exists.</summary>
@@ -59,16 +58,16 @@ public sealed class Comparison<T>
         _set = set;
     }
 
-    /// <summary>Equal to this.</summary>
+    /// <summary>Holds if equal to the value.</summary>
     public Condition Is(T value) => To(Compare.Types.CompareResult.Equal, value);
 
-    /// <summary>Different from this.</summary>
+    /// <summary>Holds if different from the value.</summary>
     public Condition IsNot(T value) => To(Compare.Types.CompareResult.NotEqual, value);
 
-    /// <summary>Greater than this. Values are compared byte by byte.</summary>
+    /// <summary>Holds if greater than the value. Values are compared byte by byte.</summary>
     public Condition IsGreaterThan(T value) => To(Compare.Types.CompareResult.Greater, value);
 
-    /// <summary>Less than this. Values are compared byte by byte.</summary>
+    /// <summary>Holds if less than the value. Values are compared byte by byte.</summary>
     public Condition IsLessThan(T value) => To(Compare.Types.CompareResult.Less, value);
 
     private Condition To(Compare.Types.CompareResult result, T value)

@@ -57,7 +57,8 @@ public static class JsonValues
         }
         catch (NotSupportedException unreadable) when (type.PolymorphismOptions is not null)
         {
-            // The value has no type discriminator. For other types, the fault is in the program.
+            // A polymorphic value lacks its type discriminator. For other types, this exception is a bug in the
+            // program.
             throw new KvValueException(entry, typeof(T), new JsonException(unreadable.Message, unreadable));
         }
     }

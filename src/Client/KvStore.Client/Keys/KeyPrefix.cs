@@ -153,7 +153,7 @@ internal sealed class KeyPrefix(ByteString bytes)
         }
     }
 
-    // A range without an end must end with the prefix, because later keys do not belong to this view.
+    // An open-ended range must stop at the prefix's end, because later keys are outside this view.
     private (ByteString Key, ByteString End) Interval(ByteString key, ByteString end)
     {
         if (end.IsEmpty)
@@ -161,7 +161,7 @@ internal sealed class KeyPrefix(ByteString bytes)
         return (Add(key), end.Equals(KeyRanges.FromKey) ? KeyRanges.PrefixEnd(bytes.Span) : Add(end));
     }
 
-    // The server refuses an empty key. With the prefix, it would not notice it.
+    // Reject an empty key here: once it is prefixed, the server cannot.
     private ByteString NamedKey(ByteString key) =>
         key.IsEmpty ? throw new GrpcException(StatusCode.InvalidArgument, "etcdserver: key is not provided") : Add(key);
 

@@ -62,11 +62,11 @@ public sealed class Transaction
     public Transaction Else(params Operation[] operations) => Else(new ReadOnlySpan<Operation>(operations));
 
     /// <summary>
-    /// Sends the transaction. If it contains writes, it is never sent twice. If it only reads, it is repeated while
+    /// Sends the transaction. If it contains writes, it is never sent twice. If it only reads, it is retried while
     /// members are unavailable.
     /// </summary>
     /// <exception cref="Grpc.GrpcException">
-    /// The transaction was refused. With the code unavailable or deadline exceeded, its outcome is unknown.
+    ///  The transaction was refused. With the code unavailable or deadline exceeded, its outcome is unknown.
     /// </exception>
     public Task<TransactionOutcome> CommitAsync(CancellationToken cancellationToken = default) =>
         _calls.CommitAsync(this, cancellationToken);
@@ -89,7 +89,6 @@ public sealed class Operation
 {
     private Operation(RequestOp request) => Request = request;
 
-    /// <summary>The message that is sent.</summary>
     internal RequestOp Request { get; }
 
     /// <summary>Reads one key.</summary>

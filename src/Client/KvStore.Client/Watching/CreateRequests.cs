@@ -3,21 +3,20 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// Sends the requests that create watches on one connection of a stream, and finds the watch of each answer. The order
-/// cannot tell, because etcd's proxy confirms a range that it already watches before an earlier one that is new. So
-/// each request has an ID. Older proxies ignore it; until a confirmation has repeated one, only one request is open at
-/// a time.
+/// Sends the create requests of one watch stream connection, and matches responses to watches by ID. Order is
+/// unreliable: etcd's proxy confirms an already watched range before an earlier new range. Older proxies ignore IDs, so
+/// requests go one at a time until a confirmation echoes an ID.
 /// </summary>
 internal sealed class CreateRequests(Action<WatchCreateRequest> send)
 {
-    /// <summary>Far above the IDs that servers choose.</summary>
+    /// <summary>Far above the watch IDs that servers choose.</summary>
     private const long FirstId = 1L << 32;
 
     private readonly Queue<MemberWatch> _unsent = [];
     private readonly Dictionary<long, MemberWatch> _open = [];
 
-    // Answers without one of these IDs, such as refusals. They keep the order of their requests, and wait until the
-    // other requests are confirmed.
+    // Responses without one of our IDs, such as refusals. They are matched by order, once the other requests are
+    // confirmed.
     private readonly Queue<WatchResponse> _unnamed = [];
     private long _nextId = FirstId;
     private bool _areIdsKept;

@@ -87,7 +87,7 @@ public sealed class KeyWatch : IKeyWatch
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<WatchResponse> NextAsync(CancellationToken cancellationToken)
     {
-        // Keeps the pending step of a cancelled read for the next one, so that no batch is lost.
+        // A cancelled read leaves its pending task for the next read, so no batch is lost.
         _step ??= _answers.MoveNextAsync().AsTask();
         var moved = await _step.WaitAsync(cancellationToken).ConfigureAwait(false);
         _step = null;

@@ -1,14 +1,14 @@
 namespace KvStore.Client;
 
 /// <summary>
-/// The watches that wait for progress on one connection of a stream. A member answers for the whole stream, and the
-/// answer does not say to which request. An answer to an earlier request may be older than the watch, so each watch
-/// skips as many answers as were open when it asked.
+/// The watches that await a progress notification on one connection. A response covers the whole stream and does not
+/// name its request. A response to an earlier request may predate the watch, so each watch skips as many responses as
+/// were pending when it asked.
 /// </summary>
 internal sealed class ProgressRequests
 {
     /// <summary>
-    /// Members drop and join requests, so without a limit the number of open ones would only grow. A guess.
+    /// Caps the count of pending requests, which would only grow, because members drop and merge requests. A guess.
     /// </summary>
     private const int OpenMax = 16;
 
@@ -17,7 +17,7 @@ internal sealed class ProgressRequests
 
     public IReadOnlyCollection<Subscription> Waiting => _waiting.Keys;
 
-    /// <summary>True if a request must be sent now.</summary>
+    /// <summary>Adds a waiting watch. True if a progress request must be sent now.</summary>
     public bool Add(Subscription watch)
     {
         _waiting[watch] = _waiting.TryGetValue(watch, out var known)
@@ -32,7 +32,7 @@ internal sealed class ProgressRequests
 
     public void OnSent() => _open = Math.Min(_open + 1, OpenMax);
 
-    /// <summary>The watches that this answer is for.</summary>
+    /// <summary>Counts a progress response, and returns the watches that it answers.</summary>
     public List<Subscription> OnAnswer()
     {
         _open = Math.Max(_open - 1, 0);

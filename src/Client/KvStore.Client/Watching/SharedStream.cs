@@ -6,25 +6,26 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// One stream that carries many watches. It always reads, whatever their readers do. When it breaks, it is opened
-/// again, and creates its watches anew. It begins with its first watch and ends with its last. Call its methods with
-/// <see cref="SharedStreams.Gate"/> held.
+/// One stream that carries many watches. It keeps reading even if their consumers are slow. When it breaks, it reopens
+/// and recreates its watches. It lives from its first watch to its last. Hold <see cref="SharedStreams.Gate"/> when
+/// calling it.
 /// </summary>
 #pragma warning disable CA1001 // The source has no timer, and the last watch may cancel it after the stream has failed.
 internal sealed class SharedStream(CallSender sender, bool requiresLeader, RefusedToken? refused)
 #pragma warning restore CA1001
 {
-    /// <summary>The ID in a refusal, and in the progress of the whole stream.</summary>
+    /// <summary>The watch ID in refusals and in stream-wide progress notifications.</summary>
     public const long NoWatch = -1;
 
     /// <summary>
-    /// More than one, because another stream may have fetched the same token just before it was refused.
+    /// Token refusals that a watch survives. Above one, because another stream may have just fetched the same refused
+    /// token.
     /// </summary>
     private const int TokenRefusalsMax = 3;
 
     /// <summary>
-    /// etcd drops a request for progress while any watch of the stream is behind, and lets watches catch up every 100
-    /// ms.
+    /// Progress requests are retried, because etcd drops them while any watch of the stream is behind. It catches
+    /// watches up every 100 ms.
     /// </summary>
     private static readonly TimeSpan _progressBackoff = TimeSpan.FromMilliseconds(250);
 
@@ -46,7 +47,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         watch.Stream = this;
         _watches.Add(watch);
         _connection?.Create(watch);
-        // A stream that has been empty is forgotten, so this happens once.
+        // The first watch starts the stream. This happens once, because emptied streams are never reused.
         if (_watches.Count == 1)
             ThreadPool.UnsafeQueueUserWorkItem(static stream => _ = stream.RunAsync(), this, preferLocal: false);
     }
@@ -63,7 +64,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         _ = _closing.CancelAsync();
     }
 
-    /// <summary>A watch that is not confirmed yet asks when it is.</summary>
+    /// <summary>Requests progress. For an unconfirmed watch, the request follows its confirmation.</summary>
     public void RequestProgress(Subscription watch)
     {
         if (watch.AtMember?.Id is null || _connection is not { } connection || !connection.Progress.Add(watch))
@@ -75,8 +76,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     }
 
     /// <summary>
-    /// Moves all watches to other streams. Each waits for progress first, because the start of a quiet watch may have
-    /// been compacted.
+    /// Moves all watches to other streams. Each first awaits a progress notification, because a quiet watch's start
+    /// revision may be compacted.
     /// </summary>
     public void Retire()
     {
@@ -115,7 +116,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 }
 
                 OnInterrupted(failure, isNew: connection is { WasAnswered: true });
-                // A learner's refusal is no outage: the next endpoint gets its turn soon.
+                // A learner's refusal is not an outage, so try the next endpoint after the shortest backoff.
                 await sender.BackOffAsync(refusals > 0 ? 0 : backoffs++, _closing.Token).ConfigureAwait(false);
             }
         }
@@ -127,8 +128,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     }
 
     /// <summary>
-    /// Returns when the stream has ended. The connection is null if the log-in failed, and the failure if the member
-    /// ended it with OK.
+    /// Reads until the stream ends. Returns no connection if the log-in failed, and no failure if the member ended the
+    /// stream with OK.
     /// </summary>
     private async Task<(Connection?, GrpcException?)> ConnectAndReadAsync()
     {
@@ -173,7 +174,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
             {
                 connection?.Close();
                 _connection = null;
-                // This drops received fragments, because the next connection starts with their revision.
+                // Drop partial fragments: the next connection receives their revision again.
                 foreach (var watch in _watches)
                     watch.AtMember = null;
             }
@@ -256,8 +257,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     }
 
     /// <summary>
-    /// A member reports no progress while any watch of the stream starts in the future. Such watches move to other
-    /// streams.
+    /// Retries progress requests. Moves watches that start at a future revision to other streams, because they block
+    /// progress for the whole stream.
     /// </summary>
     private async Task RetryProgressAsync(Connection connection)
     {
@@ -278,7 +279,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                     continue;
             }
 
-            // A watch that the store has passed must stay: it does not block, and its start may have been compacted.
+            // Read the current revision, to move only watches that start after it. Other watches do not block, and
+            // their start may be compacted.
             var current = await _streams.Revisions.CurrentAsync(blocked).ConfigureAwait(false);
             lock (_streams.Gate)
             {
@@ -335,8 +337,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         };
 
     /// <summary>
-    /// A message that is too large ends the stream without naming its watch. So the watches are halved until that one
-    /// is alone.
+    /// Fails all watches. But an oversized message does not name its watch, so the watches are then bisected onto new
+    /// streams until the culprit is alone.
     /// </summary>
     private void OnFailed(Exception failure)
     {
@@ -395,7 +397,10 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 Confirmed[id] = watch;
         }
 
-        /// <summary>Also after a compaction: etcd keeps that watch on the stream, where it blocks progress.</summary>
+        /// <summary>
+        /// Cancels the watch at the member. Needed even after a compaction: etcd keeps such a watch, and it blocks
+        /// progress.
+        /// </summary>
         public void Cancel(Subscription watch)
         {
             Progress.Remove(watch);
@@ -414,7 +419,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
 
         public async Task WriteAllAsync(DuplexCall<WatchRequest, WatchResponse> call)
         {
-            // The caller must begin to read: a member stops reading requests while its answers wait.
+            // Let the caller start reading: a member stops reading requests while its responses are unread.
             await Task.Yield();
             try
             {
@@ -424,7 +429,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
             catch (Exception ended)
                 when (ended is GrpcException or OperationCanceledException or InvalidOperationException)
             {
-                // The reader gets the reason, after the answers that came before it.
+                // The reading loop gets the error, after all earlier responses.
             }
         }
 

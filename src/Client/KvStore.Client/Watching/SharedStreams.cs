@@ -16,33 +16,33 @@ namespace KvStore.Client;
 internal sealed class SharedStreams(CallSender sender)
 {
     /// <summary>
-    /// Streams that accept new watches, with and without a required leader each. Enough to use all members, and far
-    /// below any limit of streams.
+    /// Maximum streams that accept new watches, counted separately with and without a required leader. Enough to use
+    /// all members, and far below any stream limit.
     /// </summary>
     private const int StreamsMax = 4;
 
     /// <summary>
-    /// Streams that only keep their watches, after their token has expired or a split. Above it, the oldest gives its
-    /// watches away.
+    /// Maximum streams that accept no new watches, after a token expiry or a split. Beyond it, the oldest stream's
+    /// watches are moved.
     /// </summary>
     private const int SealedMax = 2 * StreamsMax;
 
-    /// <summary>Answers that wait for one reader: a few values of the largest size.</summary>
+    /// <summary>The buffer limit of one watch: a few values of the largest size.</summary>
     private const long WatchBytesMax = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Answers that wait for all readers. Above it, each watch holds at most <see cref="ScarceBytesMax"/> and one
-    /// answer. A guess.
+    /// The buffer limit of all watches. Above it, each watch buffers at most <see cref="ScarceBytesMax"/> plus one
+    /// response. A guess.
     /// </summary>
     private const long BytesMax = 64 * 1024 * 1024;
 
     private const long ScarceBytesMax = 4 * 1024;
 
-    /// <summary>The objects around an answer.</summary>
+    /// <summary>Object overhead per buffered response.</summary>
     private const int OverheadBytes = 512;
 
     /// <summary>
-    /// All watches of a replaced store end at about the same time, and one warning is enough. A guess.
+    /// Throttles the warning about a replaced store, whose watches all end at about the same time. A guess.
     /// </summary>
     private static readonly TimeSpan _warningPeriod = TimeSpan.FromSeconds(10);
 
@@ -65,7 +65,7 @@ internal sealed class SharedStreams(CallSender sender)
     {
         lock (Gate)
         {
-            // A start in the future is allowed, so only a read shows that the store has had the revision before it.
+            // The start revision may be in the future, so trust only revisions that a read has returned.
             watch.Seen = Math.Min(Math.Max(watch.Request.StartRevision, 1) - 1, Revisions.HighestRead);
             if (!watch.IsEnded)
                 Assign(watch);
@@ -91,7 +91,7 @@ internal sealed class SharedStreams(CallSender sender)
         }
     }
 
-    /// <summary>The reader has left.</summary>
+    /// <summary>Ends a watch whose reader has left, and frees its buffer.</summary>
     public void End(Subscription watch)
     {
         lock (Gate)
@@ -116,7 +116,7 @@ internal sealed class SharedStreams(CallSender sender)
         chosen.Add(watch);
     }
 
-    /// <summary>A stream gets no further watches.</summary>
+    /// <summary>Stops assigning new watches to a stream.</summary>
     public void Seal(SharedStream stream)
     {
         _open.Remove(stream);
@@ -128,25 +128,26 @@ internal sealed class SharedStreams(CallSender sender)
     }
 
     /// <summary>
-    /// A stream has its token for life. Its watches go on after the token has expired, but new ones need another
-    /// stream.
+    /// Closes the streams with this token to new watches. A stream cannot change its token, but its existing watches
+    /// outlive the expiry.
     /// </summary>
     public void Seal(RefusedToken refused) => _open.FindAll(stream => stream.HasToken(refused.Token)).ForEach(Seal);
 
-    /// <summary>A stream has lost its last watch.</summary>
+    /// <summary>Drops a stream that has no watches left.</summary>
     public void Forget(SharedStream stream)
     {
         _open.Remove(stream);
         _sealed.Remove(stream);
     }
 
-    /// <summary>Hands a complete answer to the reader, or pauses the watch.</summary>
+    /// <summary>Buffers a complete response, or pauses the watch if its buffer is full.</summary>
     public void Deliver(Subscription watch, WatchResponse answer)
     {
         var isFull = watch.WaitingBytes >= (_waitingBytes < BytesMax ? WatchBytesMax : ScarceBytesMax);
         if (isFull && answer is { Created: false, Canceled: false, WatchId: not SharedStream.NoWatch })
         {
-            // There was no event before this answer, so a compaction of those revisions must not end the watch.
+            // Resume at this response's first event, so that compacting the earlier, eventless revisions does not end
+            // the watch.
             if (answer.Events is [var first, ..])
                 watch.Request.StartRevision = Math.Max(watch.Request.StartRevision, first.Kv.ModRevision);
             watch.Stream?.Remove(watch);
@@ -170,7 +171,7 @@ internal sealed class SharedStreams(CallSender sender)
             Finish(watch, failure: null);
     }
 
-    /// <summary>The reader gets the answers that wait, and then the failure.</summary>
+    /// <summary>Ends a watch. Its reader gets the buffered responses, then the failure.</summary>
     public static void Finish(Subscription watch, Exception? failure)
     {
         watch.Stream?.Remove(watch);
@@ -183,7 +184,7 @@ internal sealed class SharedStreams(CallSender sender)
             return;
         _warnedAt = sender.Options.Time.GetTimestamp();
         Interlocked.Exchange(ref _replaced, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
-        // The logger is code of the application.
+        // The logger is application code, so it must not run under the lock.
         _ = Task.Run(() => sender.Telemetry.Log.StoreReplaced(reason));
     }
 
@@ -194,8 +195,8 @@ internal sealed class SharedStreams(CallSender sender)
     }
 
     /// <summary>
-    /// A member would wait silently until its revision reaches the watch's start, and then send changes of another
-    /// history.
+    /// Cancels the watch if the store's revision went back. Otherwise the member would silently wait for the start
+    /// revision, then send changes of another history.
     /// </summary>
     private async Task CheckStoreAsync(Subscription watch, long seen)
     {

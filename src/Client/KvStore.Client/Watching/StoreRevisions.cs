@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// Finds the current revision of the store. A member that reports a low revision may only be behind; a linearizable
-/// read tells. Callers that wait at the same time share one read. Thread-safe.
+/// Finds the store's current revision with a linearizable read, because a member that reports a low revision may just
+/// be lagging. Concurrent callers share one read. Thread-safe.
 /// </summary>
 #pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
 internal sealed class StoreRevisions(CallSender sender)
@@ -16,7 +16,7 @@ internal sealed class StoreRevisions(CallSender sender)
     private long _readsBegun;
     private (long Number, ResponseHeader? Header) _last;
 
-    /// <summary>The highest revision in an answer to the client's reads of keys. The store has had it.</summary>
+    /// <summary>The highest revision that any of the client's key reads has returned.</summary>
     public long HighestRead => Volatile.Read(ref _highestRead);
 
     public void OnRead(long revision)
@@ -26,8 +26,8 @@ internal sealed class StoreRevisions(CallSender sender)
     }
 
     /// <summary>
-    /// The header of a read that began after this call. It waits for the end of an outage. Null if the read is refused
-    /// or not needed any more.
+    /// The header of a linearizable read that began after this call. Retries during an outage. Null if the read is
+    /// refused or the watch has ended.
     /// </summary>
     /// <param name="watch">A watch that a member has accepted, so the client may read its keys.</param>
     public async Task<ResponseHeader?> CurrentAsync(Subscription watch)

@@ -4,7 +4,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// One watch, on whichever stream: where it continues, and the answers that wait for its reader. The lock of
+/// One watch, independent of its stream: its resume revision and its buffered responses. The lock of
 /// <see cref="SharedStreams"/> guards all but <see cref="Answers"/>.
 /// </summary>
 internal sealed class Subscription(WatchCreateRequest request, bool requiresLeader, TimeSpan? outageTimeout)
@@ -15,7 +15,7 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
     private bool _isConfirmed;
 
     /// <summary>
-    /// Its start revision is the next one that the reader needs. Zero: from now on, and not confirmed yet.
+    /// The request's start revision is the next revision that the reader needs. Zero: an unconfirmed watch "from now".
     /// </summary>
     public WatchCreateRequest Request => request;
 
@@ -25,7 +25,7 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
 
     public ChannelReader<WaitingAnswer> Answers => _answers.Reader;
 
-    /// <summary>Why the answers have ended, if the last one does not say it.</summary>
+    /// <summary>Why the watch ended, unless its last response gives the reason.</summary>
     public Exception? Failure { get; private set; }
 
     public bool IsEnded { get; private set; }
@@ -33,7 +33,7 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
     /// <summary>Null while the watch is paused for its slow reader, and after its end.</summary>
     public SharedStream? Stream { get; set; }
 
-    /// <summary>The watch at the member. Null while the stream has no connection.</summary>
+    /// <summary>The server-side watch. Null while the stream is disconnected.</summary>
     public MemberWatch? AtMember { get; set; }
 
     /// <summary>The highest revision that the store is known to have had.</summary>
@@ -49,12 +49,13 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
     /// <summary>When the outage began. Null if a member has confirmed the watch since.</summary>
     public long? InterruptedAt { get; set; }
 
-    /// <summary>Moves the start to the revision after this answer. False if the answer contains nothing new.</summary>
+    /// <summary>Advances the start revision past this response. False if the response contains nothing new.</summary>
     public bool Follow(WatchResponse answer)
     {
         if (answer.Canceled)
             return true;
-        // etcd's proxy may confirm a watch with its start, which the store need not have reached.
+        // Ignore a confirmation that echoes the start revision, as etcd's proxy may: the store need not have reached
+        // it.
         if (!answer.Created || answer.Header.Revision != request.StartRevision)
             Seen = Math.Max(Seen, answer.Header.Revision);
         if (answer.Created)
@@ -85,7 +86,7 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
 
     public void Add(WatchResponse answer, int bytes)
     {
-        // The reader sees the ID that it asked for, not that on the shared stream.
+        // The reader sees the watch ID that it requested, not the shared stream's.
         if (answer.WatchId != SharedStream.NoWatch)
             answer.WatchId = request.WatchId;
         WaitingBytes += bytes;
@@ -105,7 +106,7 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
 internal readonly record struct WaitingAnswer(WatchResponse Answer, long NextRevision, int Bytes);
 
 /// <summary>
-/// A watch on one connection of a stream. It waits for its confirmation even if its subscription has left.
+/// A watch on one connection of a stream. It awaits its confirmation even after its subscription has ended.
 /// </summary>
 internal sealed class MemberWatch(Subscription owner)
 {
@@ -117,10 +118,10 @@ internal sealed class MemberWatch(Subscription owner)
     /// <summary>Null until the member has confirmed the watch.</summary>
     public long? Id { get; set; }
 
-    /// <summary>The fragments of an answer so far.</summary>
+    /// <summary>The joined fragments of an incomplete response.</summary>
     public WatchResponse? Begun { get; set; }
 
-    /// <summary>The next answer, if it is complete.</summary>
+    /// <summary>Adds a fragment. Returns the whole response after its last fragment, otherwise null.</summary>
     public WatchResponse? Join(WatchResponse piece)
     {
         Begun?.Events.Add(piece.Events);

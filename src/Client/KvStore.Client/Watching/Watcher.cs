@@ -47,7 +47,7 @@ public sealed class Watcher
         using var end = new WaitEnd(cancellationToken, _sender.Disposed);
         var watch = new Subscription(_request.Clone(), _requiresLeader, _outageTimeout);
         _subscription = watch;
-        // At once, even if the reader never comes back.
+        // End the watch on cancellation, even if the caller never reads again.
         using var ending = end.Token.Register(() => _sender.Watches.End(watch));
         try
         {
@@ -96,8 +96,7 @@ public sealed class Watcher
     }
 
     /// <summary>
-    /// A request that cannot be sent must not reach a shared stream. Its start revision may still grow, and it gets an
-    /// ID.
+    /// Rejects an oversized request before it can break a shared stream. Assumes the largest start revision and ID.
     /// </summary>
     private void CheckLength()
     {
@@ -127,7 +126,7 @@ public sealed class Watcher
                 return next;
             }
 
-            // The token completes the queue, so the wait needs no registration of its own.
+            // Cancellation completes the channel, so this wait needs no token.
             if (
                 !await watch.Answers.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false)
                 && !end.Token.IsCancellationRequested

@@ -3,8 +3,7 @@ using KvStore.Platform;
 namespace KvStore.TestServer;
 
 /// <summary>
-/// A disk in memory that never fails and loses nothing. One thread at a time, which <see cref="PooledLanes"/>
-/// guarantees.
+/// An in-memory disk that never fails or loses data. Not thread-safe: <see cref="PooledLanes"/> serializes access.
 /// </summary>
 internal sealed class MemoryFileSystem : IFileSystem
 {
@@ -95,7 +94,7 @@ internal sealed class MemoryFileSystem : IFileSystem
 
         public void Sync()
         {
-            // Written bytes last as long as the disk does.
+            // Memory needs no sync.
         }
 
         public void Dispose()

@@ -5,8 +5,8 @@ using KvStore.Protocol;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// The headers that decide how a member answers. Members cannot tell equal callers apart. The default is the proxy
-/// itself.
+/// The headers that affect a member's answer. Members cannot tell callers with equal headers apart. The default value
+/// means the proxy itself.
 /// </summary>
 internal readonly record struct CallerHeaders(string? Token, bool RequiresLeader)
 {

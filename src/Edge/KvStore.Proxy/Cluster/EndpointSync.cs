@@ -4,12 +4,12 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Proxy;
 
-/// <summary>Replaces the endpoints by the client URLs of the voting members, again and again.</summary>
+/// <summary>Periodically replaces the endpoints with the voting members' client URLs.</summary>
 internal static class EndpointSync
 {
     public static async Task RunAsync(Upstream upstream, GrpcProxyOptions options, CancellationToken stopping)
     {
-        // Members may advertise URLs without TLS too. Tokens must not move to those.
+        // If all configured endpoints use TLS, skip clear-text URLs, which would expose tokens.
         var needsTls = options.Endpoints.All(static endpoint => endpoint.IsTls);
         while (true)
         {

@@ -3,7 +3,6 @@ using KvStore.Protocol;
 
 namespace KvStore.Proxy;
 
-/// <summary>The errors of calls to members.</summary>
 internal static class Failures
 {
     public static GrpcException NoAnswer() => new(StatusCode.Unavailable, "grpc-proxy: the member did not answer");
@@ -19,8 +18,8 @@ internal static class Failures
         failure.Code is StatusCode.Unavailable or StatusCode.Canceled or StatusCode.Internal;
 
     /// <summary>
-    /// Whether the code looks like a refusal, although the member may have answered: the stream broke, or the answer
-    /// was too large.
+    /// Whether the call may have succeeded although its code suggests a refusal: the stream broke, or the response was
+    /// too large.
     /// </summary>
     public static bool HidesOutcome(this GrpcException failure) =>
         failure.Code is StatusCode.Canceled or StatusCode.Internal || failure.InnerException is InvalidDataException;

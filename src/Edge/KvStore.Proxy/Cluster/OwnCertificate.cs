@@ -4,8 +4,8 @@ using KvStore.Grpc.Client;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// The certificate that the proxy shows to members. They take its common name for a user, so every client without a
-/// token would have that user's permissions. Thread-safe.
+/// The proxy's client certificate. Members treat its common name as a user, whose permissions every client without a
+/// token would get. Thread-safe.
 /// </summary>
 public sealed class OwnCertificate(TlsClientOptions? tls)
 {
@@ -14,12 +14,12 @@ public sealed class OwnCertificate(TlsClientOptions? tls)
         : new(new TlsFiles(tls.CertificateFile, tls.KeyFile, null, null));
     private volatile bool _hasHadName;
 
-    /// <summary>The common name in the file as it is now, for the start of the proxy. Empty: none.</summary>
+    /// <summary>The certificate's current common name, read at startup. Empty: none.</summary>
     public string Name() => _files is null ? "" : NameOf(_files.Current());
 
     /// <summary>
-    /// The file may be replaced at any time, and a connection keeps the certificate that it began with. While the file
-    /// hangs, its name is unknown.
+    /// True if the certificate has ever had a common name, because connections keep their first certificate when the
+    /// file changes. Also true while reading the file hangs.
     /// </summary>
     internal async ValueTask<bool> MayHaveNameAsync(CancellationToken cancellationToken)
     {

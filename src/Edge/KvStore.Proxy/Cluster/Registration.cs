@@ -65,7 +65,7 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
             catch (GrpcException refused)
                 when (refused.Code is StatusCode.PermissionDenied or StatusCode.InvalidArgument)
             {
-                // A caller that may not read the entries learns of this proxy alone.
+                // A caller that may not read the entries sees only this proxy.
             }
         }
 

@@ -5,12 +5,12 @@ using KvStore.Grpc.Client;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Calls the members in turn, in the name of a caller. Opens further connections when many calls are open. Thread-safe.
+/// Calls the members round-robin on behalf of a caller. Opens more connections when many calls are open. Thread-safe.
 /// </summary>
 internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
 {
     /// <summary>
-    /// Rounds over all members for a read. Clients repeat reads too, so more rounds would only delay the error.
+    /// How many times a read tries all members. Clients retry too, so more would only delay the error.
     /// </summary>
     private const int ReadRounds = 2;
 
@@ -20,7 +20,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
 
     public IReadOnlyList<EndpointName> Endpoints { get; private set; } = options.Endpoints;
 
-    /// <summary>Only reads are repeated after they were sent.</summary>
+    /// <summary>Sends a unary call. Once sent, only reads are retried.</summary>
     public async Task<byte[]> CallAsync(
         string path,
         byte[] request,
@@ -52,7 +52,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         }
     }
 
-    /// <summary>For the proxy's own requests.</summary>
+    /// <summary>Sends one of the proxy's own requests.</summary>
     public async Task<T> AskAsync<T>(
         string path,
         IMessage request,
@@ -93,7 +93,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
 
     public void Dispose() => Use([]);
 
-    /// <summary>Reads the files at the start, so that no call has to wait for their first reading.</summary>
+    /// <summary>Loads the certificate files at startup, so no call waits for that.</summary>
     private static OwnCertificate Prepared(OwnCertificate certificate)
     {
         _ = certificate.Name();
@@ -147,9 +147,7 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
 {
     public StreamCall Stream => stream;
 
-    /// <summary>
-    /// Does not fail if the stream has ended: the next read has the reason, after the answers that came before it.
-    /// </summary>
+    /// <summary>Does not throw if the stream has ended: reads return the remaining responses, then the error.</summary>
     public async Task SendAsync(byte[] request, CancellationToken cancellationToken)
     {
         try
@@ -159,14 +157,14 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
         catch (GrpcException) when (request.Length <= options.Channel.SendBytesMax) { }
     }
 
-    /// <summary>For streams that a member never ends by itself.</summary>
+    /// <summary>Reads the next response. The end of the stream is an error.</summary>
     public async Task<T> ReceiveAsync<T>(MessageParser<T> answers, CancellationToken cancellationToken)
         where T : IMessage<T> =>
         await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false)
             ? answers.ParseFrom(stream.Current.Span)
             : throw Failures.NoAnswer();
 
-    /// <summary>Sends any number of requests and reads one answer, which must come in time.</summary>
+    /// <summary>Sends the requests and reads one response, within the time limit.</summary>
     public async Task<T> ExchangeAsync<T>(
         IEnumerable<IMessage> requests,
         MessageParser<T> answers,

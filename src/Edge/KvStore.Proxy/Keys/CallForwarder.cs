@@ -8,12 +8,12 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Passes calls with one request to a member, through the namespace and the cache. The cache has the keys as clients
-/// write them.
+/// Forwards single-request calls to a member, through the namespace and the cache. Cached keys have no namespace
+/// prefix.
 /// </summary>
 internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeCache cache, GrpcProxyOptions options)
 {
-    /// <summary>Every answer has its header in field 1, and this message has no other field.</summary>
+    /// <summary>Parses only the header of any response: it is always field 1, and this message's only field.</summary>
     private static readonly MessageParser<CompactionResponse> _headers =
         CompactionResponse.Parser.WithDiscardUnknownFields(true);
 
@@ -55,13 +55,13 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         }
         finally
         {
-            // Also after an error, because the write may have taken effect.
+            // Invalidate the cache even after an error: the write may have taken effect.
             changed.ForEach(cache.Forget);
         }
     }
 
     /// <summary>
-    /// While clients that do not read hold too much memory, a large answer is dropped, and read again in its turn.
+    /// Serves a range. While slow clients hold too much memory, drops a large response and reads it again once it fits.
     /// </summary>
     public async Task<byte[]> RangeAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
     {
@@ -100,8 +100,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     }
 
     /// <summary>
-    /// If reads must be in order, makes those of streams and transactions linearizable. They are not cached, and a
-    /// stream shows its revision only at its end, too late to repeat it.
+    /// With OrdersReads, makes the reads of streams and transactions linearizable. They are not cached, and a stream
+    /// shows its revision only at its end, too late for a retry.
     /// </summary>
     private byte[] InOrder(string path, byte[] request)
     {
@@ -120,7 +120,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     /// </summary>
     private async Task<byte[]> CompareInOrderAsync(GrpcCall call, TxnRequest txn, CancellationToken cancellationToken)
     {
-        // The caller may read this key, or the comparison would be refused, too.
+        // Read a compared key: the comparison needs the same permission.
         if (txn.Compare.Count > 0)
             txn.Success.Add(
                 new RequestOp
@@ -142,7 +142,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
             caller.Token,
             new RangeRequest(range) { Serializable = true }.ToByteString()
         );
-        // A proxy that has just started does not know what its clients have read before.
+        // With OrdersReads, a new proxy first reads linearizably: it does not know what its clients have seen.
         var maySerialize = range.Serializable && !(options.OrdersReads && Volatile.Read(ref _revision) == 0);
         if (maySerialize)
         {
@@ -162,7 +162,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         return answer;
     }
 
-    /// <summary>Null if reads must be in order and the member is behind.</summary>
+    /// <summary>Null if OrdersReads is set and the member lags.</summary>
     private async Task<byte[]?> ReadSerializableAsync(
         GrpcCall call,
         CallerHeaders caller,
@@ -172,14 +172,15 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     )
     {
         RangeCache.Entry? entry = null;
-        // Only a member knows whether it has a leader.
+        // Bypass the cache if the caller requires a leader: only a member can check that.
         if (
             !caller.RequiresLeader
             && cache.FindOrReserve(cacheKey, span, options.OrdersReads ? Volatile.Read(ref _revision) : 0, out entry)
                 is { } cached
         )
             return cached;
-        // Read after the reservation: a write has either raised this revision already, or will still remove the entry.
+        // Read the revision after reserving the entry: a concurrent write has either raised it, or will remove the
+        // entry.
         var before = Volatile.Read(ref _revision);
         var answer = await SendAsync(call, cacheKey.Request.ToByteArray(), cancellationToken).ConfigureAwait(false);
         var revision = RevisionOf(answer);

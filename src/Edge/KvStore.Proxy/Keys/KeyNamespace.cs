@@ -11,12 +11,10 @@ namespace KvStore.Proxy;
 /// </summary>
 internal sealed class KeyNamespace(ByteString prefix)
 {
-    /// <summary>As a key, the smallest one. As the end of a range, no end.</summary>
+    /// <summary>A zero byte: the smallest key, or "no end" as a range end.</summary>
     public static readonly ByteString Zero = ByteString.CopyFrom(0);
 
-    /// <summary>
-    /// The end of the range of all keys that begin with a text. UTF-8 has no byte 0xFF, so the last byte can be raised.
-    /// </summary>
+    /// <summary>The range end for a prefix. UTF-8 has no byte 0xFF, so the last byte can be incremented.</summary>
     public static ByteString EndOf(ByteString text) =>
         UnsafeByteOperations.UnsafeWrap((byte[])[.. text.Span[..^1], (byte)(text.Span[^1] + 1)]);
 
@@ -123,7 +121,7 @@ internal sealed class KeyNamespace(ByteString prefix)
         leader.Key = Enter(leader.Key);
     }
 
-    // The parser has limited the depth.
+    // The protobuf parser bounds this recursion.
     private void Enter(TxnRequest txn)
     {
         foreach (var compare in txn.Compare)

@@ -9,7 +9,7 @@ internal readonly record struct KeySpan(ByteString Key, ByteString End)
 {
     private static readonly KeySpan _all = new(ByteString.Empty, KeyNamespace.Zero);
 
-    /// <summary>The keys whose reads may have another answer after this call.</summary>
+    /// <summary>The key ranges whose cached reads this call may invalidate.</summary>
     public static List<KeySpan> ChangedBy(RpcMethod method, byte[] request) =>
         method.Path switch
         {
@@ -34,7 +34,9 @@ internal readonly record struct KeySpan(ByteString Key, ByteString End)
             ? key.Span.SequenceCompareTo(Key.Span) <= 0
             : End == KeyNamespace.Zero || key.Span.SequenceCompareTo(End.Span) < 0;
 
-    /// <summary>Bounds the comparisons with the cache by etcd's default for the operations of a transaction.</summary>
+    /// <summary>
+    /// Beyond 128 ranges (etcd's default limit for a transaction), invalidates everything, to bound the cache scans.
+    /// </summary>
     private static List<KeySpan> AtMostFew(List<KeySpan> spans) => spans.Count <= 128 ? spans : [_all];
 
     private static KeySpan Of(PutRequest put) => new(put.Key, ByteString.Empty);

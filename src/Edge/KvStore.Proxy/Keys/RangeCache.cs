@@ -3,15 +3,12 @@ using Google.Protobuf;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Answers of serializable reads, by token and request. An entry is reserved before the member is asked. A write
-/// removes reservations as it removes answers, so an answer that a write has overtaken is never stored. The oldest
-/// entries make room. Thread-safe.
+/// Caches serializable reads by token and request. An entry is reserved before the member is asked. Writes also remove
+/// reservations, so a response that a write overtook is never stored. Evicts the oldest entries. Thread-safe.
 /// </summary>
 internal sealed class RangeCache(GrpcProxyOptions options)
 {
-    /// <summary>
-    /// An answer above this share of the cache is not stored, because it would push out too many others.
-    /// </summary>
+    /// <summary>A response above 1/16 of the cache is not stored, because it would evict too many entries.</summary>
     private const int AnswerShare = 16;
 
     private readonly Lock _lock = new();
@@ -26,7 +23,7 @@ internal sealed class RangeCache(GrpcProxyOptions options)
     public long Misses { get; private set; }
 
     /// <summary>
-    /// Returns the answer, or null. Then ask a member and call <see cref="Fill"/> with <paramref name="entry"/>.
+    /// Returns the cached response. On null, ask a member and call <see cref="Fill"/> with <paramref name="entry"/>.
     /// </summary>
     public byte[]? FindOrReserve(CacheKey cacheKey, KeySpan keys, long revisionMin, out Entry entry)
     {

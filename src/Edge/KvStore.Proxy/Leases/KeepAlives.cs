@@ -7,14 +7,13 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Serves the keep-alive streams of clients. Equal callers share one <see cref="Renewals"/>, because a member checks
-/// the token of a stream.
+/// Serves clients' keep-alive streams. Only callers with equal headers share a <see cref="Renewals"/>, because members
+/// check a stream's token.
 /// </summary>
 internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
 {
     /// <summary>
-    /// Unanswered renewals of one client, above which the proxy stops reading its requests. Enough to hide the round
-    /// trips.
+    /// With this many unanswered renewals, the proxy stops reading a client's requests. Enough to hide round trips.
     /// </summary>
     private const int WaitingMax = 64;
 

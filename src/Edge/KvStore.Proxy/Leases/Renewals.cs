@@ -80,8 +80,8 @@ internal sealed class Renewals : IAsyncDisposable
             {
                 _call?.Dispose();
                 _call = null;
-                // A member answers in order, so a refusal belongs to the first open lease. It must not end the streams
-                // of other clients.
+                // Members answer in order, so a refusal is for the first pending lease. Fail only that lease, not other
+                // clients' streams.
                 if (failure is GrpcException refusal && !refusal.IsOfMember())
                     Fail(leases.Dequeue(), failure);
                 else if (--attemptsLeft == 0)

@@ -14,7 +14,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     private static readonly TimeSpan _backoffMin = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan _backoffMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>etcd drops a request for progress while the watch is behind, so it is repeated.</summary>
+    /// <summary>etcd drops progress requests while the watch is behind, so they are retried.</summary>
     private static readonly TimeSpan _progressRetryDelay = TimeSpan.FromMilliseconds(250);
 
     private static readonly byte[] _progressRequest = new WatchRequest { ProgressRequest = new() }.ToByteArray();
@@ -22,8 +22,8 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     private readonly LogThrottle _warnings = new(options.Time);
 
     /// <summary>
-    /// Tries the members until one answers, and returns its answer. If it has accepted the watch,
-    /// <paramref name="begin"/> returns the feed, which is then read until it has no watchers.
+    /// Creates a watch at the first member that answers, and returns the response. On success, <paramref name="begin"/>
+    /// returns the feed, which is read until it has no watchers.
     /// </summary>
     public async Task<WatchResponse> OpenAsync(
         WatchRequest request,
@@ -70,8 +70,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     }
 
     /// <summary>
-    /// The header of a linearizable read of a watched key. It waits for the end of an outage. Null if the read is
-    /// refused.
+    /// The header of a linearizable read of a watched key. Retries during an outage. Null if refused.
     /// </summary>
     public async Task<ResponseHeader?> CurrentAsync(
         WatchCreateRequest watched,
@@ -139,7 +138,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
 
     private async Task ReadAsync(Feed feed, UpstreamCall call, CancellationToken ending)
     {
-        // A busy feed must not keep the task that opened it.
+        // Yield, so a busy feed does not block the task that opened it.
         await Task.Yield();
         var fragments = new List<WatchResponse>();
         while (!ending.IsCancellationRequested)

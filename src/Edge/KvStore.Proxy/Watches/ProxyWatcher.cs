@@ -12,7 +12,7 @@ internal sealed class ProxyWatcher(long id, WatchClient client, Topic topic)
 
     public Topic Topic => topic;
 
-    /// <summary>The ID as a field of a response. Watchers share the bytes of the other fields.</summary>
+    /// <summary>The encoded watch ID field. Watchers share the bytes of a response's other fields.</summary>
     public byte[] EncodedId { get; } = new WatchResponse { WatchId = id }.ToByteArray();
 
     /// <summary>Null while the watcher is paused.</summary>
@@ -22,8 +22,8 @@ internal sealed class ProxyWatcher(long id, WatchClient client, Topic topic)
     public required long Next { get; set; }
 
     /// <summary>
-    /// The start, or the last revision that the client was told. After a progress below it, a client that reconnects
-    /// would repeat events.
+    /// The lowest progress revision to report: the start, or the last revision sent. A lower one would make a
+    /// reconnecting client repeat events.
     /// </summary>
     public required long ProgressMin { get; set; }
 
@@ -58,7 +58,7 @@ internal sealed class Feed(Topic topic, long createdRevision)
     /// <summary>The member's revision when it created the watch.</summary>
     public long CreatedRevision => createdRevision;
 
-    /// <summary>The feed will still bring every event from this revision on.</summary>
+    /// <summary>The feed has yet to deliver all events from this revision on.</summary>
     public required long Next { get; set; }
 
     public HashSet<ProxyWatcher> Watchers { get; } = [];

@@ -7,18 +7,18 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// The responses that wait for one client. Writers keep it bounded: they look at <see cref="IsFull"/> first.
+/// The responses buffered for one client. Writers must check <see cref="IsFull"/> first, to keep it bounded.
 /// Thread-safe.
 /// </summary>
 /// <param name="allBytes">The bytes in all queues.</param>
 /// <param name="options">The limits.</param>
 internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions options)
 {
-    /// <summary>The objects around a response.</summary>
+    /// <summary>Object overhead per response.</summary>
     private const int OverheadBytes = 128;
 
     /// <summary>
-    /// The limit while all queues together hold too much. The web server buffers as much for each stream.
+    /// One queue's limit while all queues together are over theirs. Equals the web server's buffer per stream.
     /// </summary>
     private const int ScarceBytesMax = 64 * 1024;
 
@@ -27,7 +27,7 @@ internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions o
     private TaskCompletionSource? _room;
     private long _bytes;
 
-    /// <summary>Call <see cref="OnSent"/> for each.</summary>
+    /// <summary>Call <see cref="OnSent"/> for each response.</summary>
     public ChannelReader<EncodedAnswer> Responses => _responses.Reader;
 
     public bool IsFull => Volatile.Read(ref _bytes) >= BytesMax;
@@ -55,7 +55,7 @@ internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions o
                 : (_room ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Call it when nothing adds or sends any more.</summary>
+    /// <summary>Removes this queue's bytes from the total. Call it after the last add and send.</summary>
     public void Release() => Count(-_bytes);
 
     private static long SizeOf(EncodedAnswer response) => (long)OverheadBytes + response.Body.Length;
@@ -74,5 +74,5 @@ internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions o
     }
 }
 
-/// <summary>A response with events, unlike the answer to a request.</summary>
+/// <summary>A response with events, as opposed to a reply to a request.</summary>
 internal sealed class EventsResponse : EncodedAnswer;

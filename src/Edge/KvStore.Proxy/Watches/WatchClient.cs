@@ -8,7 +8,7 @@ namespace KvStore.Proxy;
 /// </summary>
 internal sealed class WatchClient(ResponseQueue queue)
 {
-    /// <summary>The ID in a refusal, and in the progress of the whole stream.</summary>
+    /// <summary>The watch ID in refusals and in stream-wide progress notifications.</summary>
     public const long NoWatcher = -1;
 
     private readonly HashSet<ProxyWatcher> _awaitingProgress = [];
@@ -53,7 +53,7 @@ internal sealed class WatchClient(ResponseQueue queue)
 
     public bool AwaitsProgress(ProxyWatcher watcher) => _awaitingProgress.Contains(watcher);
 
-    /// <summary>Requests that come while one is open get one further answer together.</summary>
+    /// <summary>Progress requests that arrive while one is pending share one further response.</summary>
     public void RequestProgress()
     {
         _asksAgain = _awaitingProgress.Count > 0;
@@ -82,7 +82,8 @@ internal sealed class WatchClient(ResponseQueue queue)
     }
 
     /// <summary>
-    /// Feeds advance independently. If no single revision is true for all watchers, each gets its own.
+    /// Sends one stream-wide progress notification, or one per watcher if no revision fits all: feeds advance
+    /// independently.
     /// </summary>
     private void SendProgress()
     {

@@ -92,7 +92,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    /// <summary>Those that are furthest behind come first, so that none starves.</summary>
+    /// <summary>The client's paused watchers, furthest behind first, so that none starves.</summary>
     public List<ProxyWatcher> PausedOf(WatchClient client)
     {
         lock (_lock)
@@ -115,7 +115,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    /// <summary>The store has come back with a lower revision than a paused watcher has seen.</summary>
+    /// <summary>Ends a paused watcher, because the store's revision fell below what it has seen.</summary>
     public void OnReplaced(ProxyWatcher watcher, ResponseHeader current)
     {
         lock (_lock)
@@ -159,7 +159,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    /// <summary>For the answer to a request, and for a periodic notification.</summary>
+    /// <summary>Handles a requested or periodic progress notification.</summary>
     public void OnProgress(Feed feed, WatchResponse progress)
     {
         lock (_lock)
@@ -201,7 +201,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    /// <summary>The feed has ended. With a failure, so do the streams of its watchers.</summary>
+    /// <summary>Pauses the watchers of an ended feed. A failure also ends their client streams.</summary>
     public void OnEnded(Feed feed, Exception? failure)
     {
         lock (_lock)
@@ -239,7 +239,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     {
         if (watcher.Client.Queue.IsFull)
         {
-            // There was no event before this batch, so a compaction of those revisions must not end the watcher.
+            // Resume at this batch, so that compacting the earlier, eventless revisions does not end the watcher.
             watcher.Next = Math.Max(watcher.Next, batch.FirstRevision);
             Pause(watcher);
             return false;
@@ -255,8 +255,8 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     }
 
     /// <summary>
-    /// Moves watchers to the topic's shared feed (P-2). A feed that reads history is not shared, because it would delay
-    /// others.
+    /// Moves a caught-up watcher to the topic's shared feed (P-2). A feed that replays history is not shared, because
+    /// it would delay other watchers.
     /// </summary>
     private void Share(Feed feed, bool isCurrent)
     {

@@ -43,8 +43,7 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     }
 
     /// <summary>
-    /// The watchers end after the tasks that create them, and without waiting for a write to a client that does not
-    /// read.
+    /// Removes the client's watchers once the tasks that create them have ended, without waiting for a blocked write.
     /// </summary>
     private async Task WatchAsync(
         WatchClient client,
@@ -142,8 +141,8 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     }
 
     /// <summary>
-    /// A member with a lower revision than before may only be behind. A linearizable read tells whether the store was
-    /// replaced.
+    /// Resumes a watcher. If the member's revision is lower than before, a linearizable read tells a lagging member
+    /// from a replaced store.
     /// </summary>
     private async Task<WatchResponse> ResumeAsync(ProxyWatcher watcher, CallerHeaders caller, CancellationToken ending)
     {
