@@ -20,7 +20,7 @@ public sealed class LoadRefusalTests
         host.Member.IsFull = true;
         (await host.RefusalAsync("KV/Put", put)).Should().Be(expected);
         (await host.RefusalAsync("KV/Put", put)).Should().Be(expected);
-        time.Advance(Grpc.Server.LogThrottle.TellAfter);
+        time.Advance(Grpc.Server.LogThrottle.Interval);
         (await host.RefusalAsync("KV/Put", put)).Should().Be(expected);
 
         told.Should().Equal("waiting_reads 1", "inbox 1", "inbox 3");

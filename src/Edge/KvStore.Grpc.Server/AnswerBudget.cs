@@ -22,13 +22,13 @@ public sealed class AnswerBudget
     /// </summary>
     private const int HeapShare = 4;
 
-    private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// With the next look and the two seconds of <see cref="UnreadAnswer"/>, a call still has time within the five
     /// seconds that etcdctl waits.
     /// </summary>
-    private static readonly TimeSpan _waitForSlow = _lookAfter / 2;
+    private static readonly TimeSpan _waitBeforeEviction = _checkInterval / 2;
 
     private readonly Lock _lock = new();
     private readonly TimeProvider _time;
@@ -36,8 +36,8 @@ public sealed class AnswerBudget
     private readonly LinkedList<Waiter> _waiting = [];
     private readonly HashSet<HeldAnswer> _held = [];
     private readonly Dictionary<string, long> _connectionBytes = new(StringComparer.Ordinal);
-    private ITimer? _look;
-    private bool _willLook;
+    private ITimer? _checkTimer;
+    private bool _isCheckScheduled;
     private long _heldBytes;
 
     public AnswerBudget(long bytesMax, TimeProvider time)
@@ -54,7 +54,7 @@ public sealed class AnswerBudget
     public static TimeSpan StallMax { get; } = TimeSpan.FromSeconds(5);
 
     /// <summary>An answer that has waited so long for its client is slow.</summary>
-    public static TimeSpan Patience { get; } = TimeSpan.FromSeconds(2);
+    public static TimeSpan SlowAfter { get; } = TimeSpan.FromSeconds(2);
 
     /// <summary>Called when a call has waited in vain. Must be quick.</summary>
     public Action? OnRefused { get; init; }
@@ -93,10 +93,10 @@ public sealed class AnswerBudget
     /// </summary>
     public async Task WriteAsync(HttpContext http, ReadOnlyMemory<byte> body)
     {
-        var held = body.Length > AnswerTurns.Bytes ? Take(body.Length, Holder.Of(http)) : null;
+        var held = body.Length > AnswerChunks.Bytes ? Take(body.Length, Holder.Of(http)) : null;
         try
         {
-            await AnswerTurns
+            await AnswerChunks
                 .WriteAsync(http.Response.BodyWriter, body, held, http.RequestAborted)
                 .ConfigureAwait(false);
         }
@@ -113,7 +113,7 @@ public sealed class AnswerBudget
         lock (_lock)
         {
             if (!Fits(bytes))
-                LookAgain();
+                ScheduleCheck();
             return Add(bytes, holder);
         }
     }
@@ -128,7 +128,7 @@ public sealed class AnswerBudget
     }
 
     /// <summary>Waits until the answer fits; null if that takes longer than <paramref name="limit"/>.</summary>
-    internal async ValueTask<HeldAnswer?> TakeInTurnAsync(
+    internal async ValueTask<HeldAnswer?> TakeAsync(
         long bytes,
         Holder holder,
         TimeSpan limit,
@@ -138,15 +138,15 @@ public sealed class AnswerBudget
         var waiter = new Waiter(bytes, holder, _time.GetTimestamp());
         lock (_lock)
         {
-            _waiting.AddLast(waiter.Place);
+            _waiting.AddLast(waiter.Node);
             Admit();
             if (_waiting.Count > 0)
-                LookAgain();
+                ScheduleCheck();
         }
 
         try
         {
-            return await waiter.Turn.Task.WaitAsync(limit, _time, cancellationToken).ConfigureAwait(false);
+            return await waiter.Granted.Task.WaitAsync(limit, _time, cancellationToken).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
@@ -189,9 +189,9 @@ public sealed class AnswerBudget
     {
         lock (_lock)
         {
-            if (waiter.Place.List is null)
-                return waiter.Turn.Task.Result;
-            _waiting.Remove(waiter.Place);
+            if (waiter.Node.List is null)
+                return waiter.Granted.Task.Result;
+            _waiting.Remove(waiter.Node);
             Admit();
             return null;
         }
@@ -253,44 +253,44 @@ public sealed class AnswerBudget
                 continue;
             }
 
-            _waiting.Remove(waiter.Place);
-            waiter.Turn.SetResult(Add(waiter.Bytes, waiter.Holder));
+            _waiting.Remove(waiter.Node);
+            waiter.Granted.SetResult(Add(waiter.Bytes, waiter.Holder));
         }
     }
 
     // Does nothing if the timer already runs. If each new answer restarted it, it would never fire under load.
-    private void LookAgain()
+    private void ScheduleCheck()
     {
-        if (_willLook)
+        if (_isCheckScheduled)
             return;
-        _willLook = true;
-        _look ??= _time.CreateTimer(
-            static budget => ((AnswerBudget)budget!).GiveUpSlow(),
+        _isCheckScheduled = true;
+        _checkTimer ??= _time.CreateTimer(
+            static budget => ((AnswerBudget)budget!).EvictSlow(),
             this,
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan
         );
-        _look.Change(_lookAfter, Timeout.InfiniteTimeSpan);
+        _checkTimer.Change(_checkInterval, Timeout.InfiniteTimeSpan);
     }
 
-    private void GiveUpSlow()
+    private void EvictSlow()
     {
         var ended = 0;
         lock (_lock)
         {
-            _willLook = false;
+            _isCheckScheduled = false;
             if (_waiting.Count == 0 && _heldBytes <= _bytesMax)
                 return;
             // Under the lock, which every call takes before it ends, because the web server reuses a request's objects
             // for the next one.
-            foreach (var answer in ToEnd())
+            foreach (var answer in AnswersToEvict())
             {
                 ended += answer.IsGivenUp ? 0 : 1;
                 answer.GiveUp();
             }
 
             Admit();
-            LookAgain();
+            ScheduleCheck();
         }
 
         for (; ended > 0; ended--)
@@ -301,21 +301,21 @@ public sealed class AnswerBudget
     /// The stalled answers, and as many slow ones as the waiting calls need. Of equal ones, the youngest goes first, so
     /// that under constant overload the older ones still get to their end.
     /// </summary>
-    private List<HeldAnswer> ToEnd()
+    private List<HeldAnswer> AnswersToEvict()
     {
         var ended = _held.Where(static answer => answer.IsGivenUp || answer.Stall >= StallMax).ToList();
         var slow = SlowAnswers().ToList();
         var slowConnections = slow.Select(static answer => answer.Holder.Connection).ToHashSet();
         var wanted = _waiting
             .Where(waiter =>
-                _time.GetElapsedTime(waiter.Since) >= _waitForSlow
+                _time.GetElapsedTime(waiter.Since) >= _waitBeforeEviction
                 && !slowConnections.Contains(waiter.Holder.Connection)
             )
             .DistinctBy(static waiter => waiter.Holder.Connection)
             .Sum(waiter => Counted(waiter.Bytes));
         var free = _bytesMax - _heldBytes + ended.Sum(static answer => answer.Bytes);
         var order = slow.Except(ended)
-            .OrderByDescending(static answer => (answer.Bytes, answer.Stall >= Patience, -answer.Lag))
+            .OrderByDescending(static answer => (answer.Bytes, answer.Stall >= SlowAfter, -answer.Lag))
             .ToList();
         for (var i = 0; i < order.Count && wanted > Math.Max(free, 0); free += order[i++].Bytes)
             ended.Add(order[i]);
@@ -323,7 +323,7 @@ public sealed class AnswerBudget
     }
 
     private IEnumerable<HeldAnswer> SlowAnswers() =>
-        _held.Where(static answer => answer.Holder.Connection is not null && answer.Lag >= Patience);
+        _held.Where(static answer => answer.Holder.Connection is not null && answer.Lag >= SlowAfter);
 
     private sealed class Waiter
     {
@@ -332,7 +332,7 @@ public sealed class AnswerBudget
             Bytes = bytes;
             Holder = holder;
             Since = since;
-            Place = new LinkedListNode<Waiter>(this);
+            Node = new LinkedListNode<Waiter>(this);
         }
 
         public long Bytes { get; }
@@ -341,8 +341,9 @@ public sealed class AnswerBudget
 
         public long Since { get; }
 
-        public LinkedListNode<Waiter> Place { get; }
+        public LinkedListNode<Waiter> Node { get; }
 
-        public TaskCompletionSource<HeldAnswer> Turn { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public TaskCompletionSource<HeldAnswer> Granted { get; } =
+            new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 }

@@ -74,7 +74,7 @@ public abstract class PiecewiseAnswer(int pieceBytes) : EncodedAnswer
     /// A quick client gets a whole piece at once. Each turn waits for a thread, which takes milliseconds on a busy
     /// member.
     /// </summary>
-    internal int TurnBytesMax => pieceBytes;
+    internal int ChunkBytesMax => pieceBytes;
 
     /// <summary>
     /// The next bytes, valid until the next call; empty at the end. An exception ends the call in the middle of its

@@ -138,7 +138,7 @@ public sealed class MethodCounters(RpcMethod method)
 /// </summary>
 internal sealed class MappedMethods : IEndpointRouteBuilder
 {
-    private readonly Lock _one = new();
+    private readonly Lock _lock = new();
 
     public IServiceProvider ServiceProvider { get; } = Services();
 
@@ -150,7 +150,7 @@ internal sealed class MappedMethods : IEndpointRouteBuilder
     public Dictionary<string, RequestDelegate> Map(IEnumerable<ServerServiceDefinition> services)
     {
         var methods = new Dictionary<string, RequestDelegate>(StringComparer.Ordinal);
-        lock (_one)
+        lock (_lock)
         {
             DataSources.Clear();
             foreach (var service in services)

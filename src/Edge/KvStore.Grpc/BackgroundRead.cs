@@ -18,7 +18,7 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
     where T : class
 {
     /// <summary>The thread ends after this time without a caller, so nobody has to dispose it.</summary>
-    private static readonly TimeSpan IdleMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _idleMax = TimeSpan.FromSeconds(5);
 
     private readonly object _lock = new();
     private volatile T? _last;
@@ -127,7 +127,7 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
             if (_thread != Thread.CurrentThread)
                 return null;
             if (_next is null)
-                Monitor.Wait(_lock, IdleMax);
+                Monitor.Wait(_lock, _idleMax);
             var next = _next;
             _next = null;
             if (next is null)

@@ -19,7 +19,7 @@ public sealed class AnswerBudgetTests
     {
         var first = _budget.TryTake(80, Nothing)!;
         _budget.TryTake(30, Nothing).Should().BeNull();
-        var second = _budget.TakeInTurnAsync(30, Nothing, _limit, default).AsTask();
+        var second = _budget.TakeAsync(30, Nothing, _limit, default).AsTask();
         // It would fit, but others wait already.
         _budget.TryTake(10, Nothing).Should().BeNull();
         second.IsCompleted.Should().BeFalse();
@@ -33,7 +33,7 @@ public sealed class AnswerBudgetTests
     public async Task Answer_LargerThanTheBudget_GetsItsTurn_AndLeavesSomeToOthers()
     {
         var first = _budget.TryTake(26, Nothing)!;
-        var large = _budget.TakeInTurnAsync(1000, Nothing, _limit, default).AsTask();
+        var large = _budget.TakeAsync(1000, Nothing, _limit, default).AsTask();
         large.IsCompleted.Should().BeFalse();
         _budget.GiveBack(first);
         var taken = (await large)!;
@@ -50,7 +50,7 @@ public sealed class AnswerBudgetTests
     {
         _budget.Take(60, Nothing);
         _budget.Take(40, Nothing);
-        var waiting = _budget.TakeInTurnAsync(1, Nothing, _limit, default).AsTask();
+        var waiting = _budget.TakeAsync(1, Nothing, _limit, default).AsTask();
         _time.Advance(_limit);
         (await waiting).Should().BeNull();
         (_budget.HeldBytes, _budget.Waiting).Should().Be((100, 0));
@@ -61,8 +61,8 @@ public sealed class AnswerBudgetTests
     {
         _budget.Take(60, Nothing);
         using var leaving = new CancellationTokenSource();
-        var large = _budget.TakeInTurnAsync(50, Nothing, _limit, leaving.Token).AsTask();
-        var small = _budget.TakeInTurnAsync(40, Nothing, _limit, default).AsTask();
+        var large = _budget.TakeAsync(50, Nothing, _limit, leaving.Token).AsTask();
+        var small = _budget.TakeAsync(40, Nothing, _limit, default).AsTask();
         await leaving.CancelAsync();
         await Awaiting(() => large).Should().ThrowAsync<OperationCanceledException>();
         (await small)!.Bytes.Should().Be(40);
@@ -80,7 +80,7 @@ public sealed class AnswerBudgetTests
         // Nobody waited: there was no need.
         _budget.HeldBytes.Should().Be(100);
 
-        var waiting = _budget.TakeInTurnAsync(50, Nothing, _limit, default).AsTask();
+        var waiting = _budget.TakeAsync(50, Nothing, _limit, default).AsTask();
         read.OnTaken();
         _time.Advance(TimeSpan.FromSeconds(1));
         (await waiting)!.Bytes.Should().Be(50);
@@ -92,11 +92,11 @@ public sealed class AnswerBudgetTests
     {
         var unread = Hold(75, connection: null);
         unread.OnOffered();
-        var first = _budget.TakeInTurnAsync(50, Nothing, _limit, default).AsTask();
+        var first = _budget.TakeAsync(50, Nothing, _limit, default).AsTask();
         for (var waited = TimeSpan.Zero; waited < _limit; waited += TimeSpan.FromSeconds(0.5))
         {
             _time.Advance(TimeSpan.FromSeconds(0.5));
-            _ = _budget.TakeInTurnAsync(50, Nothing, _limit, default).AsTask();
+            _ = _budget.TakeAsync(50, Nothing, _limit, default).AsTask();
         }
 
         ((await first)?.Bytes).Should().Be(50);
@@ -181,7 +181,7 @@ public sealed class AnswerBudgetTests
     private static Holder On(string? connection) => new(static () => { }, connection);
 
     private Task<HeldAnswer?> WaitAsync(long bytes, string connection) =>
-        _budget.TakeInTurnAsync(bytes, On(connection), _limit, default).AsTask();
+        _budget.TakeAsync(bytes, On(connection), _limit, default).AsTask();
 
     /// <summary>An answer whose call ends as soon as it is told to.</summary>
     private HeldAnswer Hold(long bytes, string? connection)

@@ -18,7 +18,7 @@ public sealed class LargeAnswerTests
     [InlineData(256, 1, 100, 32)]
     [InlineData(256, 500, 4096, 32)]
     public void Turns_GrowOnlyForQuickClientsOfLargeAnswers(int turnKiB, int tookMs, int answerKiB, int nextKiB) =>
-        AnswerTurns
+        AnswerChunks
             .Next(
                 turnKiB * KiB,
                 TimeSpan.FromMilliseconds(tookMs),
@@ -32,7 +32,7 @@ public sealed class LargeAnswerTests
     [InlineData(128, 1, 128)]
     [InlineData(128, 500, 32)]
     public void Turns_OfAnAnswerThatIsMadeWhileItIsSent_Grow(int turnKiB, int tookMs, int nextKiB) =>
-        AnswerTurns
+        AnswerChunks
             .Next(turnKiB * KiB, TimeSpan.FromMilliseconds(tookMs), new EmptyPieces())
             .Should()
             .Be(nextKiB * KiB);

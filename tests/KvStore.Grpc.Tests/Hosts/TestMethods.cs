@@ -117,7 +117,7 @@ internal static class TestMethods
         foreach (var length in lengths)
         {
             await responses.WriteAsync(new EncodedAnswer { Body = OfLength(length) });
-            if (length > AnswerTurns.Bytes)
+            if (length > AnswerChunks.Bytes)
                 await GrpcCall.Of(context).FlushAsync();
         }
     }

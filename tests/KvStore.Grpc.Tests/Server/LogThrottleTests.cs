@@ -11,7 +11,7 @@ public sealed class LogThrottleTests
     {
         var throttle = new LogThrottle(_time);
         Told(throttle, times: 1000).Should().Equal(1);
-        _time.Advance(LogThrottle.TellAfter - TimeSpan.FromTicks(1));
+        _time.Advance(LogThrottle.Interval - TimeSpan.FromTicks(1));
         Told(throttle, times: 1).Should().BeEmpty();
         _time.Advance(TimeSpan.FromTicks(1));
         Told(throttle, times: 1000).Should().Equal(1002);
@@ -25,7 +25,7 @@ public sealed class LogThrottleTests
         var told = 0;
         Parallel.For(0, 10_000, _ =>
         {
-            if (throttle.IsToBeTold(out var _))
+            if (throttle.ShouldLog(out var _))
                 Interlocked.Increment(ref told);
         });
         told.Should().Be(1);
@@ -37,7 +37,7 @@ public sealed class LogThrottleTests
         var told = new List<long>();
         for (var i = 0; i < times; i++)
         {
-            if (throttle.IsToBeTold(out var count))
+            if (throttle.ShouldLog(out var count))
                 told.Add(count);
         }
 

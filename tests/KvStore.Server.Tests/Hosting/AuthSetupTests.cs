@@ -21,7 +21,7 @@ public sealed class AuthSetupTests
         using var auth = new AuthSetup(options, new LoggerConfiguration().WriteTo.Sink(_lines).CreateLogger(), _clock);
         for (var i = 0; i < 1000; i++)
             auth.Security.OnRefused!("guest", AuthRefusalReason.UnknownUser);
-        _clock.Advance(LogThrottle.TellAfter);
+        _clock.Advance(LogThrottle.Interval);
         auth.Security.OnRefused!("root", AuthRefusalReason.WrongPassword);
         _lines.Written.Should().Equal("\"guest\" \"UnknownUser\" 1", "\"root\" \"WrongPassword\" 1001");
     }

@@ -17,7 +17,7 @@ public sealed class PeerRefusalLogTests
 
         log.OnRefused(null, new MemberId(1), "history mismatch");
         lines.Take().Should().ContainSingle().Which.Should().Contain("history mismatch");
-        time.Advance(LogThrottle.TellAfter);
+        time.Advance(LogThrottle.Interval);
         log.OnRefused(null, new MemberId(1), "member ID mismatch: sent to 3, this is 2");
         lines.Take()[0].Should().Contain("\"rejected\":101");
     }

@@ -65,7 +65,7 @@ internal sealed class AuthSetup : IDisposable
     // The log lines are limited, because anyone who reaches the port can guess passwords.
     private void OnRefused(string user, AuthRefusalReason reason)
     {
-        if (_refusals.IsToBeTold(out var refused))
+        if (_refusals.ShouldLog(out var refused))
             _logger.Warn(
                 "invalid authentication was requested",
                 ("user", user),

@@ -26,7 +26,7 @@ internal sealed class PeerRefusalLog(ILogger logger, TimeProvider time)
     {
         if (!_kinds.TryGetValue((from, reason), out var throttle))
             throttle = _kinds.Count < KindsMax ? _kinds.GetOrAdd((from, reason), new LogThrottle(time)) : _others;
-        if (!throttle.IsToBeTold(out var count))
+        if (!throttle.ShouldLog(out var count))
             return;
         logger.Warn(
             "rejected connection on peer endpoint",

@@ -17,7 +17,7 @@ internal static class ServiceLog
         {
             OnUnhealthy = (failure, body) =>
             {
-                if (throttles[failure.Cause].IsToBeTold(out var failures))
+                if (throttles[failure.Cause].ShouldLog(out var failures))
                     LogUnhealthy(logger, failure, body, failures);
             },
             OnKeysFull = (isFull, bytes) =>

@@ -120,7 +120,7 @@ internal static class GrpcProxySettings
         var throttle = new LogThrottle(TimeProvider.System);
         return (_, failure) =>
         {
-            if (failure is not null && throttle.IsToBeTold(out var count))
+            if (failure is not null && throttle.ShouldLog(out var count))
                 logger.Warn(
                     "cannot connect to a member",
                     ("endpoint", failure.Endpoint),

@@ -20,14 +20,14 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
     /// <summary>Slower clients may be evicted: they would hold a copy of a 4 GB store for over an hour.</summary>
     private const int BytesPerSecondMin = 1 << 20;
 
-    private readonly StreamPlaces _places = new(options.Memory.SnapshotsMax, BytesPerSecondMin, options.Time, () =>
+    private readonly StreamSlots _slots = new(options.Memory.SnapshotsMax, BytesPerSecondMin, options.Time, () =>
         options.Refusals.Count(Overload.SlowClient)
     );
 
     public async Task AnswerAsync(GrpcCall call, IServerStreamWriter<SnapshotResponse> responses)
     {
         (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
-        using var place = await _places.TakeAsync(call).ConfigureAwait(false);
+        using var slot = await _slots.TakeAsync(call).ConfigureAwait(false);
         var copy = new StoreCopy();
         var started = options.Time.GetTimestamp();
         try
@@ -41,7 +41,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             // As in etcd, the size is that of the database file, without the checksum.
             var bytes = image.TotalBytes - SnapshotImage.SumBytes;
             options.Events.OnSnapshotStarted?.Invoke(bytes);
-            await SendAsync(call, place, image, responses).ConfigureAwait(false);
+            await SendAsync(call, slot, image, responses).ConfigureAwait(false);
             options.Events.OnSnapshotSent?.Invoke(bytes, options.Time.GetElapsedTime(started));
         }
         finally
@@ -66,7 +66,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
 
     private static async ValueTask SendAsync(
         GrpcCall call,
-        StreamPlace place,
+        StreamSlot slot,
         SnapshotImage image,
         IServerStreamWriter<SnapshotResponse> responses
     )
@@ -85,7 +85,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
                 Blob = UnsafeByteOperations.UnsafeWrap(piece),
                 Version = version,
             };
-            await place.WaitForAsync(responses.WriteAsync(response), piece.Length).ConfigureAwait(false);
+            await slot.WaitForAsync(responses.WriteAsync(response), piece.Length).ConfigureAwait(false);
         }
     }
 }

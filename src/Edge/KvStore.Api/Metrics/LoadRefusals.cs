@@ -19,7 +19,7 @@ public sealed class LoadRefusals(TimeProvider time, Action<Overload, long>? onRe
 
     public void Count(Overload cause)
     {
-        if (_counts[cause].IsToBeTold(out var count))
+        if (_counts[cause].ShouldLog(out var count))
             onRefused?.Invoke(cause, count);
     }
 

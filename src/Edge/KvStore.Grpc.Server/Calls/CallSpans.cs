@@ -17,16 +17,16 @@ public static class CallSpans
     /// <summary>The name under which listeners subscribe.</summary>
     public const string SourceName = "KvStore.Grpc.Server";
 
-    private static readonly ActivitySource Source = new(SourceName);
+    private static readonly ActivitySource _source = new(SourceName);
 
     internal static Activity? Begin(GrpcCall call)
     {
-        if (!Source.HasListeners())
+        if (!_source.HasListeners())
             return null;
         var headers = call.Http.Request.Headers;
         ActivityContext.TryParse(headers.TraceParent, headers.TraceState, isRemote: true, out var parent);
         var path = call.Method.Path;
-        var span = Source.StartActivity(path[1..], ActivityKind.Server, parent);
+        var span = _source.StartActivity(path[1..], ActivityKind.Server, parent);
         if (span is null)
             return null;
         var slash = path.LastIndexOf('/');

@@ -25,7 +25,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>
     /// An answer up to this size fits into the buffer of its connection, so it never waits for memory.
     /// </summary>
-    public const int SmallAnswerBytes = AnswerTurns.Bytes;
+    public const int SmallAnswerBytes = AnswerChunks.Bytes;
 
     /// <summary>
     /// The fixed part of the margin in <see cref="TimeUntilCutOff"/>. .NET's timers count on the kernel's coarse clock,
@@ -249,7 +249,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public bool CanHoldAnswer(long bytes)
     {
-        if (bytes <= AnswerTurns.Bytes)
+        if (bytes <= AnswerChunks.Bytes)
             return true;
         if (Answer is null)
             return (Answer = _middleware.Options.Answers.TryTake(MemoryOf(bytes), Holder.Of(Origin))) is not null;
@@ -264,7 +264,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     public async ValueTask<bool> UntilAnswerFitsAsync(long bytes, TimeSpan limit)
     {
         Answer ??= await _middleware
-            .Options.Answers.TakeInTurnAsync(MemoryOf(bytes), Holder.Of(Origin), limit, CancellationToken)
+            .Options.Answers.TakeAsync(MemoryOf(bytes), Holder.Of(Origin), limit, CancellationToken)
             .ConfigureAwait(false);
         return Answer is not null;
     }
@@ -290,7 +290,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public ValueTask<bool> UntilCommandFitsAsync(TimeSpan limit) =>
         _middleware.Options.Answers.IsUsedUp
-            ? UntilAnswerFitsAsync(AnswerTurns.Bytes, limit)
+            ? UntilAnswerFitsAsync(AnswerChunks.Bytes, limit)
             : ValueTask.FromResult(true);
 
     /// <summary>
@@ -298,7 +298,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public void HoldCommandAnswer(long bytes)
     {
-        if (bytes > AnswerTurns.Bytes)
+        if (bytes > AnswerChunks.Bytes)
             OnLargeAnswer(bytes);
     }
 

@@ -107,7 +107,7 @@ public sealed class LocalChannel : IAsyncDisposable
         PipeWriter reader,
         ReadOnlyMemory<byte> body,
         CancellationToken cancellationToken
-    ) => await AnswerTurns.WriteAsync(reader, body, _handler.Exchange.Answer, cancellationToken).ConfigureAwait(false);
+    ) => await AnswerChunks.WriteAsync(reader, body, _handler.Exchange.Answer, cancellationToken).ConfigureAwait(false);
 
     public ValueTask DisposeAsync() => _handler.EndAsync();
 

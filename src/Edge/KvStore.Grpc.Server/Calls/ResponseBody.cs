@@ -17,7 +17,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     /// <summary>
     /// The web server buffers up to this much of an answer, so that small messages of a watch are sent together.
     /// </summary>
-    private const int DirectBytesMax = 2 * AnswerTurns.Bytes;
+    private const int DirectBytesMax = 2 * AnswerChunks.Bytes;
 
     private readonly IHttpResponseBodyFeature _connection = connection;
 
@@ -28,14 +28,14 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     private int _filled;
 
     // The part that follows: of a generated message, or the pieces of an encoded one.
-    private ByteWriter? _later;
-    private EncodedAnswer? _last;
+    private ByteWriter? _overflow;
+    private EncodedAnswer? _largeAnswer;
     private bool _hasBegun;
     private long _bytes;
     private long _flushed;
     private long _messages;
     private int _counted;
-    private int _turnBytes = AnswerTurns.Bytes;
+    private int _chunkBytes = AnswerChunks.Bytes;
     private FramedAnswer? _framed;
 
     public PipeWriter Writer => this;
@@ -46,21 +46,21 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
     private int Room => _lent.Length - _filled;
 
-    private bool IsLarge => _last is not null || _later is { WrittenCount: > 0 };
+    private bool IsLarge => _largeAnswer is not null || _overflow is { WrittenCount: > 0 };
 
     // A unary answer is sent completely once it has begun, because its command is already executed.
     private CancellationToken Ending => call.Method.Shape == RpcShape.Unary ? default : call.CancellationToken;
 
     public override Memory<byte> GetMemory(int sizeHint = 0)
     {
-        if (_last is not null)
+        if (_largeAnswer is not null)
             throw new InvalidOperationException("flush a large message before writing the next one");
-        if (_later is not null)
-            return _later.GetMemory(sizeHint);
+        if (_overflow is not null)
+            return _overflow.GetMemory(sizeHint);
         if (Room < Math.Max(sizeHint, 1))
         {
             Begin();
-            TellFilled();
+            CommitFilled();
             _lent = _connection.Writer.GetMemory(sizeHint);
         }
 
@@ -73,27 +73,27 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     public override void Advance(int bytes)
     {
         _bytes += bytes;
-        if (_later is not null)
+        if (_overflow is not null)
         {
-            _later.Advance(bytes);
+            _overflow.Advance(bytes);
             return;
         }
 
         _filled += bytes;
         if (_bytes - _flushed >= DirectBytesMax)
-            WriteRestLater();
+            BeginOverflow();
     }
 
     /// <summary>Writes an encoded message of this length. Its prefix was already written.</summary>
     public void Write(EncodedAnswer answer, int length)
     {
         _counted++;
-        if (length > AnswerTurns.Bytes || answer is PiecewiseAnswer)
+        if (length > AnswerChunks.Bytes || answer is PiecewiseAnswer)
         {
             this.Write(answer.Head.Span);
-            TellFilled();
+            CommitFilled();
             _bytes += answer.Body.Length + answer.RestBytes;
-            _last = answer;
+            _largeAnswer = answer;
             return;
         }
 
@@ -117,14 +117,14 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
         Begin();
-        TellFilled();
+        CommitFilled();
         if (_flushed < _bytes)
             _messages += Math.Max(_counted, 1);
         _counted = 0;
         _flushed = _bytes;
-        return !IsLarge ? FlushTurnAsync()
+        return !IsLarge ? FlushChunkAsync()
             : call.CollectingConnection is { } origin ? WriteCollectedAsync(origin)
-            : WriteTurnsAsync();
+            : WriteChunksAsync();
     }
 
     /// <summary>
@@ -177,7 +177,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     {
         try
         {
-            if (IsLarge && _last is not PiecewiseAnswer)
+            if (IsLarge && _largeAnswer is not PiecewiseAnswer)
                 call.OnLargeAnswer(_bytes);
             if (_flushed < _bytes)
                 await FlushAsync(CancellationToken.None).ConfigureAwait(false);
@@ -190,7 +190,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
     private void End()
     {
-        TellFilled();
+        CommitFilled();
         if (_framed is not null)
             FramedAnswers.Leave(call.Http);
         if (_bytes == 0)
@@ -199,10 +199,10 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         call.Middleware.OnSent(_bytes);
     }
 
-    private void WriteRestLater()
+    private void BeginOverflow()
     {
-        TellFilled();
-        _later = new ByteWriter(AnswerTurns.Bytes);
+        CommitFilled();
+        _overflow = new ByteWriter(AnswerChunks.Bytes);
     }
 
     private void Begin()
@@ -216,7 +216,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             started.GetAwaiter().GetResult();
     }
 
-    private void TellFilled()
+    private void CommitFilled()
     {
         if (_filled > 0)
             _connection.Writer.Advance(_filled);
@@ -232,7 +232,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     {
         var bytes =
             LocalExchange.CopiesOfAnswer
-            * ((_later?.WrittenCount ?? 0L) + (_last?.Body.Length ?? 0) + (_last?.RestBytes ?? 0));
+            * ((_overflow?.WrittenCount ?? 0L) + (_largeAnswer?.Body.Length ?? 0) + (_largeAnswer?.RestBytes ?? 0));
         if (!origin.TryAdd(bytes))
         {
             origin.Abort();
@@ -241,7 +241,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
         try
         {
-            return await WriteTurnsAsync().ConfigureAwait(false);
+            return await WriteChunksAsync().ConfigureAwait(false);
         }
         finally
         {
@@ -249,26 +249,26 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         }
     }
 
-    private async ValueTask<FlushResult> WriteTurnsAsync()
+    private async ValueTask<FlushResult> WriteChunksAsync()
     {
-        await FlushTurnAsync().ConfigureAwait(false);
+        await FlushChunkAsync().ConfigureAwait(false);
         var unflushed = 0;
-        if (_later is not null)
-            unflushed = await WritePieceAsync(_later.WrittenMemory, unflushed).ConfigureAwait(false);
-        if (_last is not null)
-            unflushed = await WritePieceAsync(_last.Body, unflushed).ConfigureAwait(false);
-        for (var i = 0; i < _last?.Rest.Length; i++)
-            unflushed = await WritePieceAsync(_last.Rest.Span[i], unflushed).ConfigureAwait(false);
+        if (_overflow is not null)
+            unflushed = await WritePieceAsync(_overflow.WrittenMemory, unflushed).ConfigureAwait(false);
+        if (_largeAnswer is not null)
+            unflushed = await WritePieceAsync(_largeAnswer.Body, unflushed).ConfigureAwait(false);
+        for (var i = 0; i < _largeAnswer?.Rest.Length; i++)
+            unflushed = await WritePieceAsync(_largeAnswer.Rest.Span[i], unflushed).ConfigureAwait(false);
         while (
-            _last is PiecewiseAnswer piecewise
+            _largeAnswer is PiecewiseAnswer piecewise
             && await piecewise.NextAsync().ConfigureAwait(false) is { IsEmpty: false } piece
         )
             unflushed = await WritePieceAsync(piece, unflushed).ConfigureAwait(false);
-        _later?.Release();
-        _last?.OnSent();
-        _later = null;
-        _last = null;
-        return await FlushTurnAsync().ConfigureAwait(false);
+        _overflow?.Release();
+        _largeAnswer?.OnSent();
+        _overflow = null;
+        _largeAnswer = null;
+        return await FlushChunkAsync().ConfigureAwait(false);
     }
 
     /// <summary>Returns how many bytes are written but not flushed.</summary>
@@ -276,16 +276,16 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     {
         while (!piece.IsEmpty)
         {
-            var turn = piece[..Math.Min(piece.Length, _turnBytes - unflushed)];
-            Offer(turn.Span);
-            piece = piece[turn.Length..];
-            unflushed += turn.Length;
-            if (unflushed < _turnBytes)
+            var chunk = piece[..Math.Min(piece.Length, _chunkBytes - unflushed)];
+            Offer(chunk.Span);
+            piece = piece[chunk.Length..];
+            unflushed += chunk.Length;
+            if (unflushed < _chunkBytes)
                 continue;
             var time = call.Middleware.Options.Time;
             var offered = time.GetTimestamp();
-            await FlushTurnAsync().ConfigureAwait(false);
-            _turnBytes = AnswerTurns.Next(_turnBytes, time.GetElapsedTime(offered), _last);
+            await FlushChunkAsync().ConfigureAwait(false);
+            _chunkBytes = AnswerChunks.Next(_chunkBytes, time.GetElapsedTime(offered), _largeAnswer);
             unflushed = 0;
         }
 
@@ -297,7 +297,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     /// </summary>
     private void Offer(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < AnswerTurns.Bytes)
+        if (bytes.Length < AnswerChunks.Bytes)
         {
             _connection.Writer.Write(bytes);
             return;
@@ -307,7 +307,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         _connection.Writer.Advance(bytes.Length);
     }
 
-    private async ValueTask<FlushResult> FlushTurnAsync()
+    private async ValueTask<FlushResult> FlushChunkAsync()
     {
         call.Answer?.OnOffered();
         var flushed = await _connection.Writer.FlushAsync(Ending).ConfigureAwait(false);

@@ -13,7 +13,7 @@ internal sealed class CallBacklog(int max, TimeProvider time)
     /// Calls that the web server itself refuses never start. After this time, the waiting calls are assumed to be such
     /// calls.
     /// </summary>
-    private static readonly TimeSpan _forgivenAfter = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _startTimeout = TimeSpan.FromSeconds(5);
 
     private int _opened;
     private int _begun;
@@ -52,7 +52,7 @@ internal sealed class CallBacklog(int max, TimeProvider time)
         {
             // Check again: the last calls may have started before <see cref="OnBegun"/> could see the waiter.
             if (IsFull)
-                await room.Task.WaitAsync(_forgivenAfter, time, cancellationToken).ConfigureAwait(false);
+                await room.Task.WaitAsync(_startTimeout, time, cancellationToken).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {

@@ -15,7 +15,7 @@ internal sealed class ClientPings(TimeSpan timeMin, TimeProvider time)
     private const int StrikesMax = 2;
 
     /// <summary>For a connection without calls: the default keep-alive time of Go's server.</summary>
-    private static readonly TimeSpan IdleTimeMin = TimeSpan.FromHours(2);
+    private static readonly TimeSpan _idleTimeMin = TimeSpan.FromHours(2);
 
     private int _callsOpened;
     private int _callsEnded;
@@ -64,7 +64,7 @@ internal sealed class ClientPings(TimeSpan timeMin, TimeProvider time)
         }
 
         var isIdle = Volatile.Read(ref _callsEnded) >= _callsOpened;
-        if (since < (isIdle ? IdleTimeMin : timeMin))
+        if (since < (isIdle ? _idleTimeMin : timeMin))
             _strikes++;
         return _strikes <= StrikesMax;
     }

@@ -160,7 +160,7 @@ public sealed class ConnectionLimit
         }
 
         Interlocked.Decrement(ref _open);
-        if (_refusals.IsToBeTold(out var refused))
+        if (_refusals.ShouldLog(out var refused))
             _onRefused?.Invoke(refused);
         return false;
     }

@@ -16,7 +16,7 @@ namespace KvStore.Grpc.Server;
 internal static class KestrelPreface
 {
     // Four bytes are enough: no HTTP/1.1 method begins with "PRI " (RFC 9113, section 3.4).
-    private static readonly byte[] Http2 = "PRI "u8.ToArray();
+    private static readonly byte[] _http2 = "PRI "u8.ToArray();
 
     public static void Use(ListenOptions listen, GrpcKestrelOptions options)
     {
@@ -30,7 +30,7 @@ internal static class KestrelPreface
             new LostConnectionReader(connection.Transport.Input),
             connection.Transport.Output
         );
-        if (await BeginsWithAsync(connection.Transport.Input, Http2, options).ConfigureAwait(false) is not { } isHttp2)
+        if (await BeginsWithAsync(connection.Transport.Input, _http2, options).ConfigureAwait(false) is not { } isHttp2)
         {
             // Close a connection that sends nothing, or it would stay open for ever (CVE-2026-73500).
             connection.Abort(new ConnectionAbortedException("the client sent no data"));
@@ -113,9 +113,9 @@ internal static class KestrelPreface
     /// <summary>Reports "h2" without a certificate.</summary>
     private sealed class Negotiated : ITlsConnectionFeature, ITlsApplicationProtocolFeature
     {
-        private static readonly byte[] Name = "h2"u8.ToArray();
+        private static readonly byte[] _name = "h2"u8.ToArray();
 
-        public ReadOnlyMemory<byte> ApplicationProtocol => Name;
+        public ReadOnlyMemory<byte> ApplicationProtocol => _name;
 
         public X509Certificate2? ClientCertificate
         {

@@ -74,7 +74,7 @@ public sealed class RefusalLog : ILoggerProvider, ILogger
         if (!isRefusal || exception is not { Message: var message })
             return;
         var cause = message[..Math.Min(message.Length, CauseCharsMax)];
-        if (ThrottleOf(cause).IsToBeTold(out var count))
+        if (ThrottleOf(cause).ShouldLog(out var count))
             _onRefused(cause, count);
     }
 

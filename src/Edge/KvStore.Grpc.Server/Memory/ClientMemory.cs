@@ -246,7 +246,7 @@ public sealed class ClientMemory
     private void Close(ConnectionMemory memory)
     {
         memory.Abort();
-        if (_closings.IsToBeTold(out var closed))
+        if (_closings.ShouldLog(out var closed))
             _onClosed?.Invoke(closed);
     }
 }

@@ -33,14 +33,14 @@ public sealed class RequestBudget(
     /// <summary>etcd's time limit for a request, and enough to end the calls of stalled clients.</summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(7);
 
-    private readonly AnswerBudget _turns = new(bytesMax, time) { OnEnded = onEnded };
+    private readonly AnswerBudget _budget = new(bytesMax, time) { OnEnded = onEnded };
 
     /// <summary>etcd's error, with the code that its server sends.</summary>
     public static GrpcStatus TooManyRequests { get; } = new(StatusCode.Unknown, "etcdserver: too many requests");
 
     public long RequestBytesMax => requestBytesMax;
 
-    public long HeldBytes => _turns.HeldBytes;
+    public long HeldBytes => _budget.HeldBytes;
 
     /// <summary>Null if the request does not fit now.</summary>
     /// <exception cref="GrpcException">The request never fits.</exception>
@@ -48,8 +48,8 @@ public sealed class RequestBudget(
     {
         if (bytes > requestBytesMax)
             throw new GrpcException(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory);
-        return _turns.TryTake(Copies * bytes, new Holder(http.Abort, Connection: null)) is { } held
-            ? new HeldRequest(_turns, held)
+        return _budget.TryTake(Copies * bytes, new Holder(http.Abort, Connection: null)) is { } held
+            ? new HeldRequest(_budget, held)
             : null;
     }
 
@@ -68,17 +68,12 @@ public sealed class RequestBudget(
                 connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
             if (
                 mayWait
-                && await _turns
-                    .TakeInTurnAsync(
-                        Copies * bytes,
-                        new Holder(http.Abort, Connection: null),
-                        _waitMax,
-                        cancellationToken
-                    )
+                && await _budget
+                    .TakeAsync(Copies * bytes, new Holder(http.Abort, Connection: null), _waitMax, cancellationToken)
                     .ConfigureAwait(false)
                     is { } held
             )
-                return new HeldRequest(_turns, held);
+                return new HeldRequest(_budget, held);
             connection.OnRefused();
             onRefused();
             throw new GrpcException(TooManyRequests);
@@ -93,13 +88,13 @@ public sealed class RequestBudget(
 /// <summary>A large request that <see cref="RequestBudget"/> counts. Dispose it before its call ends.</summary>
 public sealed class HeldRequest : IDisposable
 {
-    private readonly AnswerBudget _turns;
+    private readonly AnswerBudget _budget;
     private readonly HeldAnswer _held;
     private long _progress;
 
-    internal HeldRequest(AnswerBudget turns, HeldAnswer held)
+    internal HeldRequest(AnswerBudget budget, HeldAnswer held)
     {
-        _turns = turns;
+        _budget = budget;
         _held = held;
         held.OnOffered();
     }
@@ -116,5 +111,5 @@ public sealed class HeldRequest : IDisposable
     /// <summary>The request no longer waits for its client.</summary>
     public void OnArrived() => _held.OnTaken();
 
-    public void Dispose() => _turns.GiveBack(_held);
+    public void Dispose() => _budget.GiveBack(_held);
 }

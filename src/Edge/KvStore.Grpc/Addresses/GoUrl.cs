@@ -15,9 +15,9 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
     /// <summary>
     /// ASCII characters besides letters and digits that Go accepts in a host. Most of them never occur in one.
     /// </summary>
-    private const string HostMarks = "!\"$&'()*+,-.:;<=>[]_~";
+    private const string HostPunctuation = "!\"$&'()*+,-.:;<=>[]_~";
 
-    private const string UserMarks = "!$%&'()*+,-.:;=@_~";
+    private const string UserPunctuation = "!$%&'()*+,-.:;=@_~";
 
     /// <summary>Null if Go can parse the URL, else Go's error text.</summary>
     public static string? Parse(string text, out GoUrl url)
@@ -85,7 +85,7 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
     }
 
     private static string? ProblemOfUser(string user) =>
-        user.All(static c => char.IsAsciiLetterOrDigit(c) || UserMarks.Contains(c, StringComparison.Ordinal))
+        user.All(static c => char.IsAsciiLetterOrDigit(c) || UserPunctuation.Contains(c, StringComparison.Ordinal))
             ? null
             : "net/url: invalid userinfo";
 
@@ -139,7 +139,7 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
                 isHost
                 && char.IsAscii(text[i])
                 && !char.IsAsciiLetterOrDigit(text[i])
-                && !HostMarks.Contains(text[i], StringComparison.Ordinal)
+                && !HostPunctuation.Contains(text[i], StringComparison.Ordinal)
             )
             {
                 return $"invalid character {GoQuote.QuoteText(text[i..(i + 1)])} in host name";

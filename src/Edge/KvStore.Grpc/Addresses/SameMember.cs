@@ -10,7 +10,7 @@ namespace KvStore.Grpc;
 /// </summary>
 public static class SameMember
 {
-    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// How long to repeat failed look-ups, as in etcd. The name of a pod appears only some time after the pod starts.
@@ -52,9 +52,9 @@ public static class SameMember
             catch (SocketException unresolved)
             {
                 onUnresolved?.Invoke(unresolved.Message);
-                if (Environment.TickCount64 + _pause.TotalMilliseconds > until)
+                if (Environment.TickCount64 + _retryDelay.TotalMilliseconds > until)
                     return false;
-                await Task.Delay(_pause, stop).ConfigureAwait(false);
+                await Task.Delay(_retryDelay, stop).ConfigureAwait(false);
             }
         }
     }
@@ -82,7 +82,7 @@ public static class SameMember
         var resolved = new List<HashSet<string>>(urls.Count);
         foreach (var text in urls)
         {
-            var places = new HashSet<string>(StringComparer.Ordinal) { text };
+            var spellings = new HashSet<string>(StringComparer.Ordinal) { text };
             if (MemberUrl.TryReadOwn(text, out var url, out _) && !url.IsSocket)
             {
                 foreach (
@@ -90,7 +90,7 @@ public static class SameMember
                     : url.Host.Length == 0 ? []
                     : await Dns.GetHostAddressesAsync(url.Host, stop).ConfigureAwait(false)
                 )
-                    places.Add(
+                    spellings.Add(
                         string.Create(
                             CultureInfo.InvariantCulture,
                             $"{url.Scheme}://{new IPEndPoint(address, url.Port)}"
@@ -98,7 +98,7 @@ public static class SameMember
                     );
             }
 
-            resolved.Add(places);
+            resolved.Add(spellings);
         }
 
         return resolved;

@@ -70,7 +70,7 @@ public sealed class Metadata : IEnumerable<KeyValuePair<string, string>>
 /// <summary>Values of `-bin` headers. They are base64, written without padding and read with or without it.</summary>
 public static class BinaryMetadata
 {
-    private static readonly SearchValues<char> Alphabet = SearchValues.Create(
+    private static readonly SearchValues<char> _alphabet = SearchValues.Create(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
     );
 
@@ -80,7 +80,7 @@ public static class BinaryMetadata
         var text = value.AsSpan();
         if (text.Length % 4 == 0 && text.EndsWith("="))
             text = text[..^(text.EndsWith("==") ? 2 : 1)];
-        var fault = text.IndexOfAnyExcept(Alphabet);
+        var fault = text.IndexOfAnyExcept(_alphabet);
         return fault < 0 && text.Length % 4 == 1 ? text.Length - 1 : fault;
     }
 
@@ -105,7 +105,7 @@ public static class BinaryMetadata
 /// </summary>
 public static class MetadataText
 {
-    private static readonly UTF8Encoding StrictUtf8 = new(
+    private static readonly UTF8Encoding _strictUtf8 = new(
         encoderShouldEmitUTF8Identifier: false,
         throwOnInvalidBytes: true
     );
@@ -125,7 +125,7 @@ public static class MetadataText
 
         if (!System.Text.Unicode.Utf8.IsValid(bytes))
             return false;
-        text = StrictUtf8.GetString(bytes);
+        text = _strictUtf8.GetString(bytes);
         return true;
     }
 }

@@ -100,10 +100,10 @@ public static class CertificatePair
             var joined = X509Certificate2.CreateFromPem(own.ExportCertificatePem(), key);
             return OperatingSystem.IsWindows() ? WithStoredKey(joined) : joined;
         }
-        catch (Exception unfit) when (unfit is CryptographicException or ArgumentException)
+        catch (Exception mismatch) when (mismatch is CryptographicException or ArgumentException)
         {
             // The key belongs to another certificate, is of another kind, or is damaged. .NET does not say which.
-            throw new InvalidDataException("tls: private key does not match public key", unfit);
+            throw new InvalidDataException("tls: private key does not match public key", mismatch);
         }
     }
 

@@ -59,9 +59,9 @@ internal readonly record struct SignatureAlgorithm(
         var mask = parameters.ReadSequence(_maskTag).ReadSequence();
         if (mask.ReadObjectIdentifier() != MaskOid || ReadHash(mask.ReadSequence()) != hash)
             return default;
-        var isSound =
+        var isSecure =
             parameters.ReadSequence(_saltTag).TryReadInt32(out var salt) && salt == hash.Bytes && !parameters.HasData;
-        return isSound ? new(CertificateKeyKind.Rsa, hash.Name, IsPss: true) : default;
+        return isSecure ? new(CertificateKeyKind.Rsa, hash.Name, IsPss: true) : default;
     }
 
     private static (HashAlgorithmName Name, int Bytes) ReadHash(AsnReader identifier)

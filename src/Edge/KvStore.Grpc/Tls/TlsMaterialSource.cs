@@ -16,14 +16,14 @@ public sealed class TlsMaterialSource
     /// <summary>
     /// How long a handshake waits for the files before it uses the old certificates. Health probes wait a few seconds.
     /// </summary>
-    private static readonly TimeSpan CertificatesTimeMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _certificatesTimeMax = TimeSpan.FromSeconds(1);
 
     /// <summary>Longer, because a list may be large, and without it all certificates are refused.</summary>
-    private static readonly TimeSpan ListTimeMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _listTimeMax = TimeSpan.FromSeconds(3);
 
-    private static readonly BackgroundRead<TlsMaterial> SystemAuthorities = new(
+    private static readonly BackgroundRead<TlsMaterial> _systemAuthorities = new(
         static _ => new() { Trusted = SystemTrust.Load() },
-        CertificatesTimeMax
+        _certificatesTimeMax
     );
 
     private readonly TlsFiles _files;
@@ -51,14 +51,14 @@ public sealed class TlsMaterialSource
         _files = files;
         _onUnreadable = onUnreadable;
         _onReplaced = onReplaced;
-        _certificates = new(ReadCertificates, CertificatesTimeMax)
+        _certificates = new(ReadCertificates, _certificatesTimeMax)
         {
             OnHanging = () =>
                 onUnreadable?.Invoke(
                     new IOException($"reading {string.Join(", ", CertificatePaths.Distinct())} hangs")
                 ),
         };
-        _revocations = new(ReadRevocations, ListTimeMax);
+        _revocations = new(ReadRevocations, _listTimeMax);
     }
 
     private IEnumerable<string> CertificatePaths =>
@@ -69,8 +69,8 @@ public sealed class TlsMaterialSource
     {
         if (material.Trusted is not null)
             return material;
-        await SystemAuthorities.RefreshAsync(cancellationToken).ConfigureAwait(false);
-        return material with { Trusted = SystemAuthorities.Last!.Trusted };
+        await _systemAuthorities.RefreshAsync(cancellationToken).ConfigureAwait(false);
+        return material with { Trusted = _systemAuthorities.Last!.Trusted };
     }
 
     /// <summary>

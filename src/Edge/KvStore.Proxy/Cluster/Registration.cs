@@ -106,7 +106,7 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
         }
         catch (GrpcException failure)
         {
-            if (_warnings.IsToBeTold(out _))
+            if (_warnings.ShouldLog(out _))
                 options.OnWarning("cannot register the proxy; trying again", failure.Status.Message);
         }
     }

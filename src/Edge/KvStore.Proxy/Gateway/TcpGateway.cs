@@ -79,7 +79,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
 
     private void OnRefused(string reason)
     {
-        if (_refusals.IsToBeTold(out _))
+        if (_refusals.ShouldLog(out _))
             options.OnRefused(reason);
     }
 

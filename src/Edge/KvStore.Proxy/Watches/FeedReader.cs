@@ -55,7 +55,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
             }
             catch (GrpcException failure) when (failure.IsOfMember())
             {
-                if (_warnings.IsToBeTold(out _))
+                if (_warnings.ShouldLog(out _))
                     options.OnWarning("cannot create a watch at a member", failure.Status.Message);
                 if (caller.RequiresLeader && options.Time.GetElapsedTime(started) >= options.LeaderSearchTime)
                     throw EtcdErrors.NoLeader.ToException();

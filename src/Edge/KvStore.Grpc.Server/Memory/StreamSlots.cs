@@ -8,30 +8,30 @@ namespace KvStore.Grpc.Server;
 /// <param name="bytesPerSecondMin">A client that reads at least so fast is never ended.</param>
 /// <param name="time">The clock for clients and waiting calls.</param>
 /// <param name="onEnded">See <see cref="AnswerBudget.OnEnded"/>.</param>
-public sealed class StreamPlaces(int count, int bytesPerSecondMin, TimeProvider time, Action onEnded)
+public sealed class StreamSlots(int count, int bytesPerSecondMin, TimeProvider time, Action onEnded)
 {
-    private readonly AnswerBudget _places = new(count, time) { OnEnded = onEnded };
+    private readonly AnswerBudget _slots = new(count, time) { OnEnded = onEnded };
 
-    public async ValueTask<StreamPlace> TakeAsync(GrpcCall call)
+    public async ValueTask<StreamSlot> TakeAsync(GrpcCall call)
     {
         // Streams of one connection compete like any others.
         var holder = Holder.Of(call.Origin) with { Connection = call.Origin.TraceIdentifier };
-        var held = await _places
-            .TakeInTurnAsync(1, holder, Timeout.InfiniteTimeSpan, call.CancellationToken)
+        var held = await _slots
+            .TakeAsync(1, holder, Timeout.InfiniteTimeSpan, call.CancellationToken)
             .ConfigureAwait(false);
-        return new StreamPlace(_places, held!, bytesPerSecondMin);
+        return new StreamSlot(_slots, held!, bytesPerSecondMin);
     }
 }
 
-/// <summary>One of the <see cref="StreamPlaces"/>. Dispose it before its call ends.</summary>
-public sealed class StreamPlace : IDisposable
+/// <summary>One of the <see cref="StreamSlots"/>. Dispose it before its call ends.</summary>
+public sealed class StreamSlot : IDisposable
 {
-    private readonly AnswerBudget _places;
+    private readonly AnswerBudget _slots;
     private readonly HeldAnswer _held;
     private readonly int _bytesPerSecondMin;
 
-    internal StreamPlace(AnswerBudget places, HeldAnswer held, int bytesPerSecondMin) =>
-        (_places, _held, _bytesPerSecondMin) = (places, held, bytesPerSecondMin);
+    internal StreamSlot(AnswerBudget slots, HeldAnswer held, int bytesPerSecondMin) =>
+        (_slots, _held, _bytesPerSecondMin) = (slots, held, bytesPerSecondMin);
 
     /// <summary>Waits for a write of so many bytes, and notes how long the client took.</summary>
     public async ValueTask WaitForAsync(Task writing, int bytes)
@@ -41,5 +41,5 @@ public sealed class StreamPlace : IDisposable
         _held.OnTaken(TimeSpan.FromSeconds((double)bytes / _bytesPerSecondMin));
     }
 
-    public void Dispose() => _places.GiveBack(_held);
+    public void Dispose() => _slots.GiveBack(_held);
 }

@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 namespace KvStore.Grpc.Server;
 
 /// <summary>Sends a finished body in pieces, so that the connection does not hold a second copy of it.</summary>
-internal static class AnswerTurns
+internal static class AnswerChunks
 {
     /// <summary>
     /// Half of the web server's buffer for an answer. A large answer is written in pieces of this size, so that other
@@ -20,13 +20,13 @@ internal static class AnswerTurns
     /// A turn is at most this part of its answer, so that the copies on their way add little to the memory of the
     /// answer.
     /// </summary>
-    private const int TurnsMin = 8;
+    private const int ChunksMin = 8;
 
     /// <summary>
     /// A client that takes a turn within this time gets larger ones. Slow clients keep small turns, so that their
     /// progress is seen.
     /// </summary>
-    private static readonly TimeSpan QuickTurn = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _quickChunkTime = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// The size of the next turn of <paramref name="answer"/>, after one of <paramref name="bytes"/> took so long.
@@ -34,9 +34,9 @@ internal static class AnswerTurns
     public static int Next(int bytes, TimeSpan took, EncodedAnswer? answer)
     {
         var bytesMax = answer is PiecewiseAnswer pieces
-            ? pieces.TurnBytesMax
-            : Math.Min(BytesMax, (answer?.Body.Length ?? 0) / TurnsMin);
-        return took > QuickTurn || bytes > bytesMax ? Bytes
+            ? pieces.ChunkBytesMax
+            : Math.Min(BytesMax, (answer?.Body.Length ?? 0) / ChunksMin);
+        return took > _quickChunkTime || bytes > bytesMax ? Bytes
             : 2 * bytes <= bytesMax ? 2 * bytes
             : bytes;
     }
@@ -55,10 +55,10 @@ internal static class AnswerTurns
         FlushResult flushed;
         do
         {
-            var turn = body[..Math.Min(body.Length, Bytes)];
-            body = body[turn.Length..];
+            var chunk = body[..Math.Min(body.Length, Bytes)];
+            body = body[chunk.Length..];
             held?.OnOffered();
-            flushed = await reader.WriteAsync(turn, cancellationToken).ConfigureAwait(false);
+            flushed = await reader.WriteAsync(chunk, cancellationToken).ConfigureAwait(false);
             held?.OnTaken();
         } while (!body.IsEmpty && !flushed.IsCompleted);
         return flushed;
