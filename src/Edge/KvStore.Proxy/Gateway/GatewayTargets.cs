@@ -8,7 +8,7 @@ public sealed record ProxyTarget(EndpointName Endpoint, int Priority = 0, int We
 /// <summary>Chooses the endpoint for each connection, and remembers which ones failed. Thread-safe.</summary>
 internal sealed class GatewayTargets(IReadOnlyList<ProxyTarget> targets, TimeSpan retryDelay, TimeProvider time)
 {
-    /// <summary>A record with the weight 0 gets a small share beside records that have a weight.</summary>
+    /// <summary>Scales SRV weights, so that weight 0 can count as 1 and still get a small share.</summary>
     private const long WeightScale = 100;
 
     private readonly Lock _lock = new();
@@ -38,7 +38,7 @@ internal sealed class GatewayTargets(IReadOnlyList<ProxyTarget> targets, TimeSpa
         }
     }
 
-    /// <summary>True if the endpoint worked until now.</summary>
+    /// <summary>Records a failure. True if the endpoint was healthy until now.</summary>
     public bool OnFailed(ProxyTarget target)
     {
         lock (_lock)
@@ -49,7 +49,7 @@ internal sealed class GatewayTargets(IReadOnlyList<ProxyTarget> targets, TimeSpa
         }
     }
 
-    /// <summary>True if the endpoint failed until now.</summary>
+    /// <summary>Records a success. True if the endpoint was failing until now.</summary>
     public bool OnConnected(ProxyTarget target)
     {
         lock (_lock)

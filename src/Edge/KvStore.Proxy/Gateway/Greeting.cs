@@ -1,14 +1,14 @@
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Reports a member that does not answer the first bytes of a TLS or HTTP/2 connection. Other requests may wait for
-/// long, for example for a lock. The connection itself goes on. Thread-safe.
+/// Reports a member that does not answer a TLS or HTTP/2 handshake in time, but keeps the connection. Other requests,
+/// such as locks, may rightly take long. Thread-safe.
 /// </summary>
 internal sealed class Greeting(Action onSilent, TimeSpan limit, TimeProvider time) : IDisposable
 {
     private const byte TlsHandshake = 22;
 
-    // A timer that is disposed cannot be started, so the order of question and answer does not matter.
+    // A disposed timer cannot start, so OnAnswered may safely precede OnAsked.
     private readonly ITimer _timer = time.CreateTimer(
         _ => onSilent(),
         null,

@@ -23,10 +23,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     /// </summary>
     private static readonly TimeSpan _probeAfter = TimeSpan.FromSeconds(30);
 
-    /// <summary>
-    /// A member answers the first bytes of TLS or HTTP/2 at once. Shorter than the time for which clients wait for
-    /// that.
-    /// </summary>
+    /// <summary>Members answer a TLS or HTTP/2 handshake at once. This timeout is shorter than the clients'.</summary>
     private static readonly TimeSpan _greetingTimeMax = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan _acceptPause = TimeSpan.FromMilliseconds(100);
@@ -154,7 +151,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
             options.OnDeactivated(target, reason);
     }
 
-    /// <summary>Passes on the end of the data too; the other direction stays open.</summary>
+    /// <summary>Copies one direction, then half-closes it. The other direction stays open.</summary>
     private static async Task CopyAsync(
         Socket from,
         Socket to,
@@ -198,7 +195,7 @@ public sealed record TcpGatewayOptions
 
     public required Action<ProxyTarget> OnActivated { get; init; }
 
-    /// <summary>Called now and then while connections of clients are closed at once, with the reason.</summary>
+    /// <summary>Called with the reason when a client's connection is refused. Throttled.</summary>
     public required Action<string> OnRefused { get; init; }
 
     /// <summary>
