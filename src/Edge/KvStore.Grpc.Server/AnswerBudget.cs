@@ -228,10 +228,11 @@ public sealed class AnswerBudget
         var more = Math.Min(bytes, shareMax) - Math.Min(answer.Bytes, shareMax);
         _heldBytes += bytes - answer.Bytes;
         answer.Bytes = bytes;
-        if (
-            answer.Holder.Connection is { } connection
-            && (_connectionBytes[connection] = _connectionBytes.GetValueOrDefault(connection) + more) == 0
-        )
+        if (answer.Holder.Connection is not { } connection)
+            return;
+        var connectionBytes = _connectionBytes.GetValueOrDefault(connection) + more;
+        _connectionBytes[connection] = connectionBytes;
+        if (connectionBytes == 0)
             _connectionBytes.Remove(connection);
     }
 
@@ -317,8 +318,11 @@ public sealed class AnswerBudget
         var order = slow.Except(ended)
             .OrderByDescending(static answer => (answer.Bytes, answer.Stall >= SlowAfter, -answer.Lag))
             .ToList();
-        for (var i = 0; i < order.Count && wanted > Math.Max(free, 0); free += order[i++].Bytes)
+        for (var i = 0; i < order.Count && wanted > Math.Max(free, 0); i++)
+        {
             ended.Add(order[i]);
+            free += order[i].Bytes;
+        }
         return ended;
     }
 

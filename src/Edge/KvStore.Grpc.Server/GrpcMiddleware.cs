@@ -68,13 +68,12 @@ public sealed class GrpcMiddleware
         string? contentType = headers.ContentType;
         var isMethod = _table.TryFind(path, out var entry);
         if (!GrpcHeaders.IsGrpcContentType(contentType))
-            return isMethod
-                ? Refuse(
-                    context,
-                    StatusCodes.Status415UnsupportedMediaType,
-                    GrpcTexts.InvalidContentType(contentType ?? "")
-                )
-                : PassOn(context, next);
+        {
+            if (!isMethod)
+                return PassOn(context, next);
+            var invalidType = GrpcTexts.InvalidContentType(contentType ?? "");
+            return Refuse(context, StatusCodes.Status415UnsupportedMediaType, invalidType);
+        }
         if (!HttpMethods.IsPost(request.Method))
             return Refuse(context, StatusCodes.Status405MethodNotAllowed, GrpcTexts.NotPost(request.Method));
         if (entry is null)

@@ -79,7 +79,7 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
             {
                 _thread = null;
                 _readsSince = null;
-                _abandoned = _abandoned + 1;
+                _abandoned++;
             }
             else if (_hangs && _thread is not null)
                 return null;
@@ -91,7 +91,8 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
             }
 
             Monitor.Pulse(_lock);
-            return (_next ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+            _next ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            return _next.Task;
         }
     }
 
@@ -101,7 +102,8 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
         {
             if (_hangs || done.IsCompleted)
                 return false;
-            return _hangs = true;
+            _hangs = true;
+            return true;
         }
     }
 

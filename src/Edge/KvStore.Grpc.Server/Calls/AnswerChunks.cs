@@ -36,9 +36,9 @@ internal static class AnswerChunks
         var bytesMax = answer is PiecewiseAnswer pieces
             ? pieces.ChunkBytesMax
             : Math.Min(BytesMax, (answer?.Body.Length ?? 0) / ChunksMin);
-        return took > _quickChunkTime || bytes > bytesMax ? Bytes
-            : 2 * bytes <= bytesMax ? 2 * bytes
-            : bytes;
+        if (took > _quickChunkTime || bytes > bytesMax)
+            return Bytes;
+        return 2 * bytes <= bytesMax ? 2 * bytes : bytes;
     }
 
     /// <param name="reader">The connection's writer.</param>

@@ -252,7 +252,10 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         if (bytes <= AnswerChunks.Bytes)
             return true;
         if (Answer is null)
-            return (Answer = _middleware.Options.Answers.TryTake(MemoryOf(bytes), Holder.Of(Origin))) is not null;
+        {
+            Answer = _middleware.Options.Answers.TryTake(MemoryOf(bytes), Holder.Of(Origin));
+            return Answer is not null;
+        }
         _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
         return true;
     }

@@ -80,7 +80,11 @@ internal sealed class LocalExchange
     public void GiveUp() => _origin.Abort();
 
     /// <summary>Keeps the answer's memory counted after the end of the call.</summary>
-    public void Keep(HeldAnswer answer, AnswerBudget budget) => (Answer, _budget) = (answer, budget);
+    public void Keep(HeldAnswer answer, AnswerBudget budget)
+    {
+        Answer = answer;
+        _budget = budget;
+    }
 
     /// <summary>Passes the caller's messages to the handler until the caller ends the requests.</summary>
     public async Task TakeRequestAsync(HttpContent content)

@@ -119,8 +119,12 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
 
     // The bare end of the requests has no memory to give back. Go's client resets a stream right after its end, and
     // giving back would throw.
-    private void Hold(in ReadResult read) =>
-        (_rest, _holdsBuffer, _ended) = (read.Buffer, !read.IsCompleted || !read.Buffer.IsEmpty, read.IsCompleted);
+    private void Hold(in ReadResult read)
+    {
+        _rest = read.Buffer;
+        _holdsBuffer = !read.IsCompleted || !read.Buffer.IsEmpty;
+        _ended = read.IsCompleted;
+    }
 
     private ReadResult Whole(in ReadOnlySequence<byte> message) =>
         new(message, isCanceled: false, isCompleted: _isSingle);
@@ -180,15 +184,13 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     /// </summary>
     private bool TryHold(uint bytes)
     {
-        if (
-            bytes <= RequestBudget.SmallBytes
-            || _held is not null
-            || call.Memory is null
-            || call.Middleware.Options.Requests is not { } budget
-        )
+        if (bytes <= RequestBudget.SmallBytes || _held is not null)
+            return true;
+        if (call.Memory is null || call.Middleware.Options.Requests is not { } budget)
             return true;
         _held = budget.TryTake(call.Http, bytes);
-        (_heldBytes, _waitingBytes) = _held is null ? (0u, bytes) : (bytes, 0u);
+        _heldBytes = _held is null ? 0 : bytes;
+        _waitingBytes = _held is null ? bytes : 0;
         return _held is not null;
     }
 

@@ -122,9 +122,9 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             _messages += Math.Max(_counted, 1);
         _counted = 0;
         _flushed = _bytes;
-        return !IsLarge ? FlushChunkAsync()
-            : call.CollectingConnection is { } origin ? WriteCollectedAsync(origin)
-            : WriteChunksAsync();
+        if (!IsLarge)
+            return FlushChunkAsync();
+        return call.CollectingConnection is { } origin ? WriteCollectedAsync(origin) : WriteChunksAsync();
     }
 
     /// <summary>

@@ -34,7 +34,8 @@ internal sealed class LateFrameWriter(PipeWriter output, LateFrames frames) : Pi
         if (frames.IsOutputUnchanged && (_ownBuffer is null || _walker.IsBetweenFrames))
         {
             _ownBuffer = null;
-            return _lent = output.GetMemory(sizeHint);
+            _lent = output.GetMemory(sizeHint);
+            return _lent;
         }
 
         if (_ownBuffer is null)
@@ -46,7 +47,8 @@ internal sealed class LateFrameWriter(PipeWriter output, LateFrames frames) : Pi
 
         if (_ownBuffer is null || _ownBuffer.Length < sizeHint)
             _ownBuffer = new byte[Math.Max(sizeHint, OwnBufferBytes)];
-        return _lent = _ownBuffer;
+        _lent = _ownBuffer;
+        return _lent;
     }
 
     public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;

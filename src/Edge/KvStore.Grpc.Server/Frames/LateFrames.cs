@@ -164,15 +164,8 @@ internal sealed class LateFrames
 
     private void WriteTrailers(in FrameHead frame, in ReadOnlySequence<byte> payload, ArrayBufferWriter<byte> output)
     {
-        Write(
-            frame with
-            {
-                Flags = (byte)(frame.Flags & ~FrameHead.EndHeaders),
-                Stream = _trailersStream,
-            },
-            payload,
-            output
-        );
+        var flags = (byte)(frame.Flags & ~FrameHead.EndHeaders);
+        Write(frame with { Flags = flags, Stream = _trailersStream }, payload, output);
         if ((frame.Flags & FrameHead.EndHeaders) == 0)
             return;
         new FrameHead(UnmetLength.Length, FrameHead.Continuation, FrameHead.EndHeaders, _trailersStream).WriteTo(

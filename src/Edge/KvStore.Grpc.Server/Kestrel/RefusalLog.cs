@@ -90,7 +90,11 @@ public sealed class RefusalLog : ILoggerProvider, ILogger
         {
             if (_throttles.TryGetValue(key, out var known))
                 return known;
-            return _throttles.Count < ThrottlesMax ? _throttles[key] = new LogThrottle(_time) : _shared;
+            if (_throttles.Count >= ThrottlesMax)
+                return _shared;
+            var throttle = new LogThrottle(_time);
+            _throttles[key] = throttle;
+            return throttle;
         }
     }
 }

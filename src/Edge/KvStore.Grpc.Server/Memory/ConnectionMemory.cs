@@ -127,7 +127,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
             var counted = _calls + _earlyCalls + _unsentCalls + _refusedCalls + _olderRefusedCalls + _spareCalls;
             var lingering = Math.Max(unendedStreams - _forgottenLingering - counted, 0);
             bytes = ((long)(lingering - _lingering) * CallBytes) + TakeStream();
-            (_lingering, _olderLingering) = (lingering, Math.Min(_olderLingering, lingering));
+            _lingering = lingering;
+            _olderLingering = Math.Min(_olderLingering, lingering);
             _earlyCalls++;
         }
 
@@ -215,12 +216,13 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
         {
             var calls = _unusedCalls + _olderRefusedCalls + _olderLingering + _earlyCalls - (_earlyCalls / 2);
             _forgottenLingering += _olderLingering;
-            _olderLingering = _lingering -= _olderLingering;
+            _lingering -= _olderLingering;
+            _olderLingering = _lingering;
             _olderRefusedCalls = _refusedCalls;
             _refusedCalls = 0;
             bytes = ((long)calls * CallBytes) + (BytesPerHeaderByte * (_earlyHeaderBytes - (_earlyHeaderBytes / 2)));
-            _earlyCalls = _earlyCalls / 2;
-            _earlyHeaderBytes = _earlyHeaderBytes / 2;
+            _earlyCalls /= 2;
+            _earlyHeaderBytes /= 2;
             _spareCalls -= _unusedCalls;
             _unusedCalls = _spareCalls;
         }
@@ -251,7 +253,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     {
         if (_spareCalls == 0)
             return CallBytes;
-        _unusedCalls = Math.Min(_unusedCalls, --_spareCalls);
+        _spareCalls--;
+        _unusedCalls = Math.Min(_unusedCalls, _spareCalls);
         return 0;
     }
 

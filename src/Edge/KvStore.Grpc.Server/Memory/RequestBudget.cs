@@ -66,14 +66,15 @@ public sealed class RequestBudget(
             // If waiting requests filled the window of their connection, those that have their turn could not arrive.
             var mayWait =
                 connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
-            if (
-                mayWait
-                && await _budget
-                    .TakeAsync(Copies * bytes, new Holder(http.Abort, Connection: null), _waitMax, cancellationToken)
-                    .ConfigureAwait(false)
-                    is { } held
-            )
-                return new HeldRequest(_budget, held);
+            if (mayWait)
+            {
+                var holder = new Holder(http.Abort, Connection: null);
+                var held = await _budget
+                    .TakeAsync(Copies * bytes, holder, _waitMax, cancellationToken)
+                    .ConfigureAwait(false);
+                if (held is not null)
+                    return new HeldRequest(_budget, held);
+            }
             connection.OnRefused();
             onRefused();
             throw new GrpcException(TooManyRequests);

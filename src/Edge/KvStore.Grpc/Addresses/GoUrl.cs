@@ -32,7 +32,8 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
     public static bool TrySplit(string hostAndPort, out string host, out string port)
     {
         var colon = hostAndPort.LastIndexOf(':');
-        (host, port) = colon < 0 ? (hostAndPort, "") : (hostAndPort[..colon], hostAndPort[(colon + 1)..]);
+        host = colon < 0 ? hostAndPort : hostAndPort[..colon];
+        port = colon < 0 ? "" : hostAndPort[(colon + 1)..];
         var isLiteral = host is ['[', .., ']'];
         if (isLiteral)
             host = host[1..^1];
@@ -55,19 +56,15 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
         if (scheme.Length > 0 && rest.StartsWith("//", StringComparison.Ordinal))
         {
             var slash = rest.IndexOf('/', 2);
-            (authority, path) = slash < 0 ? (rest[2..], "") : (rest[2..slash], rest[slash..]);
+            authority = slash < 0 ? rest[2..] : rest[2..slash];
+            path = slash < 0 ? "" : rest[slash..];
         }
 
         var at = authority.LastIndexOf('@');
         var host = authority[(at + 1)..];
-        if (
-            (
-                ProblemOfHost(host)
-                ?? ProblemOfUser(authority[..Math.Max(at, 0)])
-                ?? ProblemOfEscapes(path, isHost: false)
-            ) is
-            { } problem
-        )
+        var user = authority[..Math.Max(at, 0)];
+        var problem = ProblemOfHost(host) ?? ProblemOfUser(user) ?? ProblemOfEscapes(path, isHost: false);
+        if (problem is not null)
             return problem;
         url = new GoUrl(scheme, Uri.UnescapeDataString(host), path);
         return null;

@@ -85,11 +85,12 @@ public static class SameMember
             var spellings = new HashSet<string>(StringComparer.Ordinal) { text };
             if (MemberUrl.TryReadOwn(text, out var url, out _) && !url.IsSocket)
             {
-                foreach (
-                    var address in IPAddress.TryParse(url.Host, out var literal) ? [literal]
-                    : url.Host.Length == 0 ? []
-                    : await Dns.GetHostAddressesAsync(url.Host, stop).ConfigureAwait(false)
-                )
+                IPAddress[] addresses = [];
+                if (IPAddress.TryParse(url.Host, out var literal))
+                    addresses = [literal];
+                else if (url.Host.Length > 0)
+                    addresses = await Dns.GetHostAddressesAsync(url.Host, stop).ConfigureAwait(false);
+                foreach (var address in addresses)
                     spellings.Add(
                         string.Create(
                             CultureInfo.InvariantCulture,

@@ -128,13 +128,12 @@ public static class CertificateNames
             && !(name is not null && allowedCommonNames.Contains(name, StringComparer.Ordinal))
         )
             return $"client certificate authentication failed: common name {name ?? "(none)"} is not allowed";
-        return
-            allowedHostNames.Count > 0
-            && !allowedHostNames.Any(
-                (CertificateFacts.Read(certificate.RawDataMemory).Names ?? AlternativeNames.None).Match
-            )
-            ? "client certificate authentication failed: the certificate is not valid for any allowed host name"
-            : null;
+        if (allowedHostNames.Count == 0)
+            return null;
+        var names = CertificateFacts.Read(certificate.RawDataMemory).Names ?? AlternativeNames.None;
+        return allowedHostNames.Any(names.Match)
+            ? null
+            : "client certificate authentication failed: the certificate is not valid for any allowed host name";
     }
 
     /// <summary>

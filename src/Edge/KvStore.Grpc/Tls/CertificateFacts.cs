@@ -117,7 +117,8 @@ internal sealed class CertificateFacts
         Issuer = body.ReadEncodedValue();
         DistinguishedName.CommonName(Issuer);
         var validity = body.ReadSequence();
-        (NotBefore, NotAfter) = (ReadTime(validity), ReadTime(validity));
+        NotBefore = ReadTime(validity);
+        NotAfter = ReadTime(validity);
         Subject = body.ReadEncodedValue();
         CommonName = DistinguishedName.CommonName(Subject);
         Key = CertificateKey.Read(body.ReadEncodedValue());

@@ -93,17 +93,17 @@ internal sealed class ChainSearch(
     /// <summary>Checks the whole chain, from the certificate to a trusted one.</summary>
     private bool IsAllowed()
     {
-        var refusal =
-            !PolicyRules.Allow(_chain) ? "x509: no valid chains built: all candidate chains have invalid policies"
-            : !_chain.TrueForAll(certificate =>
-                certificate.Usages.Count == 0
-                || certificate.Usages.Any(allowed => allowed == usage || allowed == AnyUsage)
-            )
-                ? "x509: certificate specifies an incompatible key usage"
-            : ForbiddenName();
-        _refusal = refusal;
-        return refusal is null;
+        if (!PolicyRules.Allow(_chain))
+            _refusal = "x509: no valid chains built: all candidate chains have invalid policies";
+        else if (!_chain.TrueForAll(AllowsUsage))
+            _refusal = "x509: certificate specifies an incompatible key usage";
+        else
+            _refusal = ForbiddenName();
+        return _refusal is null;
     }
+
+    private bool AllowsUsage(CertificateFacts certificate) =>
+        certificate.Usages.Count == 0 || certificate.Usages.Any(allowed => allowed == usage || allowed == AnyUsage);
 
     private string? ForbiddenName()
     {

@@ -108,16 +108,16 @@ internal sealed class NameConstraints
     /// <summary>
     /// Matches the domain itself and its subdomains. A rule that begins with a dot matches only subdomains.
     /// </summary>
-    private static bool CoversDomain(string rule, string domain) =>
-        rule.Length == 0
-        || (
-            domain.EndsWith(rule, StringComparison.OrdinalIgnoreCase)
-            && (
-                rule[0] == '.'
-                    ? domain.Length > rule.Length
-                    : domain.Length == rule.Length || domain[^(rule.Length + 1)] == '.'
-            )
-        );
+    private static bool CoversDomain(string rule, string domain)
+    {
+        if (rule.Length == 0)
+            return true;
+        if (!domain.EndsWith(rule, StringComparison.OrdinalIgnoreCase))
+            return false;
+        if (rule[0] == '.')
+            return domain.Length > rule.Length;
+        return domain.Length == rule.Length || domain[^(rule.Length + 1)] == '.';
+    }
 
     /// <summary>
     /// The host of a URI. Null if it has none or has an address instead, because constraints for domains do not apply

@@ -69,10 +69,8 @@ internal sealed class PolicyRules
         {
             var rules = chain[i].Policies;
             var isSelfIssued = chain[i].IsSelfIssued;
-            valid =
-                rules._policies.Count == 0 ? null
-                : valid is null ? null
-                : rules.Next(valid, anyIn > 0 || (i > 0 && isSelfIssued));
+            var mayBeAny = anyIn > 0 || (i > 0 && isSelfIssued);
+            valid = rules._policies.Count == 0 || valid is null ? null : rules.Next(valid, mayBeAny);
             if (explicitIn == 0 && valid is null)
                 return false;
             if (i == 0)

@@ -102,13 +102,9 @@ public sealed class TlsMaterialSource
 
         var material = haveAnswered ? InUse() : InUse() with { MayBeOutdated = true };
         // Never keep the old revocation list, because it would admit certificates that were revoked since.
-        return hasList
-            ? material
-            : material with
-            {
-                Revoked = null,
-                RevocationFailure = ListFailure("reading it hangs"),
-            };
+        if (!hasList)
+            return material with { Revoked = null, RevocationFailure = ListFailure("reading it hangs") };
+        return material;
     }
 
     /// <summary>Joins the last results, and reports a change once, not once per handshake.</summary>

@@ -14,9 +14,12 @@ internal sealed class TrustedCertificates
     public TrustedCertificates(IEnumerable<CertificateFacts> certificates)
     {
         foreach (var certificate in certificates)
-            (CollectionsMarshal.GetValueRefOrAddDefault(_bySubject, NameKey(certificate.Subject), out _) ??= []).Add(
-                certificate
-            );
+        {
+            var key = NameKey(certificate.Subject);
+            ref var namesakes = ref CollectionsMarshal.GetValueRefOrAddDefault(_bySubject, key, out _);
+            namesakes ??= [];
+            namesakes.Add(certificate);
+        }
     }
 
     /// <exception cref="InvalidDataException">One of them is not a certificate that Go can parse.</exception>
