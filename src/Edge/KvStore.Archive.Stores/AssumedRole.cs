@@ -12,7 +12,7 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
     /// <summary>
     /// The timeout for STS. Shorter than that of a request to the store, so that the error names the role.
     /// </summary>
-    private static readonly TimeSpan _answerTimeMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _answerTimeMax = TimeSpan.FromSeconds(20);
 
     private readonly string _role;
     private readonly AWSCredentials _signer;

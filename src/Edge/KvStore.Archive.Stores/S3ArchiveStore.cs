@@ -16,11 +16,15 @@ namespace KvStore.Archive.Stores;
 /// </summary>
 internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 {
-    /// <summary>A transfer that is slower than this times out.</summary>
+    /// <summary>
+    /// The end of an upload waits in buffers, where its progress cannot be seen. It gets time for this speed.
+    /// </summary>
     private const int BytesPerSecondMin = 128 << 10;
 
-    /// <summary>The timeout for a response, including the SDK's own retries. The time for a body is added.</summary>
-    private static readonly TimeSpan _answerTimeMax = TimeSpan.FromSeconds(15);
+    /// <summary>
+    /// The timeout for connecting and a response, including the SDK's retries. Each piece of a body restarts it.
+    /// </summary>
+    private static readonly TimeSpan _answerTimeMax = TimeSpan.FromSeconds(30);
 
     private readonly ArchiveUrl.OfBucket _url;
     private readonly Secrets _secrets = new();
@@ -48,7 +52,8 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             var bytes = MemoryMarshal.TryGetArray(content, out var array)
                 ? array
                 : new ArraySegment<byte>(content.ToArray());
-            using var stream = new MemoryStream(bytes.Array!, bytes.Offset, bytes.Count, writable: false);
+            var timeout = Timeouts.For(name, TimeFor(content.Length));
+            using var stream = new ProgressStream(bytes, () => limit.CancelAfter(timeout));
             var request = new PutObjectRequest
             {
                 BucketName = _url.Bucket,
@@ -62,7 +67,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             request.Headers.ContentType = "application/octet-stream";
             var client = _client.Value;
             var started = Stopwatch.GetTimestamp();
-            limit.CancelAfter(Timeouts.For(name, TimeFor(content.Length)));
+            limit.CancelAfter(timeout);
             try
             {
                 await client.PutObjectAsync(request, limit.Token).ConfigureAwait(false);
@@ -96,9 +101,8 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
                     .ConfigureAwait(false);
                 if (response.ContentLength > Array.MaxLength)
                     throw new NotSupportedException("it is too large for an object of an archive");
-                limit.CancelAfter(TimeFor(response.ContentLength));
                 using var content = new MemoryStream((int)Math.Max(response.ContentLength, 0));
-                await response.ResponseStream.CopyToAsync(content, limit.Token).ConfigureAwait(false);
+                await DownloadAsync(response.ResponseStream, content, limit).ConfigureAwait(false);
                 return content.Length == content.Capacity ? content.GetBuffer() : content.ToArray();
             }
             catch (AmazonS3Exception missing)
@@ -193,6 +197,19 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         Justification = "S3 prescribes it for Content-MD5. Each object has a SHA-256 of its own."
     )]
     private static string ChecksumOf(ReadOnlySpan<byte> content) => Convert.ToBase64String(MD5.HashData(content));
+
+    /// <summary>A download may be as slow as it likes, as long as it makes progress.</summary>
+    private static async Task DownloadAsync(Stream from, MemoryStream to, CancellationTokenSource limit)
+    {
+        var piece = new byte[64 << 10];
+        int length;
+        do
+        {
+            limit.CancelAfter(_answerTimeMax);
+            length = await from.ReadAsync(piece, limit.Token).ConfigureAwait(false);
+            to.Write(piece, 0, length);
+        } while (length > 0);
+    }
 
     private static TimeSpan TimeFor(long bytes) =>
         _answerTimeMax + TimeSpan.FromSeconds(Math.Max(bytes, 0) / BytesPerSecondMin);
