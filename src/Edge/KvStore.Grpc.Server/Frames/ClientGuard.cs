@@ -13,11 +13,17 @@ namespace KvStore.Grpc.Server;
 /// </summary>
 internal sealed class ClientGuard : IDuplexPipe
 {
-    private ClientGuard(IDuplexPipe transport, ClientPings pings, CallBacklog backlog, FramedAnswers answers)
+    private ClientGuard(
+        IDuplexPipe transport,
+        ClientPings pings,
+        CallBacklog backlog,
+        FramedAnswers answers,
+        UploadPings output
+    )
     {
         var exit = new FrameExit();
-        Input = new GuardedInput(transport.Input, pings, backlog, exit);
-        Output = new GuardedOutput(transport.Output, pings, answers, exit) { Memory = backlog.Memory };
+        Input = new GuardedInput(transport.Input, pings, backlog, exit) { Output = output };
+        Output = new GuardedOutput(output, pings, answers, exit) { Memory = backlog.Memory };
     }
 
     public PipeReader Input { get; }
@@ -36,11 +42,13 @@ internal sealed class ClientGuard : IDuplexPipe
         connection.Features.Set(backlog);
         var answers = new FramedAnswers();
         connection.Features.Set(answers);
+        var output = new UploadPings(connection.Transport.Output, options.Time);
         connection.Transport = new ClientGuard(
             connection.Transport,
             new ClientPings(timeMin, options.Time),
             backlog,
-            answers
+            answers,
+            output
         );
     }
 
@@ -64,6 +72,9 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
     private long _seen;
 
     private ReadOnlySequence<byte> _given;
+
+    /// <summary>Is told how many bytes arrive.</summary>
+    public UploadPings? Output { get; init; }
 
     public override bool TryRead(out ReadResult result)
     {
@@ -109,6 +120,7 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
         _given = read.Buffer;
         if (exit.IsAskedFor || backlog.Memory is { IsClosed: true })
             return Ended(read);
+        Output?.OnReceived(_given.Length - _seen);
         foreach (var segment in _given.Slice(_seen))
         {
             var bytes = segment.Span;
