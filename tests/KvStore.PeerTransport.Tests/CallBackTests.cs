@@ -37,7 +37,10 @@ public sealed class CallBackTests : IAsyncDisposable
         await UntilConnectedAsync();
         var frame = new byte[length];
         new Random(1).NextBytes(frame);
-        await Until.TrueAsync(() => Open.Network.TrySend(Closed.Id, channel, frame) && !Closed.Inbox.IsEmpty(channel), Patience);
+        await Until.TrueAsync(
+            () => Open.Network.TrySend(Closed.Id, channel, frame) && !Closed.Inbox.IsEmpty(channel),
+            Patience
+        );
         var (from, arrived) = await Closed.Inbox.NextAsync(channel);
         (from, arrived.AsSpan().SequenceEqual(frame)).Should().Be((Open.Id, true));
         Closed.Network.FeaturesOf(Open.Id).Should().Be(PeerFeatures.All);
@@ -143,8 +146,10 @@ public sealed class CallBackTests : IAsyncDisposable
         await begun.Task.WaitAsync(Patience);
         await Closed.Network.DisposeAsync();
         (await hanging.WaitAsync(Patience)).Code.Should().Be(StatusCode.Unavailable);
-        await Until.TrueAsync(() =>
-            Open.Network.ConnectedFor(Closed.Id) is null && !Open.Network.Counters.Single().IsOneWay, Patience);
+        await Until.TrueAsync(
+            () => Open.Network.ConnectedFor(Closed.Id) is null && !Open.Network.Counters.Single().IsOneWay,
+            Patience
+        );
     }
 
     /// <summary>The receiver is slow, so the called-back connection is full of frames when the port opens.</summary>
@@ -164,11 +169,14 @@ public sealed class CallBackTests : IAsyncDisposable
 
         Send(3000);
         await using var port = await Closed.ListenAtAsync(_closedPort);
-        await Until.TrueAsync(() =>
-        {
-            Send(20);
-            return _twoWay.Task.IsCompleted && Open.CalledBackStreams == 0;
-        }, Patience);
+        await Until.TrueAsync(
+            () =>
+            {
+                Send(20);
+                return _twoWay.Task.IsCompleted && Open.CalledBackStreams == 0;
+            },
+            Patience
+        );
         Send(20);
         for (var expected = 0; expected < sent; expected++)
             BitConverter
@@ -185,11 +193,14 @@ public sealed class CallBackTests : IAsyncDisposable
     {
         _gateOfClosed.Refuses = true;
         await StartAsync();
-        await Until.TrueAsync(() =>
-        {
-            Open.Network.TrySend(Closed.Id, PeerChannel.Log, new byte[1]);
-            return _gateOfClosed.Refusals > 10;
-        }, Patience);
+        await Until.TrueAsync(
+            () =>
+            {
+                Open.Network.TrySend(Closed.Id, PeerChannel.Log, new byte[1]);
+                return _gateOfClosed.Refusals > 10;
+            },
+            Patience
+        );
         (Open.Network.ConnectedFor(Closed.Id), Closed.Inbox.IsEmpty(PeerChannel.Log), _oneWay.Task.IsCompleted)
             .Should()
             .Be((null, true, false));
@@ -256,6 +267,7 @@ public sealed class CallBackTests : IAsyncDisposable
                     Gate = _gateOfOpen,
                     ProbeInterval = interval,
                     ConnectTimeout = connectTimeout,
+                    RedialAfter = connectTimeout,
                 }
             )
         );
@@ -263,7 +275,7 @@ public sealed class CallBackTests : IAsyncDisposable
             await Member.StartAsync(
                 2,
                 new PeerEvents { OnOwnUrlUnreachable = peer => _told.TrySetResult(peer) },
-                options => options with { Gate = _gateOfClosed, ConnectTimeout = Patience }
+                options => options with { Gate = _gateOfClosed, ConnectTimeout = Patience, RedialAfter = Patience }
             )
         );
         Open.Network.SetPeer(Closed.Id, [$"http://127.0.0.1:{_closedPort}"]);
@@ -273,8 +285,13 @@ public sealed class CallBackTests : IAsyncDisposable
     }
 
     private Task UntilConnectedAsync() =>
-        Until.TrueAsync(() =>
-            _oneWay.Task.IsCompleted && Open.CalledBackStreams == 2 && Open.Network.ConnectedFor(Closed.Id) is not null, Patience);
+        Until.TrueAsync(
+            () =>
+                _oneWay.Task.IsCompleted
+                && Open.CalledBackStreams == 2
+                && Open.Network.ConnectedFor(Closed.Id) is not null,
+            Patience
+        );
 
     private async Task<GrpcStatus> FailureOfAsync(
         string method,

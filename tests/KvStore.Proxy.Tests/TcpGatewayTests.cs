@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using KvStore.Grpc;
 using KvStore.Grpc.Client;
 
 namespace KvStore.Proxy.Tests;
@@ -73,6 +74,43 @@ public sealed class TcpGatewayTests
             await SendAllAsync(served, client);
         else
             (await ReadAllAsync(client)).Should().BeEmpty();
+        await running.WaitAsync(Patience);
+    }
+
+    [Fact]
+    public async Task Endpoint_WhoseLookupHangs_IsOvertakenByTheNext_AndNamed()
+    {
+        using TcpListener member = new(IPAddress.Loopback, 0),
+            listener = new(IPAddress.Loopback, 0);
+        member.Start();
+        listener.Start();
+        using var stop = new CancellationTokenSource();
+        var stopped = stop.Token.WaitHandle;
+        var reason = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var running = new TcpGateway(
+            new TcpGatewayOptions
+            {
+                Targets =
+                [
+                    new(EndpointName.Parse("slow.test:1"), Priority: 1),
+                    new(EndpointName.Parse(member.LocalEndpoint.ToString()!), Priority: 2),
+                ],
+                RetryDelay = TimeSpan.FromHours(1),
+                ConnectionsMax = 1,
+                StopTime = TimeSpan.Zero,
+                OnActivated = _ => { },
+                OnDeactivated = (_, why) => reason.TrySetResult(why),
+                OnRefused = _ => { },
+                Names = new NameLookup(_ => stopped.WaitOne() ? [] : [IPAddress.Loopback]),
+            }
+        ).RunAsync(listener.Server, stop.Token);
+        using var client = await ConnectAsync(listener.LocalEndpoint);
+        using var served = await member.AcceptSocketAsync().WaitAsync(Patience);
+
+        await SendAllAsync(client, served);
+
+        (await reason.Task.WaitAsync(Patience)).Should().Be("i/o timeout: the DNS lookup takes too long");
+        await stop.CancelAsync();
         await running.WaitAsync(Patience);
     }
 

@@ -185,12 +185,8 @@ internal sealed class CallSender : IDisposable
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
-        var retries = new CallRetries(
-            this,
-            RepeatRule.IfUnavailable,
-            _options.CallTimeout,
-            _options.Time.GetTimestamp()
-        );
+        var started = _options.Time.GetTimestamp();
+        var retries = new CallRetries(this, RepeatRule.IfUnavailable, _options.CallTimeout, started);
         ServerStreamingCall<TResponse>? stream = null;
         string? token = null;
         try
@@ -221,7 +217,8 @@ internal sealed class CallSender : IDisposable
                     var isStatusOfServer =
                         failure is { Code: StatusCode.Unavailable, InnerException: null }
                         && failure.Message != NotForLearners;
-                    if (hasBegun || isStatusOfServer || (failure.NeverSent && _options.CallTimeout is null))
+                    var isDown = failure.NeverSent && !MayStillConnect(failure, started);
+                    if (hasBegun || isStatusOfServer || (isDown && _options.CallTimeout is null))
                         throw Reachability.Explained(failure);
                     stream?.Dispose();
                     stream = null;
@@ -310,6 +307,10 @@ internal sealed class CallSender : IDisposable
         timeout is { } limit
             ? TimeSpan.FromTicks(Math.Max(0, Math.Max(0, limit.Ticks) - _options.Time.GetElapsedTime(started).Ticks))
             : null;
+
+    private bool MayStillConnect(GrpcException failure, long started) =>
+        ConnectionFailure.Of(failure) is { IsSlow: true }
+        && _options.Time.GetElapsedTime(started) < LongTimes.Pause(_options.ConnectTimeout);
 
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
         string path,

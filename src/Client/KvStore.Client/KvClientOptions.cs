@@ -44,10 +44,11 @@ public sealed record KvClientOptions
     } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Maximum time to connect to a member. After 250 ms, the client also tries the next member, so this limit matters
-    /// only if no member answers. <see cref="Timeout.InfiniteTimeSpan"/>: no limit.
+    /// Maximum time to connect to a member, including the DNS lookup. A dead member delays no call for this long: after
+    /// 250 ms the client also tries the next member, and every 2 s the same one again.
+    /// <see cref="Timeout.InfiniteTimeSpan"/>: no limit.
     /// </summary>
-    public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan ConnectTimeout { get; init; } = GrpcChannelOptions.ConnectTimeoutDefault;
 
     /// <summary>
     /// While calls are running, the client sends a ping after this time without data, to detect lost members. Null: no
@@ -59,7 +60,7 @@ public sealed record KvClientOptions
         init => field = OrNone(value);
     } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long to wait for the answer to a ping before closing the connection.</summary>
+    /// <summary>How long nothing may arrive after a ping before the client closes the connection.</summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(6);
 
     /// <summary>

@@ -6,6 +6,11 @@ namespace KvStore.Grpc.Client;
 /// <param name="Reason">The cause in words.</param>
 public sealed record ConnectionFailure(string Endpoint, ConnectionCause Cause, string Reason)
 {
+    /// <summary>
+    /// True if a step of connecting takes too long. The attempt may still be running, and may succeed.
+    /// </summary>
+    public bool IsSlow { get; init; }
+
     public bool IsTls => Cause != ConnectionCause.Network;
 
     /// <summary>
@@ -41,7 +46,10 @@ public sealed record ConnectionFailure(string Endpoint, ConnectionCause Cause, s
     internal static ConnectionFailure Of(string endpoint, Exception failure) =>
         (failure as DialException ?? failure.InnerException) is DialException known
             ? new ConnectionFailure(endpoint, known.Cause, known.Message)
-            : new ConnectionFailure(endpoint, ConnectionCause.Network, TransportErrors.Reason(failure));
+            : new ConnectionFailure(endpoint, ConnectionCause.Network, TransportErrors.Reason(failure))
+            {
+                IsSlow = failure.GetBaseException() is SlowDialException,
+            };
 }
 
 /// <summary>The kinds of failed connections.</summary>

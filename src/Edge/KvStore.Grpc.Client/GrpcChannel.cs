@@ -155,7 +155,26 @@ public sealed class GrpcChannel : IDisposable
         string protocol,
         CallOptions options,
         CancellationToken cancellationToken = default
-    ) => Upgrade.OpenAsync(_pool, Options, path, protocol, options, cancellationToken);
+    ) => UpgradeAsync(path, protocol, options, static _ => { }, cancellationToken);
+
+    /// <summary>
+    /// The same, and tells <paramref name="onStalled"/> the reason each time that connecting has made no progress for
+    /// <see cref="GrpcChannelOptions.RedialAfter"/>.
+    /// </summary>
+    public Task<Stream> UpgradeAsync(
+        string path,
+        string protocol,
+        CallOptions options,
+        Action<GrpcException> onStalled,
+        CancellationToken cancellationToken
+    ) => Upgrade.OpenAsync(_pool, Options, path, protocol, options, onStalled, cancellationToken);
+
+    /// <summary>
+    /// Waits until an endpoint is connected, so that connecting does not use up the time of the next call. Throws
+    /// <see cref="GrpcException"/> if none can be reached.
+    /// </summary>
+    public Task ConnectAsync(CancellationToken cancellationToken) =>
+        _pool.IsAnyReady ? Task.CompletedTask : _pool.NextAsync(cancellationToken).AsTask();
 
     /// <summary>
     /// Reads an HTTP path of the next endpoint, such as `/metrics`, as text. Throws <see cref="GrpcException"/> if that

@@ -5,6 +5,9 @@ namespace KvStore.Grpc.Client;
 /// <summary>Settings of a channel. Read when the channel is created.</summary>
 public sealed record GrpcChannelOptions
 {
+    /// <summary>The default of <see cref="ConnectTimeout"/>.</summary>
+    public static readonly TimeSpan ConnectTimeoutDefault = TimeSpan.FromSeconds(30);
+
     /// <summary>Certificates for https endpoints. Null: trust the system's roots and send no certificate.</summary>
     public TlsClientOptions? Tls { get; init; }
 
@@ -20,10 +23,16 @@ public sealed record GrpcChannelOptions
     public int SendBytesMax { get; init; } = int.MaxValue;
 
     /// <summary>
-    /// Time limit for a connection: TCP, TLS and the server's first frame. The default allows two repeats of a lost SYN
-    /// (1 s, 2 s). <see cref="Timeout.InfiniteTimeSpan"/>: no limit.
+    /// Time limit for a connection: the DNS lookup, TCP, TLS and the server's first frame. gRPC's libraries allow at
+    /// least 20 s, and a silent name server costs 5 s on each side. <see cref="Timeout.InfiniteTimeSpan"/>: no limit.
     /// </summary>
-    public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan ConnectTimeout { get; init; } = ConnectTimeoutDefault;
+
+    /// <summary>
+    /// If one step of connecting takes this long, the endpoint is reported and avoided, and a further attempt starts
+    /// beside the slow one. The default allows one repeat of a lost SYN.
+    /// </summary>
+    public TimeSpan RedialAfter { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// Send a ping when nothing arrived for this long; null for no pings. gRPC servers refuse pings that come more
@@ -31,7 +40,7 @@ public sealed record GrpcChannelOptions
     /// </summary>
     public TimeSpan? KeepAliveTime { get; init; }
 
-    /// <summary>Close the connection when a ping is not answered for this long.</summary>
+    /// <summary>Close the connection when nothing arrives for this long after a ping.</summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
     /// <summary>
@@ -49,6 +58,7 @@ public sealed record GrpcChannelOptions
     /// <summary>
     /// True: after a TLS failure, an endpoint is not dialled again before its back-off has passed, and calls get the
     /// same failure meanwhile. A call that reaches no endpoint is not repeated, so that the caller chooses the pause.
+    /// A stream also fails while connecting stalls at all endpoints; the attempts go on for the next one.
     /// </summary>
     public bool BacksOff { get; init; }
 
@@ -59,8 +69,8 @@ public sealed record GrpcChannelOptions
     public bool ChecksScheme { get; init; }
 
     /// <summary>
-    /// Called after each attempt to connect, with the failure, or with null after a success. Any thread; must not
-    /// throw.
+    /// Called after each attempt to connect, with the failure, or with null after a success. Also called with a
+    /// failure while an attempt stalls (<see cref="RedialAfter"/>). Any thread; must not throw.
     /// </summary>
     public Action<EndpointName, ConnectionFailure?>? OnDialed { get; init; }
 
@@ -81,4 +91,6 @@ public sealed record GrpcChannelOptions
     /// The user agent for upgraded connections and plain HTTP requests. gRPC calls have the package's user agent.
     /// </summary>
     public string UserAgent { get; init; } = "kvstore-grpc/0.1";
+
+    internal NameLookup Names { get; init; } = NameLookup.Shared;
 }

@@ -195,8 +195,14 @@ internal sealed class PeerLink : IAsyncDisposable
         if (failure is null && wasOneWay)
             Events.OnTwoWay?.Invoke(Member);
         else if (failure is not null && !wasOneWay && Counters.IsOneWay)
-            Events.OnOneWay?.Invoke(Member, failure.Message);
+            Events.OnOneWay?.Invoke(Member, ReasonOf(failure));
     }
+
+    /// <summary>If the probe's time ended while it was connecting, this is the step that took long.</summary>
+    private static string ReasonOf(GrpcException failure) =>
+        failure is { Code: StatusCode.DeadlineExceeded, InnerException: GrpcException stall }
+            ? stall.Message
+            : failure.Message;
 
     /// <summary>Null if the peer has answered.</summary>
     private async Task<GrpcException?> TryProbeAsync(bool isCarried, CancellationToken stop)
@@ -206,7 +212,8 @@ internal sealed class PeerLink : IAsyncDisposable
         if (isCarried && Counters.IsOneWay)
             headers.Add(PeerHandshake.OneWayHeader, "true");
         var begun = Options.Time.GetTimestamp();
-        var limit = Options.ProbeInterval > Options.ConnectTimeout ? Options.ProbeInterval : Options.ConnectTimeout;
+        // An attempt to connect outlasts the probe, and serves the next one.
+        var limit = Options.ProbeInterval > Options.RedialAfter ? Options.ProbeInterval : Options.RedialAfter;
         try
         {
             await (

@@ -232,6 +232,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
                 Tls = options.Tls,
                 LocalAddress = options.LocalAddress,
                 ConnectTimeout = options.ConnectTimeout,
+                RedialAfter = options.RedialAfter,
                 KeepAliveTime = options.KeepAlive,
                 KeepAliveTimeout = options.KeepAlive,
                 ReceiveBytesMax = options.AnswerBytesMax,

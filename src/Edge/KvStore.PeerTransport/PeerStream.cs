@@ -15,13 +15,14 @@ namespace KvStore.PeerTransport;
 ///                                         └──dialled at last──► sending
 /// </code>
 /// One connection sends at a time, and no frame is sent twice. Before it leaves a called-back one, it waits for the
-/// peer to take all frames.
+/// peer to take all frames. While connecting stalls, the peer counts as unreachable, but the attempt goes on.
 /// </summary>
 internal sealed class PeerStream
 {
     private readonly PeerLink _link;
     private readonly PeerChannel _channel;
     private readonly GrpcChannel _connection;
+    private readonly CallBackRequest _callBack;
     private readonly FrameQueue _queue;
     private readonly Prng _jitter;
     private readonly byte[] _batch;
@@ -37,6 +38,7 @@ internal sealed class PeerStream
         _channel = channel;
         _jitter = jitter;
         _connection = link.OpenConnection();
+        _callBack = new CallBackRequest(link, PeerHandshake.ChannelName(channel));
         _queue = new FrameQueue(link.Options.QueueBytesMax(channel));
         _batch = new byte[link.Options.BatchBytes];
     }
@@ -80,6 +82,7 @@ internal sealed class PeerStream
             Volatile.Write(ref _isConnected, false);
             _queue.Close();
             _connection.Dispose();
+            await _callBack.WithdrawAsync().ConfigureAwait(false);
         }
     }
 
@@ -112,34 +115,76 @@ internal sealed class PeerStream
     }
 
     /// <summary>
-    /// One of the two kinds of connection. If the peer does not call back, the failure is that of dialling it.
+    /// The first of the two kinds of connection. If the peer does not call back, the failure is that of dialling it.
     /// </summary>
     private async Task<(Stream? Dialled, CalledBackConnection? CalledBack)> ConnectAsync(CancellationToken stop)
     {
+        using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var stalls = Channel.CreateBounded<GrpcException>(1);
+        var dialling = DialAsync(stall => stalls.Writer.TryWrite(stall), abandoned.Token);
+        var calledBack = await FollowAsync(dialling, stalls.Reader, abandoned.Token).ConfigureAwait(false);
+        await abandoned.CancelAsync().ConfigureAwait(false);
         try
         {
-            return (await DialAsync(stop).ConfigureAwait(false), null);
+            var dialled = await dialling.ConfigureAwait(false);
+            calledBack?.Dispose();
+            await _callBack.WithdrawAsync().ConfigureAwait(false);
+            return (dialled, null);
         }
-        catch (GrpcException failure) when (_link.CanCallBack && CallBacks.MayHelpAfter(failure.Status))
+        catch (GrpcException failure) when (calledBack is not null || CallBacks.MayHelpAfter(failure.Status))
         {
-            if (
-                await _link.RequestCallBackAsync(PeerHandshake.ChannelName(_channel), stop).ConfigureAwait(false)
-                is not { } calledBack
-            )
+            calledBack ??= await AwaitCallBackAsync(stop).ConfigureAwait(false);
+            if (calledBack is null)
                 throw;
             _link.OnCalledBack();
             return (null, calledBack);
         }
     }
 
-    private Task<Stream> DialAsync(CancellationToken stop)
+    /// <summary>Returns the peer's connection if that comes first, or null when dialling has ended.</summary>
+    private async Task<CalledBackConnection?> FollowAsync(
+        Task dialling,
+        ChannelReader<GrpcException> stalls,
+        CancellationToken cancellationToken
+    )
+    {
+        while (!dialling.IsCompleted && !cancellationToken.IsCancellationRequested)
+        {
+            await Task.WhenAny(
+                    dialling,
+                    stalls.WaitToReadAsync(cancellationToken).AsTask(),
+                    _callBack.Answer ?? dialling
+                )
+                .ConfigureAwait(false);
+            if (await _callBack.TakeAsync().ConfigureAwait(false) is { } calledBack)
+                return calledBack;
+            // The parts of a snapshot do not become outdated, so they wait for the connection.
+            if (stalls.TryRead(out var stall) && !_callBack.TryAsk() && _channel != PeerChannel.Snapshot)
+                OnLost(stall.Status, wasAccepted: false);
+        }
+
+        return null;
+    }
+
+    /// <summary>Null if the peer does not call back soon. The request stays open while it is dialled again.</summary>
+    private async Task<CalledBackConnection?> AwaitCallBackAsync(CancellationToken stop)
+    {
+        if (!stop.IsCancellationRequested && _callBack.TryAsk())
+            await ((Task)_callBack.Answer!)
+                .WaitAsync(_link.Options.RedialAfter, _link.Options.Time, stop)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return await _callBack.TakeAsync().ConfigureAwait(false);
+    }
+
+    private Task<Stream> DialAsync(Action<GrpcException> onStalled, CancellationToken stop)
     {
         var headers = _link.Headers(_link.Options.Gate?.Introduce());
         headers.Add(PeerHandshake.ChannelHeader, PeerHandshake.ChannelName(_channel));
         return _connection.UpgradeAsync(
             PeerMethods.StreamPath,
             PeerMethods.StreamProtocol,
-            new CallOptions { Headers = headers, Timeout = _link.Options.ConnectTimeout },
+            new CallOptions { Headers = headers },
+            onStalled,
             stop
         );
     }
@@ -181,7 +226,7 @@ internal sealed class PeerStream
             {
                 await Task.Delay(_link.Options.ProbeInterval, _link.Options.Time, cancellationToken)
                     .ConfigureAwait(false);
-                var stream = await DialAsync(cancellationToken).ConfigureAwait(false);
+                var stream = await DialAsync(static _ => { }, cancellationToken).ConfigureAwait(false);
                 await found.CancelAsync().ConfigureAwait(false);
                 return stream;
             }
@@ -237,7 +282,7 @@ internal sealed class PeerStream
     {
         await stream.WriteAsync(PeerFrames.Allocate(0), over).ConfigureAwait(false);
         await ended
-            .WaitAsync(_link.Options.ConnectTimeout, _link.Options.Time, CancellationToken.None)
+            .WaitAsync(_link.Options.RedialAfter, _link.Options.Time, CancellationToken.None)
             .ConfigureAwait(false);
         _hasLeft = true;
     }

@@ -83,7 +83,13 @@ public sealed record PeerTransportOptions
     public int AnswerBytesMax { get; init; } = RequestSizes.AnswerBytesMax;
 
     /// <summary>Time limit for connecting and being accepted.</summary>
-    public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan ConnectTimeout { get; init; } = GrpcChannelOptions.ConnectTimeoutDefault;
+
+    /// <summary>
+    /// If one step of connecting takes this long, the peer counts as unreachable and is asked to call back, and a
+    /// further attempt starts beside the slow one.
+    /// </summary>
+    public TimeSpan RedialAfter { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>Pause after the first failure, as in etcd's dial rate.</summary>
     public TimeSpan ReconnectFirst { get; init; } = TimeSpan.FromMilliseconds(100);

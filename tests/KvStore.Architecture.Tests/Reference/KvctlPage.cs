@@ -22,7 +22,8 @@ internal static class KvctlPage
         );
         page.Heading("## Global flags");
         page.Line(
-            "Every command accepts these flags. Each is also an environment variable: `--dial-timeout` is `KVCTL_DIAL_TIMEOUT` or `ETCDCTL_DIAL_TIMEOUT`."
+            "Every command accepts these flags. Each is also an environment variable: `--dial-timeout` is `KVCTL_DIAL_TIMEOUT` or `ETCDCTL_DIAL_TIMEOUT`. "
+                + "An attempt to connect has 30 seconds, and a further one starts beside it every 2 seconds. If you give `--dial-timeout`, attempts end after that time."
         );
         AppendFlags(page, GlobalFlags.All);
         foreach (var command in CommandTree.Root.Subcommands)

@@ -34,6 +34,20 @@ public sealed class ConnectionFlagsTests(OneMember member)
     }
 
     [Fact]
+    public void DialTimeout_EndsAnAttemptAfterTwoSeconds_OnlyIfItIsGiven()
+    {
+        OptionsOf().ConnectTimeout.Should().Be(TimeSpan.FromSeconds(30));
+        OptionsOf("--dial-timeout=2s").ConnectTimeout.Should().Be(TimeSpan.FromSeconds(2));
+    }
+
+    [Theory]
+    [InlineData(":2379", "https://:2379")]
+    [InlineData("unixs:member.sock", "unixs:member.sock")]
+    [InlineData("unix:member.sock", "unix:member.sock")]
+    public void Endpoint_WithTlsFlags_GetsASchemeUnlessItIsASocket(string given, string expected) =>
+        OptionsOf("--endpoints", given, "--insecure-skip-tls-verify").Endpoints.Should().Equal(expected);
+
+    [Fact]
     public void Token_IsTakenInPlaceOfTheUser()
     {
         var options = OptionsOf("--auth-jwt-token", "abc.def", "--user", "root:secret");
@@ -92,7 +106,7 @@ public sealed class ConnectionFlagsTests(OneMember member)
                 )
                     .Should()
                     .Be((0, 0, 0));
-            // somebody else has written meanwhile, which the header's revision shows
+                // somebody else has written meanwhile, which the header's revision shows
             } while (plain.Output != again.Output);
 
             plain.Output.Should().NotBe("");

@@ -63,19 +63,29 @@ public sealed class SilentEndpointTests : IDisposable
     [InlineData(true)]
     public async Task Call_WhenAllEndpointsAreSilent_IsNeverSentAndSaysSo(bool tls)
     {
-        using var channel = Channel(TimeSpan.FromMilliseconds(20), (tls ? "https://" : "http://") + Silent);
-        var thrown = (
-            await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default).WaitAsync(Patience))
-                .Should()
-                .ThrowExactlyAsync<GrpcException>()
-        ).Which;
+        var time = new FakeTimeProvider();
+        using var channel = new GrpcChannel(
+            (tls ? "https://" : "http://") + Silent,
+            new GrpcChannelOptions
+            {
+                ConnectTimeout = TimeSpan.FromMilliseconds(20),
+                Tls = new TlsClientOptions { CaFile = _folder.CaFile },
+                Time = time,
+            }
+        );
+        var call = channel.UnaryAsync(TestMethods.Echo.Path, default);
+        using var accepted = await _silent.AcceptSocketAsync().WaitAsync(Patience);
+        await accepted.ReceiveAsync(new byte[1]).WaitAsync(Patience);
+        time.Advance(TimeSpan.FromMilliseconds(20));
+        var step = tls ? "the TLS handshake" : "the server's first answer";
+        var thrown = (await Awaiting(() => call.WaitAsync(Patience)).Should().ThrowExactlyAsync<GrpcException>()).Which;
         thrown.NeverSent.Should().BeTrue();
         thrown
             .Status.Should()
             .Be(
                 new GrpcStatus(
                     StatusCode.Unavailable,
-                    $"connection error: desc = \"transport: Error while dialing: dial tcp {Silent}: i/o timeout\""
+                    $"connection error: desc = \"transport: Error while dialing: dial tcp {Silent}: i/o timeout: {step} takes too long\""
                 )
             );
     }

@@ -84,6 +84,27 @@ public sealed class CertificateRulesTests : IDisposable
     }
 
     [Fact]
+    public async Task Name_OfAPeer_IsLookedUpWhileTheReverseLookupHangs()
+    {
+        var print = new Blueprint { Subject = TestNames.Subject((TestNames.CommonName, "m1")) };
+        print.Set("2.5.29.17", false, TestNames.Alternative("dns:localhost"));
+        using var certificate = X509CertificateLoader.LoadCertificate(print.Sign(print));
+        var never = new TaskCompletionSource<IReadOnlyList<string>>();
+        var rules = new ClientCertificateRules(
+            new TlsServerOptions
+            {
+                CertificateFile = "",
+                KeyFile = "",
+                ClientCaFile = _folder.CaFile,
+                VerifyRemoteAddress = true,
+                ReverseNames = (_, ended) => never.Task.WaitAsync(ended),
+            }
+        );
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        (await rules.RefusalAsync(certificate, new IPEndPoint(IPAddress.Loopback, 1), limit.Token)).Should().BeNull();
+    }
+
+    [Fact]
     public void CommonName_BesideAnotherValue_IsSeen()
     {
         var print = new Blueprint

@@ -112,10 +112,7 @@ internal static class GlobalFlags
             Password = password,
             Token = token,
             CallTimeout = CommandTimeout(flags),
-            ConnectTimeout =
-                flags.GetValue<TimeSpan>("--dial-timeout") is var limit && limit > TimeSpan.Zero
-                    ? limit
-                    : Timeout.InfiniteTimeSpan,
+            ConnectTimeout = DialTimeout(flags),
             KeepAliveTime =
                 flags.GetValue<TimeSpan>("--keepalive-time") is var time && time <= TimeSpan.Zero ? null
                 : time < _keepAliveTimeMin ? _keepAliveTimeMin
@@ -133,6 +130,18 @@ internal static class GlobalFlags
     }
 
     public static int SendBytesMax(ParseResult flags) => Bytes(flags, "--max-request-bytes", SendBytesDefault);
+
+    /// <summary>
+    /// Without the flag, its default is only the time after which a further attempt starts beside a slow one. etcdctl
+    /// does not end an attempt after that time either.
+    /// </summary>
+    private static TimeSpan DialTimeout(ParseResult flags)
+    {
+        if (!flags.IsGiven("--dial-timeout"))
+            return GrpcChannelOptions.ConnectTimeoutDefault;
+        var limit = flags.GetValue<TimeSpan>("--dial-timeout");
+        return limit > TimeSpan.Zero ? limit : Timeout.InfiniteTimeSpan;
+    }
 
     /// <summary>A negative time counts as zero, because .NET reads -1 ms as "no limit".</summary>
     public static TimeSpan CommandTimeout(ParseResult flags) =>
@@ -167,7 +176,9 @@ internal static class GlobalFlags
     /// adding a scheme would make it valid, so it is not changed.
     /// </summary>
     internal static string WithScheme(string endpoint, bool tls) =>
-        endpoint.AsSpan().ContainsAny("/?#@") || !tls ? endpoint : "https://" + endpoint;
+        endpoint.AsSpan().ContainsAny("/?#@") || !tls || EndpointName.OfMember(endpoint).SocketPath is not null
+            ? endpoint
+            : "https://" + endpoint;
 
     /// <summary>
     /// DNS records may be forged, so the certificate must be valid for the domain, unless `--insecure-discovery` is

@@ -41,7 +41,10 @@ internal sealed record DiscoverySettings
         {
             Endpoints = [.. settings.Get(DiscoveryEndpointsFlag).Select(WithScheme).Select(ReadEndpoint)],
             Token = settings.Get(DiscoveryTokenFlag),
-            DialTimeout = ReadTime(settings, DiscoveryDialTimeoutFlag),
+            // The flag's default is only the time after which a further attempt starts beside a slow one.
+            DialTimeout = settings.IsSet(DiscoveryDialTimeoutFlag)
+                ? ReadTime(settings, DiscoveryDialTimeoutFlag)
+                : GrpcChannelOptions.ConnectTimeoutDefault,
             RequestTimeout = ReadTime(settings, DiscoveryRequestTimeoutFlag),
             KeepAliveTime = ReadTime(settings, DiscoveryKeepaliveTimeFlag),
             KeepAliveTimeout = ReadTime(settings, DiscoveryKeepaliveTimeoutFlag),

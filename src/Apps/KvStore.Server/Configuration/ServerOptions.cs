@@ -137,7 +137,7 @@ internal sealed record ServerOptions(Settings Settings)
     /// </summary>
     public required SrvDomain? DiscoveryDomain { get; init; }
 
-    public static readonly ServerFlag<TimeSpan> DiscoveryDialTimeoutFlag = Cluster.Duration("discovery-dial-timeout", "2s", "Maximum time to connect to the discovery service.", key: "discovery-config.client.dial-timeout");
+    public static readonly ServerFlag<TimeSpan> DiscoveryDialTimeoutFlag = Cluster.Duration("discovery-dial-timeout", "2s", "Maximum time to connect to the discovery service. If it is not set, a slow attempt goes on for 30 s beside the next.", key: "discovery-config.client.dial-timeout");
     public static readonly ServerFlag<TimeSpan> DiscoveryRequestTimeoutFlag = Cluster.Duration("discovery-request-timeout", "5s", "Maximum time for a request to the discovery service.", key: "discovery-config.client.request-timeout");
     public static readonly ServerFlag<TimeSpan> DiscoveryKeepaliveTimeFlag = Cluster.Duration("discovery-keepalive-time", "2s", "How often to ping the discovery service.", key: "discovery-config.client.keepalive-time");
     public static readonly ServerFlag<TimeSpan> DiscoveryKeepaliveTimeoutFlag = Cluster.Duration("discovery-keepalive-timeout", "6s", "How long to wait for the answer to a ping before closing the connection to the discovery service.", key: "discovery-config.client.keepalive-timeout");

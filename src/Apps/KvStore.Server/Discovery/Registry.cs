@@ -42,6 +42,9 @@ internal sealed class Registry : IDisposable
         _options = new CallOptions { Timeout = settings.RequestTimeout };
     }
 
+    /// <summary>Waits for a connection, so that a slow one does not use up the time of a request.</summary>
+    public Task ConnectAsync(CancellationToken stop) => _channel.ConnectAsync(stop);
+
     /// <summary>
     /// Logs in if a user is set. Call it again after each failure, because the token may have expired.
     /// </summary>

@@ -93,6 +93,7 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
         {
             try
             {
+                await registry.ConnectAsync(stop);
                 if (failures > 1 || step == "cluster status check")
                     await registry.LogInAsync(stop);
                 return await attempt();

@@ -62,7 +62,7 @@ internal static class Bootstrap
         if (!hasLog)
         {
             await Task.WhenAll(
-                EtcdPeers.RefuseAsync(options, tls, _founderTimeout, stop),
+                EtcdPeers.RefuseAsync(options, tls, ForDistance(_founderTimeout, options), stop),
                 RefuseIfBootstrappedAsync(options, founding.Self, tls, stop)
             );
         }
@@ -115,7 +115,7 @@ internal static class Bootstrap
         var answers = await Task.WhenAll(
             options
                 .InitialCluster.Where(entry => entry.Key != options.Name)
-                .Select(entry => ClusterInquiry.AskAsync(entry.Value, tls, _founderTimeout, stop))
+                .Select(entry => ClusterInquiry.AskAsync(entry.Value, tls, ForDistance(_founderTimeout, options), stop))
         );
         foreach (var answer in answers)
         {
@@ -126,6 +126,10 @@ internal static class Bootstrap
                 throw DataIsGone(self, options);
         }
     }
+
+    /// <summary>An election timeout is at least ten round trips, and a question takes four.</summary>
+    private static TimeSpan ForDistance(TimeSpan timeout, ServerOptions options) =>
+        options.ElectionTimeout > timeout ? options.ElectionTimeout : timeout;
 
     private static async Task<BootstrapPlan> JoinAsync(
         ServerOptions options,
@@ -143,14 +147,14 @@ internal static class Bootstrap
             + (long)(_joinTimeout.TotalSeconds * TimeProvider.System.TimestampFrequency);
         while (true)
         {
-            var answer = await ClusterInquiry.AskAsync(others, tls, _joinTimeout, stop);
+            var answer = await ClusterInquiry.AskAsync(others, tls, GrpcChannelOptions.ConnectTimeoutDefault, stop);
             var isOver = TimeProvider.System.GetTimestamp() >= until;
             // The answer may be from a member that has not yet applied the addition of this one. Then ask again.
             if (answer is not null && (isOver || answer.Members.Count == options.InitialCluster.Count))
                 return await JoinAsync(options, answer, logger, stop);
             if (isOver)
             {
-                await EtcdPeers.RefuseAsync(options, tls, _founderTimeout, stop);
+                await EtcdPeers.RefuseAsync(options, tls, ForDistance(_founderTimeout, options), stop);
                 throw new StartException(
                     $"cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs {string.Join(',', others)}"
                 );

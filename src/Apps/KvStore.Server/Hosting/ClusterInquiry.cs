@@ -35,7 +35,12 @@ internal static class ClusterInquiry
             return null;
         try
         {
-            var answer = await PeerNetwork.AskAsync(urls, Method, default, tls, timeout, stop);
+            var answer = await DialLimit.RunAsync(
+                urls.Select(EndpointName.OfMember),
+                timeout,
+                limit => PeerNetwork.AskAsync(urls, Method, default, tls, Timeout.InfiniteTimeSpan, limit),
+                stop
+            );
             return MemberListResponse.Parser.ParseFrom(answer.Span);
         }
         catch (Exception exception) when (exception is GrpcException or InvalidProtocolBufferException)

@@ -42,12 +42,15 @@ internal static class EtcdPeers
     {
         try
         {
-            using var channel = new GrpcChannel(
-                [EndpointName.OfMember(url)],
-                new GrpcChannelOptions { Tls = tls, ConnectTimeout = timeout }
-            );
+            var name = EndpointName.OfMember(url);
+            using var channel = new GrpcChannel([name], new GrpcChannelOptions { Tls = tls });
             using var members = JsonDocument.Parse(
-                await channel.GetTextAsync("/members", new CallOptions { Timeout = timeout }, stop)
+                await DialLimit.RunAsync(
+                    [name],
+                    timeout,
+                    limit => channel.GetTextAsync("/members", options: null, limit),
+                    stop
+                )
             );
             return members.RootElement.ValueKind == JsonValueKind.Array;
         }

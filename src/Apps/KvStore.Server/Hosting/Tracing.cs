@@ -1,3 +1,4 @@
+using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
@@ -34,6 +35,8 @@ internal static class Tracing
             {
                 exporter.Endpoint = settings.Collector;
                 exporter.Protocol = OtlpExportProtocol.Grpc;
+                // The time of an export includes connecting.
+                exporter.TimeoutMilliseconds = (int)GrpcChannelOptions.ConnectTimeoutDefault.TotalMilliseconds;
             })
             .Build();
     }

@@ -156,7 +156,13 @@ internal sealed class ProxyAddresses
                     );
                     var problem = endpoint.Problem;
                     if (problem is null && !_line.Get(_flags.InsecureDiscovery))
-                        problem = await VerifyAsync(endpoint, domain.Name.TrimEnd('.'), trusted, stop);
+                        problem = await DialLimit.RunAsync(
+                            [endpoint],
+                            _handshakeTimeMax,
+                            limit => VerifyAsync(endpoint, domain.Name.TrimEnd('.'), trusted, limit),
+                            stop
+                        );
+                    stop.ThrowIfCancellationRequested();
                     if (problem is null)
                         targets.Add(new ProxyTarget(endpoint, record.Priority, record.Weight));
                     else
@@ -185,18 +191,16 @@ internal sealed class ProxyAddresses
         EndpointName endpoint,
         string domain,
         TlsMaterial trusted,
-        CancellationToken stop
+        CancellationToken limit
     )
     {
         if (!endpoint.IsTls)
             return "it has no TLS; --insecure-discovery allows that";
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        ending.CancelAfter(_handshakeTimeMax);
         string? refusal = null;
         try
         {
             using var connection = new TcpClient();
-            await connection.ConnectAsync(endpoint.Host, endpoint.Port, ending.Token);
+            await connection.ConnectAsync(endpoint.Host, endpoint.Port, limit);
             using var tls = new SslStream(connection.GetStream());
             await tls.AuthenticateAsClientAsync(
                 new SslClientAuthenticationOptions
@@ -212,7 +216,7 @@ internal sealed class ProxyAddresses
                         return refusal is null;
                     },
                 },
-                ending.Token
+                limit
             );
             return null;
         }
@@ -225,7 +229,6 @@ internal sealed class ProxyAddresses
                         or OperationCanceledException
             )
         {
-            stop.ThrowIfCancellationRequested();
             return refusal ?? failure.Message;
         }
     }

@@ -96,7 +96,10 @@ internal static class UnaryCall
     {
         var translated = CallErrors.Translate(failure, deadline, before);
         return translated.Code == StatusCode.DeadlineExceeded && before is null
-            ? new GrpcException(translated.Status, inner: failure) { NeverSent = true }
+            ? new GrpcException(translated.Status, inner: failure.InnerException as GrpcException ?? failure)
+            {
+                NeverSent = true,
+            }
             : translated;
     }
 

@@ -3,7 +3,10 @@ using System.Net;
 
 namespace KvStore.Grpc.Client;
 
-/// <summary>Switches a connection to another protocol.</summary>
+/// <summary>
+/// Switches a connection to another protocol. The server's answer is the last step of connecting, so each attempt sends
+/// the request.
+/// </summary>
 internal static class Upgrade
 {
     public static async Task<Stream> OpenAsync(
@@ -12,26 +15,52 @@ internal static class Upgrade
         string path,
         string protocol,
         CallOptions call,
+        Action<GrpcException> onStalled,
         CancellationToken cancellationToken
     )
     {
         using var deadline = new CallDeadline(call.Timeout, channel.Time, cancellationToken);
-        var endpoint = pool.Next();
+        var inTurn = pool.InTurn(pool.Next());
+        var race = new DialRace<HttpResponseMessage>(inTurn.Length, AttemptAsync, channel)
+        {
+            Discard = static late => late.Dispose(),
+            OnStalled = slow =>
+            {
+                inTurn[slow.Target].OnStalled(slow);
+                onStalled(TransportErrors.Unreachable(slow, inTurn[slow.Target]));
+            },
+        };
         try
         {
-            using var request = Request(endpoint.Name, path, protocol, call, channel);
-            var response = await endpoint.SendAsync(request, deadline.Token).ConfigureAwait(false);
+            var response = await race.RunAsync(deadline.Token).ConfigureAwait(false);
             if (response.StatusCode == HttpStatusCode.SwitchingProtocols)
-                return await response.Content.ReadAsStreamAsync(deadline.Token).ConfigureAwait(false);
+                return await response.Content.ReadAsStreamAsync(CancellationToken.None).ConfigureAwait(false);
             using (response)
                 throw new GrpcException(
                     RefusalIn(response) ?? HttpStatusMapping.Unexpected((int)response.StatusCode, contentType: null)
                 );
         }
-        catch (Exception exception)
-            when (exception is HttpRequestException or IOException or OperationCanceledException)
+        catch (SlowDialException slow)
         {
-            throw TransportErrors.Translate(exception, deadline, endpoint.Label);
+            throw TransportErrors.Unreachable(slow, inTurn[slow.Target]);
+        }
+        catch (OperationCanceledException ended)
+        {
+            throw TransportErrors.Translate(ended, deadline, endpoint: "");
+        }
+
+        async Task<HttpResponseMessage> AttemptAsync(DialAttempt attempt, CancellationToken ended)
+        {
+            var endpoint = inTurn[attempt.Target];
+            using var request = Request(endpoint.Name, path, protocol, call, channel);
+            try
+            {
+                return await endpoint.AttemptAsync(request, attempt, ended).ConfigureAwait(false);
+            }
+            catch (Exception failure) when (failure is HttpRequestException or IOException)
+            {
+                throw TransportErrors.Translate(failure, deadline, endpoint.Label);
+            }
         }
     }
 

@@ -12,26 +12,31 @@ internal static class AddressRace
     /// <summary>
     /// If an address takes longer than this to connect, the next one is tried in parallel (section 5).
     /// </summary>
-    private static readonly TimeSpan _headStart = TimeSpan.FromMilliseconds(250);
+    public static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Throws the failure of the first address if none can be reached.</summary>
     /// <param name="place">An address, or a name.</param>
     /// <param name="open">Makes a socket for one attempt.</param>
-    /// <param name="time">Measures the head start.</param>
+    /// <param name="attempt">Is told the steps.</param>
+    /// <param name="options">Gives the clock and the name servers.</param>
     /// <param name="cancellationToken">Ends all attempts.</param>
     public static async Task<Socket> ConnectAsync(
         EndPoint place,
         Func<Socket> open,
-        TimeProvider time,
+        DialAttempt attempt,
+        GrpcChannelOptions options,
         CancellationToken cancellationToken
     )
     {
         if (place is not DnsEndPoint name)
+        {
+            attempt.Enter(DialStep.Connect);
             return await AttemptAsync(place, open, cancellationToken).ConfigureAwait(false);
-        // A look-up that has begun cannot be cancelled.
-        var found = await Dns.GetHostAddressesAsync(name.Host, cancellationToken)
-            .WaitAsync(cancellationToken)
-            .ConfigureAwait(false);
+        }
+
+        attempt.Enter(DialStep.Lookup);
+        var found = await options.Names.FindAsync(name.Host, cancellationToken).ConfigureAwait(false);
+        attempt.Enter(DialStep.Connect);
         var families = found.GroupBy(static address => address.AddressFamily);
         var inTurn = families
             .SelectMany(static family => family.Select(static (address, rank) => (Address: address, Rank: rank)))
@@ -40,7 +45,7 @@ internal static class AddressRace
             ? await RaceAsync(
                     [.. inTurn.Select(ranked => new IPEndPoint(ranked.Address, name.Port))],
                     open,
-                    time,
+                    options.Time,
                     cancellationToken
                 )
                 .ConfigureAwait(false)
@@ -66,7 +71,7 @@ internal static class AddressRace
                 attempts.Add(AttemptAsync(addresses[attempts.Count], open, decided.Token));
             List<Task> awaited = [.. attempts.Where(static attempt => !attempt.IsFaulted && !attempt.IsCanceled)];
             if (awaited.Count > 0 && attempts.Count < addresses.Length)
-                awaited.Add(Task.Delay(_headStart, time, decided.Token));
+                awaited.Add(Task.Delay(HeadStart, time, decided.Token));
             if (awaited.Count > 0)
                 await Task.WhenAny(awaited).ConfigureAwait(false);
             winner = attempts.Find(static attempt => attempt.IsCompletedSuccessfully);

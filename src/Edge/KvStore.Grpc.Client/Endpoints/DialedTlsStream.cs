@@ -12,6 +12,9 @@ internal sealed class DialedTlsStream(Stream clear) : SslStream(clear, leaveInne
     private SentPreface _preface;
     private ReadOnlyMemory<byte> _heard;
 
+    /// <summary>Null unless this stream carries HTTP/2 with keep-alive pings.</summary>
+    public PingTimer? Pings { get; set; }
+
     /// <summary>
     /// Sends the HTTP/2 preface and waits for the server's first byte, which stays readable. Throws
     /// <see cref="IOException"/> if the server closes the connection instead.
@@ -26,10 +29,12 @@ internal sealed class DialedTlsStream(Stream clear) : SslStream(clear, leaveInne
         _heard = first;
     }
 
-    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
-        _preface.Unsaid(buffer) is { IsEmpty: false } rest
-            ? base.WriteAsync(rest, cancellationToken)
-            : ValueTask.CompletedTask;
+    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        var frames = _preface.Unsaid(buffer);
+        Pings?.OnWriting(frames.Span);
+        return frames.IsEmpty ? ValueTask.CompletedTask : base.WriteAsync(frames, cancellationToken);
+    }
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {

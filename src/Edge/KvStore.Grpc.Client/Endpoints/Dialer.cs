@@ -10,6 +10,9 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
 {
+    /// <summary>The failure is known already, so the search for its cause must not delay it for long.</summary>
+    private static readonly TimeSpan _probeTimeMax = TimeSpan.FromSeconds(5);
+
     private readonly TlsClientHandshake? _tls = name.IsTls
         ? new TlsClientHandshake(name, options.Tls ?? new TlsClientOptions())
         : null;
@@ -19,37 +22,62 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
     /// Makes a connection, within the channel's time limit. Throws <see cref="SocketException"/> or
     /// <see cref="IOException"/>. No part of a request was sent by then.
     /// </summary>
-    public async Task<Dialed> DialAsync(Version http, CancellationToken cancellationToken)
+    public Task<Dialed> DialAsync(
+        Version http,
+        Action<SlowDialException> onStalled,
+        CancellationToken cancellationToken
+    ) =>
+        new DialRace<Dialed>(targets: 1, (attempt, ended) => AttemptAsync(http, attempt, ended), options)
+        {
+            Discard = static late => late.Stream.Dispose(),
+            OnStalled = onStalled,
+        }.RunAsync(cancellationToken);
+
+    /// <summary>One attempt without a time limit, for a <see cref="DialRace{T}"/>.</summary>
+    public async Task<Dialed> AttemptAsync(Version http, DialAttempt attempt, CancellationToken cancellationToken)
     {
-        using var timer = new CancellationTokenSource(LongTimes.Limit(options.ConnectTimeout), options.Time);
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timer.Token);
         try
         {
-            return await ConnectAsync(http, ended.Token).ConfigureAwait(false);
+            return await ConnectAsync(http, attempt, cancellationToken).ConfigureAwait(false);
         }
-        catch (OperationCanceledException)
-            when (timer.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
+        catch (SocketException ended) when (ended.SocketErrorCode == SocketError.TimedOut)
         {
-            throw new SocketException((int)SocketError.TimedOut);
+            // The kernel has given up first.
+            throw attempt.TooSlow();
         }
     }
 
-    private async Task<Dialed> ConnectAsync(Version http, CancellationToken cancellationToken)
+    private async Task<Dialed> ConnectAsync(Version http, DialAttempt attempt, CancellationToken cancellationToken)
     {
         if (name.Problem is { } problem)
             throw new IOException(problem);
         // First, so that a missing file is reported even while the server is down.
         var material = _tls is null ? null : await _tls.ReadFilesAsync(cancellationToken).ConfigureAwait(false);
         options.OnTrace?.Invoke($"{name.Address}: connecting");
-        var socket = await ConnectSocketAsync(cancellationToken).ConfigureAwait(false);
+        var socket = await ConnectSocketAsync(attempt, cancellationToken).ConfigureAwait(false);
         var connected = new DialedStream(socket);
         try
         {
             Stream stream = connected;
+            var pings =
+                http == HttpVersion.Version20 && options.KeepAliveTime is not null
+                    ? new PingTimer(connected, Endpoint.PingTime(options.KeepAliveTimeout))
+                    : null;
             if (_tls is not null)
-                stream = await _tls.RunAsync(connected, material!, http, cancellationToken).ConfigureAwait(false);
-            else if (http == HttpVersion.Version20)
-                await MeetAsync(connected, cancellationToken).ConfigureAwait(false);
+            {
+                var secured = await _tls.RunAsync(connected, material!, http, attempt, cancellationToken)
+                    .ConfigureAwait(false);
+                secured.Pings = pings;
+                stream = secured;
+            }
+            else
+            {
+                attempt.Enter(DialStep.FirstAnswer);
+                connected.Pings = pings;
+                if (http == HttpVersion.Version20)
+                    await MeetAsync(connected, cancellationToken).ConfigureAwait(false);
+            }
+
             _doubtsScheme &= http != HttpVersion.Version20;
             options.OnTrace?.Invoke($"{name.Address}: connected{(_tls is null ? "" : " over TLS")}");
             return new Dialed(stream, connected);
@@ -81,10 +109,14 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
 
     private async Task<DialException?> ProbeAsync(CancellationToken cancellationToken)
     {
+        using var timer = new CancellationTokenSource(_probeTimeMax, options.Time);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timer.Token);
         try
         {
-            using var connection = new DialedStream(await ConnectSocketAsync(cancellationToken).ConfigureAwait(false));
-            return await SchemeProbe.RunAsync(connection, name, cancellationToken).ConfigureAwait(false);
+            var socket = await ConnectSocketAsync(new DialAttempt(target: 0, options.Time), ending.Token)
+                .ConfigureAwait(false);
+            using var connection = new DialedStream(socket);
+            return await SchemeProbe.RunAsync(connection, name, ending.Token).ConfigureAwait(false);
         }
         catch (Exception failure) when (failure is IOException or SocketException or OperationCanceledException)
         {
@@ -92,8 +124,8 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         }
     }
 
-    private Task<Socket> ConnectSocketAsync(CancellationToken cancellationToken) =>
-        AddressRace.ConnectAsync(name.ToDial(), OpenSocket, options.Time, cancellationToken);
+    private Task<Socket> ConnectSocketAsync(DialAttempt attempt, CancellationToken cancellationToken) =>
+        AddressRace.ConnectAsync(name.ToDial(), OpenSocket, attempt, options, cancellationToken);
 
     // Uses the same settings as HttpClient, and the kernel's keep-alive probes, because HTTP/2 pings do not work on an
     // upgraded connection.
@@ -147,6 +179,9 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
     /// </summary>
     public int Reads => _reads;
 
+    /// <summary>Null unless this stream carries HTTP/2 with keep-alive pings, without TLS.</summary>
+    public PingTimer? Pings { get; set; }
+
     /// <summary>
     /// Sends the HTTP/2 preface and waits for the server's first byte, which stays readable. Throws
     /// <see cref="EndOfStreamException"/> if the server closes the connection instead.
@@ -170,10 +205,12 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
         return Socket.Receive(first, SocketFlags.Peek) == 1 && first[0] == 0;
     }
 
-    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
-        _preface.Unsaid(buffer) is { IsEmpty: false } rest
-            ? base.WriteAsync(rest, cancellationToken)
-            : ValueTask.CompletedTask;
+    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        var frames = _preface.Unsaid(buffer);
+        Pings?.OnWriting(frames.Span);
+        return frames.IsEmpty ? ValueTask.CompletedTask : base.WriteAsync(frames, cancellationToken);
+    }
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {

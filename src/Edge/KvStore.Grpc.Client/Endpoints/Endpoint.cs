@@ -27,6 +27,12 @@ internal sealed class Endpoint : IDisposable
     /// </summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(2);
 
+    /// <summary>
+    /// How much longer than <see cref="PingTimer"/> the HTTP handler waits for the answer to a ping. The answer may be
+    /// behind a megabyte, which takes this long at 64 kbit/s.
+    /// </summary>
+    private static readonly TimeSpan _pingQueueTimeMax = TimeSpan.FromMinutes(2);
+
     private readonly Lock _lock = new();
     private readonly GrpcChannelOptions _options;
     private readonly Dialer _dialer;
@@ -41,6 +47,7 @@ internal sealed class Endpoint : IDisposable
     private long _pauseUntil;
     private int _failures;
     private volatile TlsBackOff? _backOff;
+    private volatile SlowDialException? _stall;
     private CallInvoker? _shortCalls;
     private CallInvoker? _longCalls;
 
@@ -53,7 +60,7 @@ internal sealed class Endpoint : IDisposable
         _options = options;
         _disposed = _disposal.Token;
         _dialer = new Dialer(name, options);
-        _handler = new HttpMessageInvoker(MakeHandler(), disposeHandler: true);
+        _handler = new HttpMessageInvoker(MakeHandler(TakeAsync), disposeHandler: true);
         if (options.SilenceTimeout is { } limit && LongTimes.Limit(limit) != Timeout.InfiniteTimeSpan)
             Silence = new SilenceMonitor(this, all, limit, _disposed);
     }
@@ -71,6 +78,12 @@ internal sealed class Endpoint : IDisposable
 
     /// <summary>True if the connection is open, but the server seems not to answer on it.</summary>
     public bool IsSilent => Silence is { IsSuspect: true };
+
+    /// <summary>The step that takes long while a connection is being made; otherwise null.</summary>
+    public GrpcException? Stall => _stall is { } slow ? TransportErrors.Unreachable(slow, this) : null;
+
+    /// <summary>True from a failed or stalled attempt to connect until the server answers.</summary>
+    public bool IsFailing => Volatile.Read(ref _failures) != 0;
 
     public bool IsPausing => IsSilent || Interlocked.Read(ref _pauseUntil) > _options.Time.GetTimestamp();
 
@@ -126,23 +139,37 @@ internal sealed class Endpoint : IDisposable
     }
 
     /// <summary>Sends a request. Requests over HTTP/2 are gRPC calls, and their answers must be gRPC.</summary>
-    public async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    public Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken) =>
+        SendAsync(_handler, request, cancellationToken);
+
+    /// <summary>
+    /// Sends an HTTP/1.1 request on a new connection, as one attempt of a <see cref="DialRace{T}"/>. The connection
+    /// belongs to the response.
+    /// </summary>
+    public async Task<HttpResponseMessage> AttemptAsync(
+        HttpRequestMessage request,
+        DialAttempt attempt,
+        CancellationToken cancellationToken
+    )
     {
-        try
-        {
-            var response = await _handler.SendAsync(request, cancellationToken).ConfigureAwait(false);
-            _options.OnTrace?.Invoke($"{request.RequestUri}: answered by HTTP {(int)response.StatusCode}");
-            if (Volatile.Read(ref _failures) != 0)
-                OnReached();
-            (request.Content as RepeatableBody)?.OnAnswered();
-            return request.Version == HttpVersion.Version20 ? GrpcAnswer.Checked(response) : response;
-        }
-        catch (HttpRequestException failure) when (TransportErrors.NeverSent(failure))
-        {
-            _options.OnTrace?.Invoke($"{request.RequestUri}: not sent: {failure.GetBaseException().Message}");
-            OnUnreachable(failure);
-            throw;
-        }
+        ObjectDisposedException.ThrowIf(_disposed.IsCancellationRequested, typeof(GrpcChannel));
+        using var handler = new HttpMessageInvoker(
+            MakeHandler(
+                async (_, _) =>
+                    (
+                        await _dialer.AttemptAsync(request.Version, attempt, cancellationToken).ConfigureAwait(false)
+                    ).Stream
+            ),
+            disposeHandler: true
+        );
+        return await SendAsync(handler, request, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>An attempt to connect goes on, but other endpoints are preferred meanwhile.</summary>
+    public void OnStalled(SlowDialException slow)
+    {
+        _options.OnTrace?.Invoke($"{Name.Address}: still connecting: {slow.Message}");
+        OnUnreachable(slow);
     }
 
     /// <summary>The same server, with a connection of its own. The caller disposes it.</summary>
@@ -173,7 +200,38 @@ internal sealed class Endpoint : IDisposable
         _handler.Dispose();
     }
 
-    private SocketsHttpHandler MakeHandler() =>
+    /// <summary>
+    /// The handler accepts at least one second, and at most as many milliseconds as fit into 31 bits.
+    /// </summary>
+    public static TimeSpan PingTime(TimeSpan time) =>
+        TimeSpan.FromMilliseconds(Math.Clamp(LongTimes.Pause(time).TotalMilliseconds, 1_000, int.MaxValue));
+
+    private async Task<HttpResponseMessage> SendAsync(
+        HttpMessageInvoker handler,
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            var response = await handler.SendAsync(request, cancellationToken).ConfigureAwait(false);
+            _options.OnTrace?.Invoke($"{request.RequestUri}: answered by HTTP {(int)response.StatusCode}");
+            if (IsFailing)
+                OnReached();
+            (request.Content as RepeatableBody)?.OnAnswered();
+            return request.Version == HttpVersion.Version20 ? GrpcAnswer.Checked(response) : response;
+        }
+        catch (HttpRequestException failure) when (TransportErrors.NeverSent(failure))
+        {
+            _options.OnTrace?.Invoke($"{request.RequestUri}: not sent: {failure.GetBaseException().Message}");
+            OnUnreachable(failure);
+            throw;
+        }
+    }
+
+    private SocketsHttpHandler MakeHandler(
+        Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>> connect
+    ) =>
         new()
         {
             UseProxy = false,
@@ -186,28 +244,22 @@ internal sealed class Endpoint : IDisposable
             PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
             PooledConnectionLifetime = Timeout.InfiniteTimeSpan,
             ConnectTimeout = Timeout.InfiniteTimeSpan, // the dialer has its own limit
-            ConnectCallback = TakeAsync,
+            ConnectCallback = connect,
             InitialHttp2StreamWindowSize = _options.InitialStreamWindowBytes,
             KeepAlivePingDelay = _options.KeepAliveTime is { } silence ? PingTime(silence) : Timeout.InfiniteTimeSpan,
-            KeepAlivePingTimeout = PingTime(_options.KeepAliveTimeout),
+            KeepAlivePingTimeout = PingTime(PingTime(_options.KeepAliveTimeout) + _pingQueueTimeMax),
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
             // Send header values unchanged. Text that may contain any character is already percent-encoded.
             RequestHeaderEncodingSelector = static (_, _) => System.Text.Encoding.Latin1,
             ResponseHeaderEncodingSelector = static (_, _) => System.Text.Encoding.Latin1,
         };
 
-    /// <summary>
-    /// The handler accepts at least one second, and at most as many milliseconds as fit into 31 bits.
-    /// </summary>
-    private static TimeSpan PingTime(TimeSpan time) =>
-        TimeSpan.FromMilliseconds(Math.Clamp(LongTimes.Pause(time).TotalMilliseconds, 1_000, int.MaxValue));
-
     // Gives the handler a connection. Usually one is ready, because calls connect first.
     private async ValueTask<Stream> TakeAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
     {
         var http = context.InitialRequestMessage.Version;
         if (http != HttpVersion.Version20)
-            return (await _dialer.DialAsync(http, cancellationToken).ConfigureAwait(false)).Stream;
+            return (await _dialer.DialAsync(http, OnStalled, cancellationToken).ConfigureAwait(false)).Stream;
         Dialed? taken;
         lock (_lock)
         {
@@ -216,7 +268,7 @@ internal sealed class Endpoint : IDisposable
                 _waiting = null;
         }
 
-        taken ??= await _dialer.DialAsync(http, cancellationToken).ConfigureAwait(false);
+        taken ??= await _dialer.DialAsync(http, OnStalled, cancellationToken).ConfigureAwait(false);
         _used = taken.Bytes;
         return taken.Stream;
     }
@@ -225,7 +277,7 @@ internal sealed class Endpoint : IDisposable
     {
         try
         {
-            var dialed = await _dialer.DialAsync(HttpVersion.Version20, _disposed).ConfigureAwait(false);
+            var dialed = await _dialer.DialAsync(HttpVersion.Version20, OnStalled, _disposed).ConfigureAwait(false);
             lock (_lock)
             {
                 _dialing = null;
@@ -262,11 +314,13 @@ internal sealed class Endpoint : IDisposable
         Volatile.Write(ref _failures, 0);
         Interlocked.Exchange(ref _pauseUntil, 0);
         _backOff = null;
+        _stall = null;
         _options.OnDialed?.Invoke(Name, null);
     }
 
     private void OnUnreachable(Exception cause)
     {
+        _stall = cause as SlowDialException;
         var failures = Math.Min(Interlocked.Increment(ref _failures), 16);
         var pauseMillis = Math.Min(PauseMillisFirst << (failures - 1), PauseMillisMax);
         Interlocked.Exchange(

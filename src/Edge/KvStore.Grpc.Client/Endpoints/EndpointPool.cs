@@ -3,14 +3,8 @@ namespace KvStore.Grpc.Client;
 /// <summary>The endpoints of a channel, used in turn. Thread-safe.</summary>
 internal sealed class EndpointPool : IDisposable
 {
-    /// <summary>
-    /// If an endpoint takes longer than this to connect, the next one is tried in parallel (RFC 8305 section 5: 250
-    /// ms).
-    /// </summary>
-    private static readonly TimeSpan _headStart = TimeSpan.FromMilliseconds(250);
-
     private readonly Endpoint[] _endpoints;
-    private readonly TimeProvider _time;
+    private readonly GrpcChannelOptions _waiting;
 
     // Starts at random, so that many clients that make one call each do not all use the same server.
     private uint _turn = (uint)Random.Shared.Next();
@@ -23,12 +17,15 @@ internal sealed class EndpointPool : IDisposable
         for (var i = 0; i < _endpoints.Length; i++)
             _endpoints[i] = new Endpoint(endpoints[i], options, _endpoints);
         Names = [.. endpoints.Select(name => name.Text)];
-        _time = options.Time;
+        // Each endpoint has its own time limit.
+        _waiting = options with { ConnectTimeout = Timeout.InfiniteTimeSpan };
     }
 
     public IReadOnlyList<string> Names { get; }
 
     public int Count => _endpoints.Length;
+
+    public bool IsAnyReady => Array.Exists(_endpoints, static endpoint => endpoint.IsReady);
 
     /// <summary>
     /// The next endpoint that is not silent, and not paused after a failed connection. If all are paused, simply the
@@ -58,6 +55,31 @@ internal sealed class EndpointPool : IDisposable
         return next.IsReady ? ValueTask.FromResult(next) : OtherAsync(next, cancellationToken);
     }
 
+    /// <summary>
+    /// As <see cref="NextAsync"/>. A stream has no deadline, so a caller that retries by itself
+    /// (<see cref="GrpcChannelOptions.BacksOff"/>) also gets a failure when all endpoints fail or stall. It can then
+    /// check its own time limit. The attempts go on, and its next call joins them.
+    /// </summary>
+    public async ValueTask<Endpoint> NextForStreamAsync(CancellationToken cancellationToken)
+    {
+        if (!_waiting.BacksOff || IsAnyReady)
+            return await NextAsync(cancellationToken).ConfigureAwait(false);
+        using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var connecting = NextAsync(abandoned.Token).AsTask();
+        var stallTime = LongTimes.Pause(_waiting.RedialAfter);
+        for (var pause = stallTime; ; pause = stallTime / 8)
+        {
+            await Waits.AtMostAsync(connecting, pause, _waiting.Time, CancellationToken.None).ConfigureAwait(false);
+            if (connecting.IsCompleted)
+                return await connecting.ConfigureAwait(false);
+            if (Array.TrueForAll(_endpoints, static endpoint => endpoint.IsFailing) && StallOf(_endpoints) is { } stall)
+            {
+                await abandoned.CancelAsync().ConfigureAwait(false);
+                throw stall;
+            }
+        }
+    }
+
     public void Dispose()
     {
         foreach (var endpoint in _endpoints)
@@ -67,11 +89,7 @@ internal sealed class EndpointPool : IDisposable
     /// <summary>As <see cref="NextAsync"/>, after <see cref="Next"/> returned an endpoint that is not ready.</summary>
     public ValueTask<Endpoint> OtherAsync(Endpoint next, CancellationToken cancellationToken)
     {
-        var first = Array.IndexOf(_endpoints, next);
-        var inTurn = _endpoints
-            .Select((_, i) => _endpoints[(first + i) % _endpoints.Length])
-            .OrderBy(endpoint => endpoint.IsPausing)
-            .ToArray();
+        var inTurn = InTurn(next);
         if (inTurn.FirstOrDefault(endpoint => endpoint.IsReady && !endpoint.IsSilent) is not { } other)
             return FirstConnectedAsync(inTurn, cancellationToken);
         if (!next.IsPausing)
@@ -79,44 +97,46 @@ internal sealed class EndpointPool : IDisposable
         return ValueTask.FromResult(other);
     }
 
+    /// <summary>All endpoints in the order in which to dial them. Those that have failed recently come last.</summary>
+    public Endpoint[] InTurn(Endpoint next)
+    {
+        var first = Array.IndexOf(_endpoints, next);
+        return
+        [
+            .. _endpoints
+                .Select((_, i) => _endpoints[(first + i) % _endpoints.Length])
+                .OrderBy(endpoint => endpoint.IsPausing),
+        ];
+    }
+
     private async ValueTask<Endpoint> FirstConnectedAsync(Endpoint[] inTurn, CancellationToken cancellationToken)
     {
-        var attempts = new List<Task<Endpoint>>(inTurn.Length);
-        for (var begun = 0; ; )
+        var race = new DialRace<Endpoint>(
+            inTurn.Length,
+            (attempt, ended) => ConnectAsync(inTurn[attempt.Target], ended),
+            _waiting
+        )
         {
-            if (begun < inTurn.Length)
-            {
-                attempts.Add(ConnectAsync(inTurn[begun++]));
-                // Observe the exception, because at most one attempt is awaited.
-                _ = attempts[^1]
-                    .ContinueWith(
-                        static task => task.Exception,
-                        CancellationToken.None,
-                        TaskContinuationOptions.OnlyOnFaulted,
-                        TaskScheduler.Default
-                    );
-            }
-
-            var patience = begun < inTurn.Length ? _headStart : Timeout.InfiniteTimeSpan;
-            try
-            {
-                var ended = await Task.WhenAny(attempts)
-                    .WaitAsync(patience, _time, cancellationToken)
-                    .ConfigureAwait(false);
-                if (ended.IsCompletedSuccessfully || (attempts.Count == 1 && begun == inTurn.Length))
-                    return await ended.ConfigureAwait(false);
-                attempts.Remove(ended);
-            }
-            catch (TimeoutException)
-            {
-                // Try the next endpoint in parallel.
-            }
+            // An endpoint keeps its connection for its next turn.
+            Discard = static _ => { },
+        };
+        try
+        {
+            return await race.RunAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException ended) when (StallOf(inTurn) is { } stall)
+        {
+            // So the error of a call whose time is over can say which step took long.
+            throw new OperationCanceledException(ended.Message, stall, ended.CancellationToken);
         }
     }
 
-    private static async Task<Endpoint> ConnectAsync(Endpoint endpoint)
+    private static GrpcException? StallOf(Endpoint[] endpoints) =>
+        endpoints.Select(static endpoint => endpoint.Stall).FirstOrDefault(static stall => stall is not null);
+
+    private static async Task<Endpoint> ConnectAsync(Endpoint endpoint, CancellationToken cancellationToken)
     {
-        await endpoint.ConnectAsync().ConfigureAwait(false);
+        await endpoint.ConnectAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         return endpoint;
     }
 }

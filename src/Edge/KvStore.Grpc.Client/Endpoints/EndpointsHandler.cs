@@ -15,7 +15,7 @@ internal sealed class EndpointsHandler(EndpointPool pool) : HttpMessageHandler
         request.Content = new RepeatableBody(request.Content!);
         for (var attempt = 1; ; attempt++)
         {
-            var endpoint = await pool.NextAsync(cancellationToken).ConfigureAwait(false);
+            var endpoint = await pool.NextForStreamAsync(cancellationToken).ConfigureAwait(false);
             request.RequestUri = new Uri(endpoint.Name.Address, path);
             var call = endpoint.Silence?.BeginCall();
             try

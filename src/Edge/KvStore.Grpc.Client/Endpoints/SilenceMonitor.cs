@@ -87,10 +87,8 @@ internal sealed class SilenceMonitor(
     private async Task<bool> IsDeadAsync(Quiet quiet, SilenceProbe first)
     {
         using var twin = endpoint.Twin();
-        var probes = all.Where(other => other != endpoint)
-            .Prepend(twin)
-            .Select(static each => new SilenceProbe(each))
-            .ToList();
+        Endpoint[] probed = [twin, .. all.Where(other => other != endpoint)];
+        var probes = probed.Select(static each => new SilenceProbe(each)).ToList();
         try
         {
             // The first probe is not sent while all streams of its connection are in use. A server that accepts a
@@ -106,6 +104,8 @@ internal sealed class SilenceMonitor(
                     return true;
                 if (!IsProven() && probes[0].HasEnded)
                     break;
+                if (quiet.Steps % StepsToProbe == 0)
+                    RepeatFailed(probes, probed);
             }
 
             // A server that answers needs no new connection for each step.
@@ -115,6 +115,18 @@ internal sealed class SilenceMonitor(
         finally
         {
             probes.ForEach(static probe => probe.Dispose());
+        }
+    }
+
+    /// <summary>The second connection may take long to fail, and another server may return meanwhile.</summary>
+    private static void RepeatFailed(List<SilenceProbe> probes, Endpoint[] probed)
+    {
+        for (var i = 1; i < probes.Count; i++)
+        {
+            if (probes[i] is not { HasEnded: true, IsAnswered: false })
+                continue;
+            probes[i].Dispose();
+            probes[i] = new SilenceProbe(probed[i]);
         }
     }
 

@@ -53,13 +53,15 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         }
     }
 
-    public async ValueTask<Stream> RunAsync(
+    public async ValueTask<DialedTlsStream> RunAsync(
         Stream clear,
         TlsMaterial material,
         Version http,
+        DialAttempt attempt,
         CancellationToken cancellationToken
     )
     {
+        attempt.Enter(DialStep.Handshake);
         if (!options.InsecureSkipVerify)
             material = await TlsMaterialSource.WithTrustAsync(material, cancellationToken).ConfigureAwait(false);
         string? refusal = null;
@@ -84,6 +86,7 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
 
             await ssl.AuthenticateAsClientAsync(parameters, cancellationToken).ConfigureAwait(false);
             isFinished = true;
+            attempt.Enter(DialStep.FirstAnswer);
             if (http == HttpVersion.Version20)
                 await ssl.MeetAsync(cancellationToken).ConfigureAwait(false);
             return ssl;

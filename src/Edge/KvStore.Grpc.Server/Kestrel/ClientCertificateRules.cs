@@ -28,8 +28,8 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
             : null;
     }
 
-    // Compares the addresses in the certificate. For host names, looks up the names of the client's address and then
-    // their addresses, as in etcd.
+    // Compares the addresses in the certificate. For host names, looks up the names of the client's address and
+    // the addresses of the certificate's names, as in etcd. All lookups run at once, because each may take seconds.
     private async ValueTask<string?> AddressRefusalAsync(
         X509Certificate2 certificate,
         IPAddress remote,
@@ -48,18 +48,20 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
         if (hosts.Count == 0)
             return $"tls: {remote} does not match any of IPAddresses [{string.Join(' ', addresses)}]";
 
-        var reverse = await tls.ReverseNames(remote, cancellationToken).ConfigureAwait(false);
-        if (reverse.Any(name => hosts.Exists(host => IsFor(host, name.TrimEnd('.')))))
-            return null;
-
-        foreach (var host in hosts.Where(host => !host.StartsWith("*.", StringComparison.Ordinal)))
+        using var decided = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        List<Task<bool>> lookups =
+        [
+            HasNameAsync(remote, hosts, decided.Token),
+            .. hosts
+                .Where(host => !host.StartsWith("*.", StringComparison.Ordinal))
+                .Select(host => HasAddressAsync(host, remote, decided.Token)),
+        ];
+        await foreach (var lookup in Task.WhenEach(lookups).ConfigureAwait(false))
         {
-            if (
-                (await ForwardAsync(host, cancellationToken).ConfigureAwait(false)).Any(address =>
-                    AlternativeNames.Plain(address).Equals(remote)
-                )
-            )
-                return null;
+            if (!await lookup.ConfigureAwait(false))
+                continue;
+            await decided.CancelAsync().ConfigureAwait(false);
+            return null;
         }
 
         return $"tls: {remote} does not match any of DNSNames [{string.Join(' ', hosts)}]";
@@ -71,15 +73,22 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
             ? name.EndsWith(host[1..], StringComparison.OrdinalIgnoreCase)
             : name.Equals(host, StringComparison.OrdinalIgnoreCase);
 
-    private static async Task<IPAddress[]> ForwardAsync(string host, CancellationToken cancellationToken)
+    private async Task<bool> HasNameAsync(IPAddress remote, List<string> hosts, CancellationToken cancellationToken)
+    {
+        var names = await tls.ReverseNames(remote, cancellationToken).ConfigureAwait(false);
+        return names.Any(name => hosts.Exists(host => IsFor(host, name.TrimEnd('.'))));
+    }
+
+    private static async Task<bool> HasAddressAsync(string host, IPAddress remote, CancellationToken cancellationToken)
     {
         try
         {
-            return await Dns.GetHostAddressesAsync(host, cancellationToken).ConfigureAwait(false);
+            var addresses = await NameLookup.Shared.FindAsync(host, cancellationToken).ConfigureAwait(false);
+            return addresses.Any(address => AlternativeNames.Plain(address).Equals(remote));
         }
-        catch (SocketException)
+        catch (Exception unknown) when (unknown is SocketException or ArgumentException)
         {
-            return [];
+            return false;
         }
     }
 }

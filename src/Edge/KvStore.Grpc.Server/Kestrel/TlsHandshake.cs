@@ -22,6 +22,12 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     /// <summary>How long an alert may wait to be sent. It only waits if the other side does not read.</summary>
     private static readonly TimeSpan AlertWaitMax = TimeSpan.FromSeconds(5);
 
+    /// <summary>
+    /// For the lookups of the names in a peer's certificate, as long as the peer waits. Only a client with a trusted
+    /// certificate gets this far, so strangers cannot hold connections for longer than a handshake.
+    /// </summary>
+    private static readonly TimeSpan _lookupTimeMax = TimeSpan.FromSeconds(30);
+
     private readonly TlsMaterialSource _source = new(
         new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.ClientCaFile, tls.CrlFile),
         tls.OnUnreadable,
@@ -86,6 +92,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     private async ValueTask<string?> AuthenticateAsync(SslStream ssl, Attempt attempt, ConnectionContext connection)
     {
         using var limit = new CancellationTokenSource(options.HandshakeTimeout, options.Time);
+        var timedOut = "tls: handshake timed out";
         try
         {
             // The first part is Go's text. SslStream would only report an invalid frame.
@@ -93,13 +100,15 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
                 return "tls: first record does not look like a TLS handshake; the client sent clear text to a TLS port and must use https://";
             var material = await _source.CurrentAsync(limit.Token).ConfigureAwait(false);
             await ssl.AuthenticateAsServerAsync(ServerOptions(material, attempt), limit.Token).ConfigureAwait(false);
+            limit.CancelAfter(_lookupTimeMax);
+            timedOut += ": the DNS lookup of the names in the client's certificate takes too long";
             return await _rules
                 .RefusalAsync(ssl.RemoteCertificate as X509Certificate2, connection.RemoteEndPoint, limit.Token)
                 .ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
-            return "tls: handshake timed out";
+            return timedOut;
         }
         catch (Exception failure)
             when (failure

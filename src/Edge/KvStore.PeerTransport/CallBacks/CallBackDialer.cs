@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Platform;
 
@@ -56,12 +57,7 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
     {
         try
         {
-            var headers = link.Headers(link.Options.Gate?.Introduce());
-            headers.Add(PeerHandshake.CallBackHeader, purpose);
-            var asked = new CallOptions { Headers = headers, Timeout = link.Options.ConnectTimeout };
-            await using var stream = await connection
-                .UpgradeAsync(PeerMethods.StreamPath, PeerMethods.StreamProtocol, asked, ended)
-                .ConfigureAwait(false);
+            await using var stream = await DialAsync(connection, purpose, ended).ConfigureAwait(false);
             await receiver.ReceiveCalledBackAsync(link.Member, purpose, stream, ended).ConfigureAwait(false);
         }
 #pragma warning disable CA1031 // After any failure the peer asks again, and this must still be there to answer. Our own streams report the reasons.
@@ -69,6 +65,36 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
 #pragma warning restore CA1031
         {
             link.Counters.OnReceiveFailure();
+        }
+    }
+
+    /// <summary>Retries for as long as the peer waits, because it does not ask again before that.</summary>
+    private async Task<Stream> DialAsync(GrpcChannel connection, string purpose, CancellationToken ended)
+    {
+        var options = link.Options;
+        var asked = options.Time.GetTimestamp();
+        while (true)
+        {
+            var headers = link.Headers(options.Gate?.Introduce());
+            headers.Add(PeerHandshake.CallBackHeader, purpose);
+            try
+            {
+                return await connection
+                    .UpgradeAsync(
+                        PeerMethods.StreamPath,
+                        PeerMethods.StreamProtocol,
+                        new CallOptions { Headers = headers },
+                        ended
+                    )
+                    .ConfigureAwait(false);
+            }
+            catch (GrpcException failure)
+                when (failure.Code == StatusCode.Unavailable
+                    && options.Time.GetElapsedTime(asked) < options.ConnectTimeout
+                )
+            {
+                await Task.Delay(options.ReconnectMax, options.Time, ended).ConfigureAwait(false);
+            }
         }
     }
 }

@@ -15,8 +15,11 @@ public sealed class TcpGateway(TcpGatewayOptions options)
 {
     private const int BufferBytes = 32 * 1024;
 
-    /// <summary>Allows two repeats of a lost SYN.</summary>
-    private static readonly TimeSpan _connectTimeMax = TimeSpan.FromSeconds(5);
+    /// <summary>
+    /// How long an endpoint is dialled before the next one is, too. Longer than a round trip by satellite, so that
+    /// distance does not override the priorities.
+    /// </summary>
+    private static readonly TimeSpan _headStart = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// After this time without data, the kernel probes whether the other side still exists, as for a member's clients.
@@ -29,6 +32,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     private static readonly TimeSpan _acceptPause = TimeSpan.FromMilliseconds(100);
 
     private readonly GatewayTargets _targets = new(options.Targets, options.RetryDelay, options.Time);
+    private readonly GrpcChannelOptions _dialing = new() { Time = options.Time, Names = options.Names };
     private readonly ConcurrentDictionary<Task, bool> _open = [];
     private readonly LogThrottle _refusals = new(options.Time);
 
@@ -84,14 +88,18 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     {
         try
         {
-            if (await ConnectAsync(closing).ConfigureAwait(false) is not var (member, target))
+            if (await ConnectAsync(closing).ConfigureAwait(false) is not var (member, target, roundTrip))
             {
                 OnRefused("no endpoint can be reached");
                 return;
             }
 
             // The kernel of a frozen member accepts connections. Only a greeting without an answer shows it.
-            using var greeting = new Greeting(() => OnFailed(target, "no answer"), _greetingTimeMax, options.Time);
+            using var greeting = new Greeting(
+                () => OnFailed(target, "no answer"),
+                _greetingTimeMax + roundTrip,
+                options.Time
+            );
             using (member)
             {
                 await StreamTasks
@@ -115,34 +123,62 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         }
     }
 
-    private async Task<(Socket Member, ProxyTarget Target)?> ConnectAsync(CancellationToken closing)
+    /// <summary>Null if no endpoint can be reached.</summary>
+    private async Task<Connected?> ConnectAsync(CancellationToken closing)
     {
-        foreach (var target in _targets.InTurn())
+        var inTurn = _targets.InTurn();
+        var newest = new DialAttempt?[inTurn.Count];
+        var race = new DialRace<Connected>(
+            inTurn.Count,
+            (attempt, ended) => AttemptAsync(inTurn[attempt.Target], newest[attempt.Target] = attempt, ended),
+            _dialing
+        )
         {
-            using var late = new CancellationTokenSource(_connectTimeMax, options.Time);
-            using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, closing);
-            try
-            {
-                var socket = await AddressRace
-                    .ConnectAsync(
-                        target.Endpoint.ToDial(),
-                        static () => new Socket(SocketType.Stream, ProtocolType.Tcp),
-                        options.Time,
-                        ending.Token
-                    )
-                    .ConfigureAwait(false);
-                if (_targets.OnConnected(target))
-                    options.OnActivated(target);
-                return (socket, target);
-            }
-            catch (Exception failure) when (failure is SocketException or OperationCanceledException)
-            {
-                closing.ThrowIfCancellationRequested();
-                OnFailed(target, failure is SocketException ? failure.Message : "timeout");
-            }
+            HeadStart = _headStart,
+            Discard = static late => late.Member.Dispose(),
+        };
+        Connected? connected = null;
+        try
+        {
+            connected = await race.RunAsync(closing).ConfigureAwait(false);
+            if (_targets.OnConnected(connected.Target))
+                options.OnActivated(connected.Target);
+        }
+        catch (Exception failure) when (failure is SocketException or SlowDialException)
+        {
+            // The reason is reported for each endpoint.
         }
 
-        return null;
+        // An endpoint that was overtaken despite its head start would delay the next connections, too.
+        foreach (var (target, attempt) in inTurn.Zip(newest).TakeWhile(tried => tried.First != connected?.Target))
+        {
+            if (attempt is not null)
+                OnFailed(target, attempt.TooSlow().Message);
+        }
+
+        return connected;
+    }
+
+    private async Task<Connected> AttemptAsync(ProxyTarget target, DialAttempt attempt, CancellationToken ended)
+    {
+        try
+        {
+            var socket = await AddressRace
+                .ConnectAsync(
+                    target.Endpoint.ToDial(),
+                    static () => new Socket(SocketType.Stream, ProtocolType.Tcp),
+                    attempt,
+                    _dialing,
+                    ended
+                )
+                .ConfigureAwait(false);
+            return new Connected(socket, target, attempt.TimeInStep);
+        }
+        catch (SocketException failure) when (!ended.IsCancellationRequested)
+        {
+            OnFailed(target, failure.Message);
+            throw;
+        }
     }
 
     private void OnFailed(ProxyTarget target, string reason)
@@ -178,6 +214,8 @@ public sealed class TcpGateway(TcpGatewayOptions options)
 
         to.Shutdown(SocketShutdown.Send);
     }
+
+    private sealed record Connected(Socket Member, ProxyTarget Target, TimeSpan RoundTrip);
 }
 
 /// <summary>Settings of a <see cref="TcpGateway"/>. The callbacks run on any thread and must not throw.</summary>
@@ -205,4 +243,6 @@ public sealed record TcpGatewayOptions
     public TimeSpan StopTime { get; init; } = TimeSpan.FromSeconds(3);
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    public NameLookup Names { get; init; } = NameLookup.Shared;
 }

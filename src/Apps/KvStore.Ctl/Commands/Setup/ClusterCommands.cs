@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
@@ -134,7 +135,9 @@ internal static class ClusterCommands
                 using var client = new TcpClient();
                 try
                 {
-                    return client.ConnectAsync(url.IdnHost, url.Port).Wait(_connectTimeout);
+                    // A slow name server must not use up the time to connect.
+                    var addresses = NameLookup.Shared.FindAsync(url.IdnHost, CancellationToken.None).Result;
+                    return addresses.Length > 0 && client.ConnectAsync(addresses, url.Port).Wait(_connectTimeout);
                 }
                 catch (AggregateException failed) when (failed.InnerException is SocketException)
                 {

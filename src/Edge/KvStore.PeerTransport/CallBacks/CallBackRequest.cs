@@ -1,0 +1,44 @@
+namespace KvStore.PeerTransport;
+
+/// <summary>
+/// A stream's request for a call-back. It runs beside the stream's own attempts to dial, and outlasts those that fail,
+/// because the peer may need long to connect. One caller at a time.
+/// </summary>
+internal sealed class CallBackRequest(PeerLink link, string purpose)
+{
+    private CancellationTokenSource? _withdrawal;
+
+    /// <summary>Completes with what the peer has done. Null while nothing is requested.</summary>
+    public Task<CalledBackConnection?>? Answer { get; private set; }
+
+    /// <summary>False if there is a request already, or the peer cannot be asked.</summary>
+    public bool TryAsk()
+    {
+        if (Answer is not null || !link.CanCallBack)
+            return false;
+        _withdrawal = new CancellationTokenSource();
+        Answer = link.RequestCallBackAsync(purpose, _withdrawal.Token);
+        return true;
+    }
+
+    /// <summary>The connection, if the peer has made it. The caller disposes it.</summary>
+    public async Task<CalledBackConnection?> TakeAsync() =>
+        Answer is { IsCompleted: true } ? await EndAsync().ConfigureAwait(false) : null;
+
+    public async Task WithdrawAsync()
+    {
+        if (_withdrawal is null)
+            return;
+        await _withdrawal.CancelAsync().ConfigureAwait(false);
+        (await EndAsync().ConfigureAwait(false))?.Dispose();
+    }
+
+    private async Task<CalledBackConnection?> EndAsync()
+    {
+        using var withdrawal = _withdrawal;
+        var answer = Answer!;
+        Answer = null;
+        _withdrawal = null;
+        return await answer.ConfigureAwait(false);
+    }
+}
