@@ -78,7 +78,7 @@ public sealed class PeerAddressTests
                 if (chance.Chance(1, 2))
                     network.SetPeer(member, urls);
                 else
-                    network.Meet(HandshakeOf(member, string.Join(',', urls)));
+                    network.OnHandshake(HandshakeOf(member, string.Join(',', urls)));
                 network.TrySend(member, PeerChannel.Log, new byte[1]);
                 if (chance.Chance(1, 4))
                     network.RemovePeer(member);

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Text;
 using KvStore.Grpc;
 using KvStore.Primitives;
 
@@ -25,7 +24,7 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
     /// The buffer can grow to this size as soon as a frame's length is known. Above it, the buffer is at most four
     /// times as large as the data that has arrived, so that a large length alone costs no memory.
     /// </summary>
-    private const int BelievedBytes = 1024 * 1024;
+    private const int TrustedLengthMax = 1024 * 1024;
 
     /// <summary>A buffer up to this size is kept for later frames. A larger one is returned when it is empty.</summary>
     private const int KeptBytesMax = 4 * 1024 * 1024;
@@ -107,7 +106,7 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
     {
         var arrived = _end - _start;
         var wanted = (int)
-            Math.Min(Math.Clamp(frameBytes, ReadBytesMin, Math.Max(BelievedBytes, 4L * arrived)), Array.MaxLength);
+            Math.Min(Math.Clamp(frameBytes, ReadBytesMin, Math.Max(TrustedLengthMax, 4L * arrived)), Array.MaxLength);
         if (arrived == 0)
         {
             _start = 0;
@@ -117,7 +116,7 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
         }
 
         // A large buffer is filled completely before it grows, so that its content is seldom copied.
-        var isEnough = _start + (long)wanted <= _buffer.Length || (_start == 0 && _buffer.Length >= BelievedBytes);
+        var isEnough = _start + (long)wanted <= _buffer.Length || (_start == 0 && _buffer.Length >= TrustedLengthMax);
         if (isEnough && _end < _buffer.Length)
             return;
         var former = _buffer;
@@ -138,29 +137,4 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
         _buffer = [];
         return false;
     }
-}
-
-/// <summary>
-/// The reason why a receiver ends a stream, sent as one message against the stream's direction: the status code in one
-/// byte, then the text in UTF-8. The code OK ends nothing; <see cref="CallBacks"/> uses it.
-/// </summary>
-internal static class PeerGoAway
-{
-    /// <summary>Enough for a code and a sentence.</summary>
-    public const int BytesMax = 4096;
-
-    /// <summary>The encoded message with its prefix.</summary>
-    public static byte[] Encode(in GrpcStatus status)
-    {
-        var text = Encoding.UTF8.GetBytes(status.Message);
-        var framed = PeerFrames.Allocate(1 + text.Length);
-        framed[PeerFrames.HeadBytes] = (byte)status.Code;
-        text.CopyTo(framed, PeerFrames.HeadBytes + 1);
-        return framed;
-    }
-
-    public static GrpcStatus Decode(ReadOnlySpan<byte> message) =>
-        message.IsEmpty
-            ? new GrpcStatus(StatusCode.Unavailable, "the peer closed the stream")
-            : new GrpcStatus((StatusCode)message[0], Encoding.UTF8.GetString(message[1..]));
 }

@@ -253,7 +253,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     /// Called when another member connects. Stores which frames it accepts. If it is still unknown here, its URLs are
     /// used to connect to it.
     /// </summary>
-    internal void Meet(PeerHandshake handshake)
+    internal void OnHandshake(PeerHandshake handshake)
     {
         if (!_links.ContainsKey(handshake.From) && handshake.FromUrls.Count > 0 && _links.Count < Options.PeersMax)
             SetPeer(handshake.From, handshake.FromUrls);

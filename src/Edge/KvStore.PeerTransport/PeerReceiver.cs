@@ -21,7 +21,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
 {
     // The pause before a frame is offered again to a full inbox. Short, because an append waits behind it; the lane
     // handles thousands of messages in that time.
-    private static readonly TimeSpan RoomPause = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan _inboxRetryDelay = TimeSpan.FromMilliseconds(1);
 
     private readonly ConcurrentDictionary<string, (PeerCallHandler Handler, bool IsOpenToStrangers)> _handlers = new(
         StringComparer.Ordinal
@@ -127,7 +127,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
                 StatusCode.FailedPrecondition,
                 $"member {handshake.From} answers in the place of {peer}"
             );
-        await SayAsync(stream, verdict).ConfigureAwait(false);
+        await SendStatusAsync(stream, verdict).ConfigureAwait(false);
         if (!verdict.IsOK)
             return;
         Func<CancellationToken, Task> receive = PeerHandshake.TryReadChannel(purpose, out var channel)
@@ -157,7 +157,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         if (verdict.IsOK && transport.IsLeaving(handshake.From))
             verdict = new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText);
         if (verdict.IsOK)
-            transport.Meet(handshake);
+            transport.OnHandshake(handshake);
         return (verdict, handshake);
     }
 
@@ -176,13 +176,13 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         }
         catch (OperationCanceledException) when (transport.WasRemoved(from))
         {
-            await SayAsync(stream, new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText))
+            await SendStatusAsync(stream, new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText))
                 .ConfigureAwait(false);
         }
         catch (GrpcException malformed)
         {
             transport.CountersOf(from).OnReceiveFailure();
-            await SayAsync(stream, malformed.Status).ConfigureAwait(false);
+            await SendStatusAsync(stream, malformed.Status).ConfigureAwait(false);
         }
         catch (Exception over) when (over is OperationCanceledException or IOException)
         {
@@ -241,12 +241,12 @@ internal sealed class PeerReceiver(PeerNetwork transport)
                 }
 
                 // While this waits, nothing is read. So the connection's buffers fill up and slow the sender down.
-                await Task.Delay(RoomPause, transport.Options.Time, ended).ConfigureAwait(false);
+                await Task.Delay(_inboxRetryDelay, transport.Options.Time, ended).ConfigureAwait(false);
             }
         }
     }
 
-    private static async Task SayAsync(Stream stream, GrpcStatus why)
+    private static async Task SendStatusAsync(Stream stream, GrpcStatus why)
     {
         try
         {

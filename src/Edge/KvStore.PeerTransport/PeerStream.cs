@@ -70,7 +70,7 @@ internal sealed class PeerStream
                     await _queue.WaitAsync(stop).ConfigureAwait(false);
                 var wasUp = await ConnectAndSendAsync(stop).ConfigureAwait(false);
                 failures = wasUp ? 1 : failures + 1;
-                await PauseAsync(failures, stop).ConfigureAwait(false);
+                await BackOffAsync(failures, stop).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -82,7 +82,7 @@ internal sealed class PeerStream
             Volatile.Write(ref _isConnected, false);
             _queue.Close();
             _connection.Dispose();
-            await _callBack.WithdrawAsync().ConfigureAwait(false);
+            await _callBack.CancelRequestAsync().ConfigureAwait(false);
         }
     }
 
@@ -128,7 +128,7 @@ internal sealed class PeerStream
         {
             var dialled = await dialling.ConfigureAwait(false);
             calledBack?.Dispose();
-            await _callBack.WithdrawAsync().ConfigureAwait(false);
+            await _callBack.CancelRequestAsync().ConfigureAwait(false);
             return (dialled, null);
         }
         catch (GrpcException failure) when (calledBack is not null || CallBacks.MayHelpAfter(failure.Status))
@@ -399,65 +399,12 @@ internal sealed class PeerStream
             _link.OnUnreachable();
     }
 
-    private Task PauseAsync(int failures, CancellationToken stop)
+    private Task BackOffAsync(int failures, CancellationToken stop)
     {
         var options = _link.Options;
-        var pause = Math.Min(options.ReconnectFirst.Ticks << Math.Min(failures - 1, 16), options.ReconnectMax.Ticks);
+        var backoff = Math.Min(options.ReconnectFirst.Ticks << Math.Min(failures - 1, 16), options.ReconnectMax.Ticks);
         // A random pause between half and full length, so that members that lost each other do not connect at the same
         // moment.
-        return Task.Delay(TimeSpan.FromTicks(_jitter.Between(pause / 2, pause)), options.Time, stop);
+        return Task.Delay(TimeSpan.FromTicks(_jitter.Between(backoff / 2, backoff)), options.Time, stop);
     }
-}
-
-/// <summary>
-/// The frames that wait for one stream, limited by their total size. Any thread adds frames, one takes them. A reader
-/// that waits in <see cref="WaitAsync"/> continues within <see cref="TryPut"/>, on the thread that adds the frame,
-/// because waking another thread costs more than a small write.
-/// </summary>
-internal sealed class FrameQueue(long bytesMax)
-{
-    private readonly Channel<ReadOnlyMemory<byte>> _frames = Channel.CreateUnbounded<ReadOnlyMemory<byte>>(
-        new UnboundedChannelOptions { SingleReader = true, AllowSynchronousContinuations = true }
-    );
-    private long _bytes;
-
-    public long Bytes => Interlocked.Read(ref _bytes);
-
-    /// <summary>
-    /// False if the queue would exceed its limit. A frame above the limit is accepted if the queue is empty.
-    /// </summary>
-    public bool TryPut(ReadOnlyMemory<byte> frame)
-    {
-        var after = Interlocked.Add(ref _bytes, frame.Length);
-        if (after > bytesMax && after != frame.Length)
-        {
-            Interlocked.Add(ref _bytes, -frame.Length);
-            return false;
-        }
-
-        return _frames.Writer.TryWrite(frame);
-    }
-
-    public bool TryTake(out ReadOnlyMemory<byte> frame)
-    {
-        if (!_frames.Reader.TryRead(out frame))
-            return false;
-        Interlocked.Add(ref _bytes, -frame.Length);
-        return true;
-    }
-
-    /// <summary>Waits until there is a frame. False if the queue was closed.</summary>
-    public ValueTask<bool> WaitAsync(CancellationToken cancellationToken) =>
-        _frames.Reader.WaitToReadAsync(cancellationToken);
-
-    /// <summary>Drops all frames, because their connection is lost. Returns their number.</summary>
-    public long Drop()
-    {
-        long count = 0;
-        while (TryTake(out _))
-            count++;
-        return count;
-    }
-
-    public void Close() => _frames.Writer.TryComplete();
 }

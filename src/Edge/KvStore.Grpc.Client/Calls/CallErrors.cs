@@ -25,17 +25,17 @@ internal static class CallErrors
 
     /// <param name="failure">The exception.</param>
     /// <param name="deadline">The deadline of the call.</param>
-    /// <param name="before">
+    /// <param name="previous">
     /// Why the previous attempt failed. If the deadline passes between attempts, this is the useful reason.
     /// </param>
-    public static GrpcException Translate(Exception failure, CallDeadline deadline, GrpcException? before = null) =>
+    public static GrpcException Translate(Exception failure, CallDeadline deadline, GrpcException? previous = null) =>
         ((failure as RpcException)?.Status.DebugException ?? failure) switch
         {
-            RpcException answered => OfAnswer(answered, before),
+            RpcException answered => OfAnswer(answered, previous),
             GrpcException known => known,
             InvalidProtocolBufferException broken => OfMessage(Unreadable, broken),
             InvalidDataException broken => OfMessage(GrpcTexts.TruncatedMessage, broken),
-            var cause => TransportErrors.Translate(cause, deadline, endpoint: "", before),
+            var cause => TransportErrors.Translate(cause, deadline, endpoint: "", previous),
         };
 
     /// <summary>Parses an answer. An invalid one fails the call.</summary>
@@ -62,7 +62,7 @@ internal static class CallErrors
     private static GrpcException OfMessage(string text, Exception broken) =>
         new(new GrpcStatus(StatusCode.Internal, text), inner: broken);
 
-    private static GrpcException OfAnswer(RpcException answered, GrpcException? before) =>
+    private static GrpcException OfAnswer(RpcException answered, GrpcException? previous) =>
         answered.Status switch
         {
             { StatusCode: PackageCode.OK } => new GrpcException(StatusCode.Unavailable, "the call has ended"),
@@ -77,7 +77,7 @@ internal static class CallErrors
             // The package's timer ended the call.
             { StatusCode: PackageCode.DeadlineExceeded, Detail: "" } => new GrpcException(
                 new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded),
-                inner: before
+                inner: previous
             ),
             var status => new GrpcException(
                 new GrpcStatus((StatusCode)status.StatusCode, status.Detail),

@@ -16,7 +16,7 @@ internal sealed class RepeatableBody : HttpContent
     private readonly HttpContent _messages;
 
     // Only one write at a time: the package may write new messages while the kept ones are sent again.
-    private readonly SemaphoreSlim _turn = new(1, 1);
+    private readonly SemaphoreSlim _writeLock = new(1, 1);
     private volatile MemoryStream? _kept = new();
     private Stream _connection = Stream.Null;
     private Task? _writing;
@@ -32,7 +32,7 @@ internal sealed class RepeatableBody : HttpContent
 
     protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context)
     {
-        await _turn.WaitAsync().ConfigureAwait(false);
+        await _writeLock.WaitAsync().ConfigureAwait(false);
         try
         {
             _connection = stream;
@@ -47,7 +47,7 @@ internal sealed class RepeatableBody : HttpContent
         }
         finally
         {
-            _turn.Release();
+            _writeLock.Release();
         }
 
         await (_writing ??= _messages.CopyToAsync(new Messages(this))).ConfigureAwait(false);
@@ -64,7 +64,7 @@ internal sealed class RepeatableBody : HttpContent
     /// <param name="cancellationToken">Cancels the call.</param>
     private async ValueTask WriteAsync(ReadOnlyMemory<byte>? bytes, CancellationToken cancellationToken)
     {
-        await _turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _writeLock.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             if (bytes is { } written && _kept is { } kept)
@@ -79,7 +79,7 @@ internal sealed class RepeatableBody : HttpContent
         }
         finally
         {
-            _turn.Release();
+            _writeLock.Release();
         }
     }
 

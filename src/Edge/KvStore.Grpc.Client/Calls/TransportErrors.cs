@@ -16,20 +16,20 @@ internal static class TransportErrors
     /// <param name="failure">The exception.</param>
     /// <param name="deadline">The deadline of the call.</param>
     /// <param name="endpoint">The endpoint of the call.</param>
-    /// <param name="before">
+    /// <param name="previous">
     /// Why the previous attempt failed. If the deadline passes between attempts, this is the useful reason.
     /// </param>
     public static GrpcException Translate(
         Exception failure,
         CallDeadline deadline,
         string endpoint,
-        GrpcException? before = null
+        GrpcException? previous = null
     )
     {
         if (deadline.HasPassed)
             return new GrpcException(
                 new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded),
-                inner: before ?? failure
+                inner: previous ?? failure
             );
         if (deadline.IsCanceled)
             return new GrpcException(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: failure);

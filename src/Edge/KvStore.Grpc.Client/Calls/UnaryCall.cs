@@ -26,7 +26,7 @@ internal static class UnaryCall
         var length = request.Length;
         CheckLength(length, channel.Options.SendBytesMax);
         using var deadline = new CallDeadline(call.Timeout, channel.Options.Time, cancellationToken);
-        GrpcException? before = null;
+        GrpcException? previous = null;
         for (var attempt = 1; ; attempt++)
         {
             Endpoint? endpoint = null;
@@ -49,22 +49,22 @@ internal static class UnaryCall
             }
             catch (RpcException failure) when (endpoint is not null)
             {
-                before = Failed(failure, endpoint, deadline, before);
+                previous = Failed(failure, endpoint, deadline, previous);
             }
             catch (Exception failure)
                 when (endpoint is null
                     && failure is GrpcException or OperationCanceledException or ObjectDisposedException
                 )
             {
-                before = NotConnected(failure, deadline, before);
+                previous = NotConnected(failure, deadline, previous);
                 // every endpoint was tried
                 attempt = (attempt + channel.Pool.Count - 1) / channel.Pool.Count * channel.Pool.Count;
             }
 
-            if (!MayRepeat(before, call.Repeat, attempt, channel))
-                throw before;
+            if (!MayRetry(previous, call.Repeat, attempt, channel))
+                throw previous;
             if (attempt % channel.Pool.Count == 0)
-                await PauseAsync(channel.Options, deadline, before).ConfigureAwait(false);
+                await BackOffAsync(channel.Options, deadline, previous).ConfigureAwait(false);
         }
     }
 
@@ -82,20 +82,20 @@ internal static class UnaryCall
         RpcException failure,
         Endpoint endpoint,
         CallDeadline deadline,
-        GrpcException? before
+        GrpcException? previous
     )
     {
         if (failure.Status.DebugException is HttpRequestException unsent && TransportErrors.NeverSent(unsent))
             return TransportErrors.Unreachable(unsent, endpoint);
-        var translated = CallErrors.Translate(failure, deadline, before);
+        var translated = CallErrors.Translate(failure, deadline, previous);
         translated.Endpoint = endpoint.Name.Text;
         return translated;
     }
 
-    private static GrpcException NotConnected(Exception failure, CallDeadline deadline, GrpcException? before)
+    private static GrpcException NotConnected(Exception failure, CallDeadline deadline, GrpcException? previous)
     {
-        var translated = CallErrors.Translate(failure, deadline, before);
-        return translated.Code == StatusCode.DeadlineExceeded && before is null
+        var translated = CallErrors.Translate(failure, deadline, previous);
+        return translated.Code == StatusCode.DeadlineExceeded && previous is null
             ? new GrpcException(translated.Status, inner: failure.InnerException as GrpcException ?? failure)
             {
                 NeverSent = true,
@@ -103,7 +103,7 @@ internal static class UnaryCall
             : translated;
     }
 
-    private static bool MayRepeat(GrpcException failure, RepeatRule rule, int attempts, GrpcChannel channel)
+    private static bool MayRetry(GrpcException failure, RepeatRule rule, int attempts, GrpcChannel channel)
     {
         if (failure.Code != StatusCode.Unavailable)
             return false;
@@ -115,14 +115,14 @@ internal static class UnaryCall
             && attempts < (long)channel.Options.RepeatsMax * channel.Pool.Count;
     }
 
-    private static async Task PauseAsync(GrpcChannelOptions channel, CallDeadline deadline, GrpcException failure)
+    private static async Task BackOffAsync(GrpcChannelOptions channel, CallDeadline deadline, GrpcException failure)
     {
         // Up to a tenth shorter or longer, so that clients that failed together do not all come back at the same
         // moment.
-        var pause = channel.RepeatPause * (0.9 + 0.2 * Random.Shared.NextDouble());
+        var backoff = channel.RepeatPause * (0.9 + 0.2 * Random.Shared.NextDouble());
         try
         {
-            await Task.Delay(pause, channel.Time, deadline.Token).ConfigureAwait(false);
+            await Task.Delay(backoff, channel.Time, deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException canceled)
         {

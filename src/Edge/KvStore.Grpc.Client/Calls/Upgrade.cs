@@ -20,14 +20,14 @@ internal static class Upgrade
     )
     {
         using var deadline = new CallDeadline(call.Timeout, channel.Time, cancellationToken);
-        var inTurn = pool.InTurn(pool.Next());
-        var race = new DialRace<HttpResponseMessage>(inTurn.Length, AttemptAsync, channel)
+        var ordered = pool.InDialOrder(pool.Next());
+        var race = new DialRace<HttpResponseMessage>(ordered.Length, AttemptAsync, channel)
         {
             Discard = static late => late.Dispose(),
             OnStalled = slow =>
             {
-                inTurn[slow.Target].OnStalled(slow);
-                onStalled(TransportErrors.Unreachable(slow, inTurn[slow.Target]));
+                ordered[slow.Target].OnStalled(slow);
+                onStalled(TransportErrors.Unreachable(slow, ordered[slow.Target]));
             },
         };
         try
@@ -42,7 +42,7 @@ internal static class Upgrade
         }
         catch (SlowDialException slow)
         {
-            throw TransportErrors.Unreachable(slow, inTurn[slow.Target]);
+            throw TransportErrors.Unreachable(slow, ordered[slow.Target]);
         }
         catch (OperationCanceledException ended)
         {
@@ -51,7 +51,7 @@ internal static class Upgrade
 
         async Task<HttpResponseMessage> AttemptAsync(DialAttempt attempt, CancellationToken ended)
         {
-            var endpoint = inTurn[attempt.Target];
+            var endpoint = ordered[attempt.Target];
             using var request = Request(endpoint.Name, path, protocol, call, channel);
             try
             {

@@ -15,35 +15,35 @@ internal static class AddressRace
     public static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Throws the failure of the first address if none can be reached.</summary>
-    /// <param name="place">An address, or a name.</param>
+    /// <param name="target">An address, or a name.</param>
     /// <param name="open">Makes a socket for one attempt.</param>
     /// <param name="attempt">Is told the steps.</param>
     /// <param name="options">Gives the clock and the name servers.</param>
     /// <param name="cancellationToken">Ends all attempts.</param>
     public static async Task<Socket> ConnectAsync(
-        EndPoint place,
+        EndPoint target,
         Func<Socket> open,
         DialAttempt attempt,
         GrpcChannelOptions options,
         CancellationToken cancellationToken
     )
     {
-        if (place is not DnsEndPoint name)
+        if (target is not DnsEndPoint name)
         {
             attempt.Enter(DialStep.Connect);
-            return await AttemptAsync(place, open, cancellationToken).ConfigureAwait(false);
+            return await AttemptAsync(target, open, cancellationToken).ConfigureAwait(false);
         }
 
         attempt.Enter(DialStep.Lookup);
         var found = await options.Names.FindAsync(name.Host, cancellationToken).ConfigureAwait(false);
         attempt.Enter(DialStep.Connect);
         var families = found.GroupBy(static address => address.AddressFamily);
-        var inTurn = families
+        var interleaved = families
             .SelectMany(static family => family.Select(static (address, rank) => (Address: address, Rank: rank)))
             .OrderBy(static ranked => ranked.Rank);
         return found.Length > 0
             ? await RaceAsync(
-                    [.. inTurn.Select(ranked => new IPEndPoint(ranked.Address, name.Port))],
+                    [.. interleaved.Select(ranked => new IPEndPoint(ranked.Address, name.Port))],
                     open,
                     options.Time,
                     cancellationToken

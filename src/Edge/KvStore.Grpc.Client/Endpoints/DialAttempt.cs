@@ -33,20 +33,3 @@ internal sealed class DialAttempt(int target, TimeProvider time)
         return new SlowDialException(target, $"i/o timeout: {step} takes too long");
     }
 }
-
-/// <summary>The steps of an attempt to connect, in their order.</summary>
-internal enum DialStep
-{
-    Preparation,
-    Lookup,
-    Connect,
-    Handshake,
-    FirstAnswer,
-}
-
-/// <summary>A step of an attempt to connect has made no progress for too long.</summary>
-internal sealed class SlowDialException(int target, string reason) : IOException(reason)
-{
-    /// <inheritdoc cref="DialAttempt.Target"/>
-    public int Target => target;
-}

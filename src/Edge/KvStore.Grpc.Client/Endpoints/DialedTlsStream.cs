@@ -10,7 +10,7 @@ namespace KvStore.Grpc.Client;
 internal sealed class DialedTlsStream(Stream clear) : SslStream(clear, leaveInnerStreamOpen: false)
 {
     private SentPreface _preface;
-    private ReadOnlyMemory<byte> _heard;
+    private ReadOnlyMemory<byte> _firstByte;
 
     /// <summary>Null unless this stream carries HTTP/2 with keep-alive pings.</summary>
     public PingTimer? Pings { get; set; }
@@ -19,30 +19,30 @@ internal sealed class DialedTlsStream(Stream clear) : SslStream(clear, leaveInne
     /// Sends the HTTP/2 preface and waits for the server's first byte, which stays readable. Throws
     /// <see cref="IOException"/> if the server closes the connection instead.
     /// </summary>
-    public async Task MeetAsync(CancellationToken cancellationToken)
+    public async Task ExchangePrefaceAsync(CancellationToken cancellationToken)
     {
         await base.WriteAsync(SentPreface.Bytes, cancellationToken).ConfigureAwait(false);
-        _preface.OnSaid();
+        _preface.OnSent();
         var first = new byte[1];
         if (await base.ReadAsync(first, cancellationToken).ConfigureAwait(false) == 0)
             throw new EndOfStreamException(DialedStream.NoPreface);
-        _heard = first;
+        _firstByte = first;
     }
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        var frames = _preface.Unsaid(buffer);
+        var frames = _preface.Unsent(buffer);
         Pings?.OnWriting(frames.Span);
         return frames.IsEmpty ? ValueTask.CompletedTask : base.WriteAsync(frames, cancellationToken);
     }
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        if (_heard.IsEmpty)
+        if (_firstByte.IsEmpty)
             return base.ReadAsync(buffer, cancellationToken);
-        var length = Math.Min(_heard.Length, buffer.Length);
-        _heard[..length].CopyTo(buffer);
-        _heard = _heard[length..];
+        var length = Math.Min(_firstByte.Length, buffer.Length);
+        _firstByte[..length].CopyTo(buffer);
+        _firstByte = _firstByte[length..];
         return ValueTask.FromResult(length);
     }
 }

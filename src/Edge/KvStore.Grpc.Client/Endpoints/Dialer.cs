@@ -75,7 +75,7 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
                 attempt.Enter(DialStep.FirstAnswer);
                 connected.Pings = pings;
                 if (http == HttpVersion.Version20)
-                    await MeetAsync(connected, cancellationToken).ConfigureAwait(false);
+                    await ExchangePrefaceAsync(connected, cancellationToken).ConfigureAwait(false);
             }
 
             _doubtsScheme &= http != HttpVersion.Version20;
@@ -98,9 +98,9 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         }
     }
 
-    private async Task MeetAsync(DialedStream connected, CancellationToken cancellationToken)
+    private async Task ExchangePrefaceAsync(DialedStream connected, CancellationToken cancellationToken)
     {
-        await connected.MeetAsync(cancellationToken).ConfigureAwait(false);
+        await connected.ExchangePrefaceAsync(cancellationToken).ConfigureAwait(false);
         if (_doubtsScheme && !connected.BeginsWithFrame())
             throw new IOException(
                 "the server did not answer with HTTP/2; check that this is the client port of a member"
@@ -148,88 +148,5 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
             socket.Dispose();
             throw;
         }
-    }
-}
-
-/// <summary>
-/// A new connection: the stream for calls, and the stream of raw bytes below it. Without TLS they are the same.
-/// </summary>
-internal sealed record Dialed(Stream Stream, DialedStream Bytes);
-
-/// <summary>
-/// The raw bytes of a connection, with the state whether it is still open. Without TLS it also waits for the server's
-/// first bytes (<see cref="SentPreface"/>). One reader and one writer at a time; <see cref="IsOpen"/> from any thread.
-/// </summary>
-internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSocket: true)
-{
-    public const string NoPreface = "error reading server preface: EOF";
-
-    private SentPreface _preface;
-    private volatile bool _isClosed;
-    private volatile int _reads;
-
-    /// <summary>
-    /// False after it is disposed. The HTTP handler disposes it when the server closes the connection.
-    /// </summary>
-    public bool IsOpen => !_isClosed;
-
-    /// <summary>
-    /// Changes when bytes have arrived: the HTTP handler always has one read pending, and begins the next when that
-    /// ends.
-    /// </summary>
-    public int Reads => _reads;
-
-    /// <summary>Null unless this stream carries HTTP/2 with keep-alive pings, without TLS.</summary>
-    public PingTimer? Pings { get; set; }
-
-    /// <summary>
-    /// Sends the HTTP/2 preface and waits for the server's first byte, which stays readable. Throws
-    /// <see cref="EndOfStreamException"/> if the server closes the connection instead.
-    /// </summary>
-    public async Task MeetAsync(CancellationToken cancellationToken)
-    {
-        await base.WriteAsync(SentPreface.Bytes, cancellationToken).ConfigureAwait(false);
-        _preface.OnSaid();
-        await Socket.ReceiveAsync(Memory<byte>.Empty, SocketFlags.None, cancellationToken).ConfigureAwait(false);
-        if (Socket.Available == 0)
-            throw new EndOfStreamException(NoPreface);
-    }
-
-    /// <summary>
-    /// After <see cref="MeetAsync"/>: whether the answer is HTTP/2. Its first byte is then the highest of a frame's
-    /// length, which is 0.
-    /// </summary>
-    public bool BeginsWithFrame()
-    {
-        Span<byte> first = stackalloc byte[1];
-        return Socket.Receive(first, SocketFlags.Peek) == 1 && first[0] == 0;
-    }
-
-    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
-    {
-        var frames = _preface.Unsaid(buffer);
-        Pings?.OnWriting(frames.Span);
-        return frames.IsEmpty ? ValueTask.CompletedTask : base.WriteAsync(frames, cancellationToken);
-    }
-
-    public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
-    {
-        _reads++;
-        return base.ReadAsync(buffer, cancellationToken);
-    }
-
-    /// <summary>
-    /// Resets the connection, and drops the bytes that are not sent yet. The pending read fails, and with it all calls.
-    /// </summary>
-    public void Abort()
-    {
-        _isClosed = true;
-        Socket.Close(timeout: 0);
-    }
-
-    protected override void Dispose(bool disposing)
-    {
-        _isClosed = true;
-        base.Dispose(disposing);
     }
 }

@@ -11,16 +11,16 @@ internal sealed class Endpoint : IDisposable
 {
     // After a failed attempt, other endpoints are preferred for this long. The first pause is short, because most
     // failures are restarts.
-    private const int PauseMillisFirst = 50;
-    private const int PauseMillisMax = 5_000;
+    private const int BackoffMillisFirst = 50;
+    private const int BackoffMillisMax = 5_000;
 
     /// <summary>
     /// The first back-off after a TLS failure. Each attempt costs the server a handshake and a line in its log.
     /// </summary>
-    private const int TlsPauseMillisFirst = 250;
+    private const int TlsBackoffMillisFirst = 250;
 
     /// <summary>The longest back-off after a TLS failure that may be only an outage.</summary>
-    private const int HandshakePauseMillisMax = 1_000;
+    private const int HandshakeBackoffMillisMax = 1_000;
 
     /// <summary>
     /// How long a new connection may stay unused, because servers close connections on which only the preface arrives.
@@ -44,9 +44,9 @@ internal sealed class Endpoint : IDisposable
     private Dialed? _waiting;
     private long _waitingSince;
     private volatile DialedStream? _used;
-    private long _pauseUntil;
+    private long _avoidUntil;
     private int _failures;
-    private volatile TlsBackOff? _backOff;
+    private volatile TlsBackOff? _tlsBackOff;
     private volatile SlowDialException? _stall;
     private CallInvoker? _shortCalls;
     private CallInvoker? _longCalls;
@@ -85,7 +85,7 @@ internal sealed class Endpoint : IDisposable
     /// <summary>True from a failed or stalled attempt to connect until the server answers.</summary>
     public bool IsFailing => Volatile.Read(ref _failures) != 0;
 
-    public bool IsPausing => IsSilent || Interlocked.Read(ref _pauseUntil) > _options.Time.GetTimestamp();
+    public bool IsAvoided => IsSilent || Interlocked.Read(ref _avoidUntil) > _options.Time.GetTimestamp();
 
     /// <summary>True if there is a connection that carries calls or can carry them.</summary>
     public bool IsReady
@@ -118,7 +118,7 @@ internal sealed class Endpoint : IDisposable
             if (IsReady)
                 return Task.CompletedTask;
             if (
-                _backOff is { } backOff
+                _tlsBackOff is { } backOff
                 && _options.Time.GetElapsedTime(backOff.Since).TotalMilliseconds < backOff.Millis
             )
                 return Task.FromException(TransportErrors.Unreachable(backOff.Failure, this));
@@ -312,8 +312,8 @@ internal sealed class Endpoint : IDisposable
     private void OnReached()
     {
         Volatile.Write(ref _failures, 0);
-        Interlocked.Exchange(ref _pauseUntil, 0);
-        _backOff = null;
+        Interlocked.Exchange(ref _avoidUntil, 0);
+        _tlsBackOff = null;
         _stall = null;
         _options.OnDialed?.Invoke(Name, null);
     }
@@ -322,17 +322,17 @@ internal sealed class Endpoint : IDisposable
     {
         _stall = cause as SlowDialException;
         var failures = Math.Min(Interlocked.Increment(ref _failures), 16);
-        var pauseMillis = Math.Min(PauseMillisFirst << (failures - 1), PauseMillisMax);
+        var avoidMillis = Math.Min(BackoffMillisFirst << (failures - 1), BackoffMillisMax);
         Interlocked.Exchange(
-            ref _pauseUntil,
-            _options.Time.GetTimestamp() + pauseMillis * _options.Time.TimestampFrequency / 1000
+            ref _avoidUntil,
+            _options.Time.GetTimestamp() + avoidMillis * _options.Time.TimestampFrequency / 1000
         );
         var failure = ConnectionFailure.Of(Name.Text, cause);
         var backOffMillis = Math.Min(
-            _backOff?.Millis * 2 ?? TlsPauseMillisFirst,
-            failure.IsPermanent ? PauseMillisMax : HandshakePauseMillisMax
+            _tlsBackOff?.Millis * 2 ?? TlsBackoffMillisFirst,
+            failure.IsPermanent ? BackoffMillisMax : HandshakeBackoffMillisMax
         );
-        _backOff =
+        _tlsBackOff =
             _options.BacksOff && failure.IsTls
                 ? new TlsBackOff(cause, _options.Time.GetTimestamp(), backOffMillis)
                 : null;

@@ -7,7 +7,7 @@ internal sealed class EndpointPool : IDisposable
     private readonly GrpcChannelOptions _waiting;
 
     // Starts at random, so that many clients that make one call each do not all use the same server.
-    private uint _turn = (uint)Random.Shared.Next();
+    private uint _roundRobin = (uint)Random.Shared.Next();
 
     public EndpointPool(IReadOnlyList<EndpointName> endpoints, GrpcChannelOptions options)
     {
@@ -33,11 +33,11 @@ internal sealed class EndpointPool : IDisposable
     /// </summary>
     public Endpoint Next()
     {
-        var start = Interlocked.Increment(ref _turn);
+        var start = Interlocked.Increment(ref _roundRobin);
         for (var i = 0u; i < _endpoints.Length; i++)
         {
             var endpoint = _endpoints[(start + i) % _endpoints.Length];
-            if (!endpoint.IsPausing)
+            if (!endpoint.IsAvoided)
                 return endpoint;
         }
 
@@ -67,9 +67,9 @@ internal sealed class EndpointPool : IDisposable
         using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var connecting = NextAsync(abandoned.Token).AsTask();
         var stallTime = LongTimes.Pause(_waiting.RedialAfter);
-        for (var pause = stallTime; ; pause = stallTime / 8)
+        for (var wait = stallTime; ; wait = stallTime / 8)
         {
-            await Waits.AtMostAsync(connecting, pause, _waiting.Time, CancellationToken.None).ConfigureAwait(false);
+            await Waits.AtMostAsync(connecting, wait, _waiting.Time, CancellationToken.None).ConfigureAwait(false);
             if (connecting.IsCompleted)
                 return await connecting.ConfigureAwait(false);
             if (Array.TrueForAll(_endpoints, static endpoint => endpoint.IsFailing) && StallOf(_endpoints) is { } stall)
@@ -89,31 +89,31 @@ internal sealed class EndpointPool : IDisposable
     /// <summary>As <see cref="NextAsync"/>, after <see cref="Next"/> returned an endpoint that is not ready.</summary>
     public ValueTask<Endpoint> OtherAsync(Endpoint next, CancellationToken cancellationToken)
     {
-        var inTurn = InTurn(next);
-        if (inTurn.FirstOrDefault(endpoint => endpoint.IsReady && !endpoint.IsSilent) is not { } other)
-            return FirstConnectedAsync(inTurn, cancellationToken);
-        if (!next.IsPausing)
+        var ordered = InDialOrder(next);
+        if (ordered.FirstOrDefault(endpoint => endpoint.IsReady && !endpoint.IsSilent) is not { } other)
+            return FirstConnectedAsync(ordered, cancellationToken);
+        if (!next.IsAvoided)
             _ = next.ConnectAsync().Exception; // observes the failure of an endpoint that is backing off
         return ValueTask.FromResult(other);
     }
 
     /// <summary>All endpoints in the order in which to dial them. Those that have failed recently come last.</summary>
-    public Endpoint[] InTurn(Endpoint next)
+    public Endpoint[] InDialOrder(Endpoint next)
     {
         var first = Array.IndexOf(_endpoints, next);
         return
         [
             .. _endpoints
                 .Select((_, i) => _endpoints[(first + i) % _endpoints.Length])
-                .OrderBy(endpoint => endpoint.IsPausing),
+                .OrderBy(endpoint => endpoint.IsAvoided),
         ];
     }
 
-    private async ValueTask<Endpoint> FirstConnectedAsync(Endpoint[] inTurn, CancellationToken cancellationToken)
+    private async ValueTask<Endpoint> FirstConnectedAsync(Endpoint[] ordered, CancellationToken cancellationToken)
     {
         var race = new DialRace<Endpoint>(
-            inTurn.Length,
-            (attempt, ended) => ConnectAsync(inTurn[attempt.Target], ended),
+            ordered.Length,
+            (attempt, ended) => ConnectAsync(ordered[attempt.Target], ended),
             _waiting
         )
         {
@@ -124,7 +124,7 @@ internal sealed class EndpointPool : IDisposable
         {
             return await race.RunAsync(cancellationToken).ConfigureAwait(false);
         }
-        catch (OperationCanceledException ended) when (StallOf(inTurn) is { } stall)
+        catch (OperationCanceledException ended) when (StallOf(ordered) is { } stall)
         {
             // So the error of a call whose time is over can say which step took long.
             throw new OperationCanceledException(ended.Message, stall, ended.CancellationToken);

@@ -22,7 +22,7 @@ internal static class SchemeProbe
         var (clear, secure) = name.SocketPath is null ? ("http", "https") : ("unix", "unixs");
         if (name.IsTls)
         {
-            await connection.MeetAsync(cancellationToken).ConfigureAwait(false);
+            await connection.ExchangePrefaceAsync(cancellationToken).ConfigureAwait(false);
             return connection.BeginsWithFrame()
                 ? new DialException(
                     ConnectionCause.Scheme,

@@ -8,19 +8,19 @@ internal struct SentPreface
 {
     public static readonly byte[] Bytes = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
 
-    private ReadOnlyMemory<byte> _said;
+    private ReadOnlyMemory<byte> _sent;
 
-    public void OnSaid() => _said = Bytes;
+    public void OnSent() => _sent = Bytes;
 
     /// <summary>The bytes without the part of the preface that was already sent.</summary>
-    public ReadOnlyMemory<byte> Unsaid(ReadOnlyMemory<byte> buffer)
+    public ReadOnlyMemory<byte> Unsent(ReadOnlyMemory<byte> buffer)
     {
-        if (_said.IsEmpty)
+        if (_sent.IsEmpty)
             return buffer;
-        var repeated = Math.Min(_said.Length, buffer.Length);
-        if (!buffer.Span[..repeated].SequenceEqual(_said.Span[..repeated]))
+        var repeated = Math.Min(_sent.Length, buffer.Length);
+        if (!buffer.Span[..repeated].SequenceEqual(_sent.Span[..repeated]))
             throw new InvalidOperationException("the HTTP handler did not begin with the HTTP/2 preface");
-        _said = _said[repeated..];
+        _sent = _sent[repeated..];
         return buffer[repeated..];
     }
 }

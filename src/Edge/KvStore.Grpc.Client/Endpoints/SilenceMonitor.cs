@@ -105,7 +105,7 @@ internal sealed class SilenceMonitor(
                 if (!IsProven() && probes[0].HasEnded)
                     break;
                 if (quiet.Steps % StepsToProbe == 0)
-                    RepeatFailed(probes, probed);
+                    RetryFailedProbes(probes, probed);
             }
 
             // A server that answers needs no new connection for each step.
@@ -119,7 +119,7 @@ internal sealed class SilenceMonitor(
     }
 
     /// <summary>The second connection may take long to fail, and another server may return meanwhile.</summary>
-    private static void RepeatFailed(List<SilenceProbe> probes, Endpoint[] probed)
+    private static void RetryFailedProbes(List<SilenceProbe> probes, Endpoint[] probed)
     {
         for (var i = 1; i < probes.Count; i++)
         {

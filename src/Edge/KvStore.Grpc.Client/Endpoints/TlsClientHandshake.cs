@@ -18,9 +18,9 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
     /// All endpoints with the same options share their files. So a new endpoint has certificates even while the files
     /// hang.
     /// </summary>
-    private static readonly ConditionalWeakTable<TlsClientOptions, TlsMaterialSource> Sources = [];
+    private static readonly ConditionalWeakTable<TlsClientOptions, TlsMaterialSource> _sources = [];
 
-    private readonly TlsMaterialSource _source = Sources.GetValue(options, static tls => new TlsMaterialSource(
+    private readonly TlsMaterialSource _source = _sources.GetValue(options, static tls => new TlsMaterialSource(
         new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.CaFile, tls.CrlFile),
         tls.OnUnreadable
     ));
@@ -88,7 +88,7 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
             isFinished = true;
             attempt.Enter(DialStep.FirstAnswer);
             if (http == HttpVersion.Version20)
-                await ssl.MeetAsync(cancellationToken).ConfigureAwait(false);
+                await ssl.ExchangePrefaceAsync(cancellationToken).ConfigureAwait(false);
             return ssl;
         }
         catch (Exception failure) when (failure is AuthenticationException or IOException)

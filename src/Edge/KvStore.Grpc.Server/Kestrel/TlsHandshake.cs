@@ -4,7 +4,6 @@ using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace KvStore.Grpc.Server;
@@ -20,7 +19,7 @@ namespace KvStore.Grpc.Server;
 internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions options)
 {
     /// <summary>How long an alert may wait to be sent. It only waits if the other side does not read.</summary>
-    private static readonly TimeSpan AlertWaitMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _alertWaitMax = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// For the lookups of the names in a peer's certificate, as long as the peer waits. Only a client with a trusted
@@ -133,7 +132,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     private async Task SendAlertAsync(ConnectionContext connection)
     {
         await connection.Transport.Output.CompleteAsync().ConfigureAwait(false);
-        await Task.Delay(AlertWaitMax, options.Time, connection.ConnectionClosed)
+        await Task.Delay(_alertWaitMax, options.Time, connection.ConnectionClosed)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
     }
 
@@ -227,64 +226,4 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     }
 
     private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
-}
-
-/// <summary>
-/// Adds TLS to an endpoint. Changed certificate files are read again, and every refused connection is reported with its
-/// reason.
-/// </summary>
-internal static class KestrelTls
-{
-    /// <summary>
-    /// The type of a TLS handshake record (RFC 8446, section 5.1). No HTTP method begins with this byte.
-    /// </summary>
-    private static readonly byte[] Handshake = [22];
-
-    public static void Use(ListenOptions listen, TlsServerOptions tls, GrpcKestrelOptions options, bool takesClearText)
-    {
-        listen.Protocols = HttpProtocols.Http1AndHttp2;
-        var handshake = new TlsHandshake(tls, options);
-        handshake.Prepare();
-        listen.Use(next =>
-            connection =>
-                takesClearText
-                    ? ChooseAsync(connection, handshake, options, next)
-                    : handshake.RunAsync(connection, next)
-        );
-    }
-
-    /// <summary>Null if the connection ended or stayed silent before its first byte.</summary>
-    public static ValueTask<bool?> BeginsWithHandshakeAsync(ConnectionContext connection, CancellationToken limit) =>
-        KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, limit);
-
-    /// <summary>
-    /// Uses TLS if the first byte is that of a handshake, else HTTP without TLS. That code also closes connections that
-    /// send nothing.
-    /// </summary>
-    private static async Task ChooseAsync(
-        ConnectionContext connection,
-        TlsHandshake handshake,
-        GrpcKestrelOptions options,
-        ConnectionDelegate next
-    )
-    {
-        if (
-            await KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, options).ConfigureAwait(false)
-            is true
-        )
-            await handshake.RunAsync(connection, next).ConfigureAwait(false);
-        else
-            await KestrelPreface.RunAsync(connection, options, next).ConfigureAwait(false);
-    }
-}
-
-/// <summary>The parameters of a finished handshake. If a connection has this feature, it is encrypted.</summary>
-internal sealed class TlsSession(SslStream ssl) : ITlsConnectionFeature, ITlsApplicationProtocolFeature
-{
-    public ReadOnlyMemory<byte> ApplicationProtocol { get; } = ssl.NegotiatedApplicationProtocol.Protocol;
-
-    public X509Certificate2? ClientCertificate { get; set; } = ssl.RemoteCertificate as X509Certificate2;
-
-    public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) =>
-        Task.FromResult(ClientCertificate);
 }

@@ -268,23 +268,3 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
 
     private static int Large(int headerBytes) => headerBytes > UsualHeaderBytes ? headerBytes : 0;
 }
-
-/// <summary>A buffer of a stream.</summary>
-internal sealed class MemoryBlock(byte[] array) : IMemoryOwner<byte>
-{
-    /// <summary>The size that the web server asks for.</summary>
-    public const int Bytes = 4096;
-
-    private ConnectionMemory? _owner;
-
-    public byte[] Array => array;
-
-    public Memory<byte> Memory => array;
-
-    /// <summary>With a part for its stream, which outlives its call until the client has read the response.</summary>
-    public int CountedBytes => array.Length + (Bytes / 2);
-
-    public void LendTo(ConnectionMemory owner) => _owner = owner;
-
-    public void Dispose() => Interlocked.Exchange(ref _owner, null)?.Return(this);
-}

@@ -85,32 +85,3 @@ public sealed class RequestBudget(
         }
     }
 }
-
-/// <summary>A large request that <see cref="RequestBudget"/> counts. Dispose it before its call ends.</summary>
-public sealed class HeldRequest : IDisposable
-{
-    private readonly AnswerBudget _budget;
-    private readonly HeldAnswer _held;
-    private long _progress;
-
-    internal HeldRequest(AnswerBudget budget, HeldAnswer held)
-    {
-        _budget = budget;
-        _held = held;
-        held.OnOffered();
-    }
-
-    /// <summary>This many bytes have arrived. Single bytes do not count as progress.</summary>
-    public void OnArriving(long bytes)
-    {
-        if (bytes < _progress + RequestBudget.SmallBytes)
-            return;
-        _progress = bytes;
-        _held.OnOffered();
-    }
-
-    /// <summary>The request no longer waits for its client.</summary>
-    public void OnArrived() => _held.OnTaken();
-
-    public void Dispose() => _budget.GiveBack(_held);
-}

@@ -1,6 +1,4 @@
-using System.Buffers;
 using System.Collections;
-using System.Text;
 
 namespace KvStore.Grpc;
 
@@ -65,67 +63,4 @@ public sealed class Metadata : IEnumerable<KeyValuePair<string, string>>
         && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
 
     private static bool IsPrintable(string value) => value.All(c => c is >= ' ' and <= '~');
-}
-
-/// <summary>Values of `-bin` headers. They are base64, written without padding and read with or without it.</summary>
-public static class BinaryMetadata
-{
-    private static readonly SearchValues<char> _alphabet = SearchValues.Create(
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
-    );
-
-    /// <summary>The position at which Go's decoder fails; -1 if the value is valid.</summary>
-    public static int FaultIn(string value)
-    {
-        var text = value.AsSpan();
-        if (text.Length % 4 == 0 && text.EndsWith("="))
-            text = text[..^(text.EndsWith("==") ? 2 : 1)];
-        var fault = text.IndexOfAnyExcept(_alphabet);
-        return fault < 0 && text.Length % 4 == 1 ? text.Length - 1 : fault;
-    }
-
-    public static string Encode(ReadOnlySpan<byte> value) => Convert.ToBase64String(value).TrimEnd('=');
-
-    public static bool TryDecode(string value, out byte[] bytes)
-    {
-        var padded = value.Length % 4 == 0 ? value : value.PadRight(value.Length + 4 - value.Length % 4, '=');
-        bytes = new byte[padded.Length / 4 * 3];
-        if (!Convert.TryFromBase64String(padded, bytes, out var count))
-            return false;
-        Array.Resize(ref bytes, count);
-        return true;
-    }
-}
-
-/// <summary>
-/// Decodes text from header values. The server passes them on with one character per byte (Latin-1). So a value that is
-/// not UTF-8 neither breaks the connection nor changes. Code that needs text decodes the value here and gets false if
-/// it is invalid (Ada Logics 2022: invalid
-/// UTF-8 in `client-api-version`).
-/// </summary>
-public static class MetadataText
-{
-    private static readonly UTF8Encoding _strictUtf8 = new(
-        encoderShouldEmitUTF8Identifier: false,
-        throwOnInvalidBytes: true
-    );
-
-    public static bool TryDecode(string latin1, out string text)
-    {
-        text = latin1;
-        if (Ascii.IsValid(latin1))
-            return true;
-        var bytes = new byte[latin1.Length];
-        for (var i = 0; i < latin1.Length; i++)
-        {
-            if (latin1[i] > 0xFF)
-                return true; // already decoded
-            bytes[i] = (byte)latin1[i];
-        }
-
-        if (!System.Text.Unicode.Utf8.IsValid(bytes))
-            return false;
-        text = _strictUtf8.GetString(bytes);
-        return true;
-    }
 }

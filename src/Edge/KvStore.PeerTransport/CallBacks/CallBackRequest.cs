@@ -6,7 +6,7 @@ namespace KvStore.PeerTransport;
 /// </summary>
 internal sealed class CallBackRequest(PeerLink link, string purpose)
 {
-    private CancellationTokenSource? _withdrawal;
+    private CancellationTokenSource? _cancellation;
 
     /// <summary>Completes with what the peer has done. Null while nothing is requested.</summary>
     public Task<CalledBackConnection?>? Answer { get; private set; }
@@ -16,8 +16,8 @@ internal sealed class CallBackRequest(PeerLink link, string purpose)
     {
         if (Answer is not null || !link.CanCallBack)
             return false;
-        _withdrawal = new CancellationTokenSource();
-        Answer = link.RequestCallBackAsync(purpose, _withdrawal.Token);
+        _cancellation = new CancellationTokenSource();
+        Answer = link.RequestCallBackAsync(purpose, _cancellation.Token);
         return true;
     }
 
@@ -25,20 +25,20 @@ internal sealed class CallBackRequest(PeerLink link, string purpose)
     public async Task<CalledBackConnection?> TakeAsync() =>
         Answer is { IsCompleted: true } ? await EndAsync().ConfigureAwait(false) : null;
 
-    public async Task WithdrawAsync()
+    public async Task CancelRequestAsync()
     {
-        if (_withdrawal is null)
+        if (_cancellation is null)
             return;
-        await _withdrawal.CancelAsync().ConfigureAwait(false);
+        await _cancellation.CancelAsync().ConfigureAwait(false);
         (await EndAsync().ConfigureAwait(false))?.Dispose();
     }
 
     private async Task<CalledBackConnection?> EndAsync()
     {
-        using var withdrawal = _withdrawal;
+        using var cancellation = _cancellation;
         var answer = Answer!;
         Answer = null;
-        _withdrawal = null;
+        _cancellation = null;
         return await answer.ConfigureAwait(false);
     }
 }

@@ -197,28 +197,3 @@ public sealed record PeerHandshake(
             && ulong.TryParse(value, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out number);
     }
 }
-
-/// <summary>
-/// The gRPC methods between members. Their messages are plain bytes without a .proto: Node's PeerCodec defines the
-/// frames, and the callers define the bodies of calls.
-/// </summary>
-internal static class PeerMethods
-{
-    private const string Service = "kvstore.peer.Peer";
-
-    /// <summary>
-    /// The path for opening a stream. The connection is upgraded and then carries the <see cref="PeerFrames"/> of one
-    /// channel in one direction. The receiver sends nothing back except, possibly, a <see cref="PeerGoAway"/>. For
-    /// <see cref="CallBacks"/>, the direction is the other one.
-    /// </summary>
-    public const string StreamPath = "/" + Service + "/Stream";
-
-    /// <summary>The name of the protocol in the upgrade.</summary>
-    public const string StreamProtocol = "kvstore-peer";
-
-    /// <summary>A call that the other member answers. A header names it.</summary>
-    public static readonly RpcMethod Call = new(Service, "Call", RpcShape.Unary);
-
-    /// <summary>An empty call that measures the round trip.</summary>
-    public static readonly RpcMethod Probe = new(Service, "Probe", RpcShape.Unary);
-}

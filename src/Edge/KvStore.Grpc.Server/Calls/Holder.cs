@@ -1,0 +1,13 @@
+using Microsoft.AspNetCore.Http;
+
+namespace KvStore.Grpc.Server;
+
+/// <summary>The call that holds a part of an <see cref="AnswerBudget"/>.</summary>
+/// <param name="GiveUp">Ends the call. Must be quick, and may be called more than once.</param>
+/// <param name="Connection">
+/// Calls with the same text have one share. Null: the call keeps its place in the queue, and only a stall ends it.
+/// </param>
+internal readonly record struct Holder(Action GiveUp, string? Connection)
+{
+    public static Holder Of(HttpContext http) => new(new UnreadAnswer(http).GiveUp, http.Connection.Id);
+}

@@ -1,0 +1,67 @@
+using System.Buffers;
+using Grpc.Core;
+
+namespace KvStore.Grpc.Server;
+
+/// <summary>
+/// An encoded message in several pieces, which are written one after another. The pieces may change after sending.
+/// </summary>
+public class EncodedAnswer
+{
+    /// <summary>
+    /// Returned by a call that sets an error status in its context. Nothing is written. An exception would cost more
+    /// than the whole call.
+    /// </summary>
+    public static EncodedAnswer None { get; } = new();
+
+    public ReadOnlyMemory<byte> Head { get; set; }
+
+    public ReadOnlyMemory<byte> Body { get; set; }
+
+    /// <summary>Written after the body: many pieces that several answers share.</summary>
+    public ReadOnlyMemory<ReadOnlyMemory<byte>> Rest { get; set; }
+
+    /// <summary>Total length of <see cref="Rest"/>.</summary>
+    public long RestBytes { get; set; }
+
+    internal static Marshaller<EncodedAnswer> Marshaller { get; } =
+        Marshallers.Create<EncodedAnswer>(Write, static _ =>
+            throw new NotSupportedException("answers can only be written")
+        );
+
+    internal void CopyTo(Span<byte> destination)
+    {
+        Head.Span.CopyTo(destination);
+        destination = destination[Head.Length..];
+        if (!Body.IsEmpty)
+            Body.Span.CopyTo(destination);
+        destination = destination[Body.Length..];
+        foreach (ref readonly var piece in Rest.Span)
+        {
+            piece.Span.CopyTo(destination);
+            destination = destination[piece.Length..];
+        }
+    }
+
+    internal void WriteTo(IBufferWriter<byte> writer)
+    {
+        writer.Write(Head.Span);
+        writer.Write(Body.Span);
+        foreach (ref readonly var piece in Rest.Span)
+            writer.Write(piece.Span);
+    }
+
+    /// <summary>Called when the pieces are no longer used.</summary>
+    protected internal virtual void OnSent() { }
+
+    private static void Write(EncodedAnswer answer, SerializationContext context)
+    {
+        if (ReferenceEquals(answer, None))
+            return;
+        var length = checked((int)(answer.Head.Length + answer.Body.Length + answer.RestBytes));
+        context.SetPayloadLength(length);
+        // Use the response's own writer, because the length is known and nothing is compressed.
+        ((ResponseBody)context.GetBufferWriter()).Write(answer, length);
+        context.Complete();
+    }
+}

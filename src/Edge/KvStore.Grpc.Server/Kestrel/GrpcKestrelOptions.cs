@@ -1,0 +1,110 @@
+namespace KvStore.Grpc.Server;
+
+/// <summary>Limits for connections. Each one bounds what a client can make the process hold.</summary>
+public sealed record GrpcKestrelOptions
+{
+    /// <summary>
+    /// Time limit for the TLS handshake, or for the first bytes without TLS. As in Go's net/http and etcd.
+    /// </summary>
+    public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// Time limit for the headers of a request (slow-loris; #22143). etcd 3.7 allows 5 minutes, which no normal client
+    /// needs.
+    /// </summary>
+    public TimeSpan HeadersTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// Maximum number of open calls per connection. etcd has no limit by default. Here the limit bounds rapid resets
+    /// (CVE-2023-44487), because a reset call counts until its handler has returned. Based on real clients: etcd's
+    /// benchmark runs 1,000 clients on one connection, and a Kubernetes API server has some hundred watches on one.
+    /// </summary>
+    public int StreamsPerConnectionMax { get; init; } = 4096;
+
+    /// <summary>Flow-control window for requests per stream. A request of 1 MiB needs one round trip.</summary>
+    public int StreamWindowBytes { get; init; } = 1024 * 1024;
+
+    /// <summary>
+    /// Flow-control window per connection: four large requests at once. A connection can make the server hold this much
+    /// unread data.
+    /// </summary>
+    public int ConnectionWindowBytes { get; init; } = 4 * 1024 * 1024;
+
+    /// <summary>
+    /// Send a ping when nothing arrived from the client for this long; etcd's `--grpc-keepalive-interval`.
+    /// </summary>
+    public TimeSpan KeepAliveInterval { get; init; } = TimeSpan.FromHours(2);
+
+    /// <summary>
+    /// Close the connection when a ping is not answered for this long; etcd's `--grpc-keepalive-timeout`.
+    /// </summary>
+    public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(20);
+
+    /// <summary>
+    /// Minimum time between two pings of a client. The third ping that comes too early ends the connection. This is
+    /// etcd's `--grpc-keepalive-min-time`, 5 s there. Null: pings are not checked, as between members, which have few
+    /// connections.
+    /// </summary>
+    public TimeSpan? ClientPingTimeMin { get; init; }
+
+    /// <summary>
+    /// How many calls of a connection may wait for a thread before reading from it pauses. Applies only if pings are
+    /// checked. A call takes about 20 us, so one connection can delay the others by 5 ms on one core. It is enough to
+    /// keep the threads busy until reading continues.
+    /// </summary>
+    public int CallsWaitingMax { get; init; } = 256;
+
+    /// <summary>
+    /// How long a connection without calls stays open: for ever, as in etcd. Pings and the kernel detect dead clients,
+    /// and <see cref="ConnectionLimit"/> bounds the number of connections. Given in years, because the web server adds
+    /// it to the current time.
+    /// </summary>
+    public TimeSpan IdleTimeout { get; init; } = TimeSpan.FromDays(3650);
+
+    /// <summary>
+    /// Maximum size of all headers of a request, in any number of CONTINUATION frames (CVE-2023-45288). Tokens of 60 kB
+    /// occur in practice. A request above the limit is refused; above twice the limit, the connection ends. etcd
+    /// accepts 16 MiB, which each open call could hold.
+    /// </summary>
+    public int RequestHeaderBytesMax { get; init; } = 128 * 1024;
+
+    /// <summary>
+    /// Maximum size of the method and target of a request; in HTTP/2, with its authority. Well above what nginx (8 KiB)
+    /// and HAProxy (16 KiB) pass on by default. etcd accepts 1 MiB.
+    /// </summary>
+    public int RequestLineBytesMax { get; init; } = 64 * 1024;
+
+    /// <summary>
+    /// Maximum number of headers of a request; one more ends the connection. Proxies can add several hundred. The web
+    /// server joins headers with the same name one by one, which takes a millisecond for a thousand.
+    /// </summary>
+    public int RequestHeadersMax { get; init; } = 1000;
+
+    /// <summary>
+    /// Response bytes that Kestrel buffers per stream before the writer must wait. Small enough that a thousand
+    /// watchers that do not read cost only tens of megabytes (W8), and large enough for a typical answer.
+    /// </summary>
+    public long ResponseBufferBytes { get; init; } = 64 * 1024;
+
+    /// <summary>Limits the memory of all connections. Null: only their number is limited.</summary>
+    public ClientMemory? Memory { get; init; }
+
+    /// <summary>
+    /// A fixed receive buffer in the kernel, for connections that <see cref="Memory"/> counts. Null: it grows with
+    /// need.
+    /// </summary>
+    public int? ReceiveBufferBytes { get; init; }
+
+    /// <summary>
+    /// How long a stopping server waits for an HTTP/2 client to close its connection (<see cref="LingeringClose"/>).
+    /// Zero: not at all.
+    /// </summary>
+    public TimeSpan CloseTime { get; init; }
+
+    /// <summary>
+    /// False for a port that answers only probes: a gRPC client then fails to connect, and uses another endpoint.
+    /// </summary>
+    public bool SpeaksHttp2 { get; init; } = true;
+
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+}

@@ -1,0 +1,22 @@
+namespace KvStore.Grpc.Server;
+
+/// <summary>One of the <see cref="StreamSlots"/>. Dispose it before its call ends.</summary>
+public sealed class StreamSlot : IDisposable
+{
+    private readonly AnswerBudget _slots;
+    private readonly HeldAnswer _held;
+    private readonly int _bytesPerSecondMin;
+
+    internal StreamSlot(AnswerBudget slots, HeldAnswer held, int bytesPerSecondMin) =>
+        (_slots, _held, _bytesPerSecondMin) = (slots, held, bytesPerSecondMin);
+
+    /// <summary>Waits for a write of so many bytes, and notes how long the client took.</summary>
+    public async ValueTask WaitForAsync(Task writing, int bytes)
+    {
+        _held.OnOffered();
+        await writing.ConfigureAwait(false);
+        _held.OnTaken(TimeSpan.FromSeconds((double)bytes / _bytesPerSecondMin));
+    }
+
+    public void Dispose() => _slots.GiveBack(_held);
+}

@@ -1,0 +1,15 @@
+using Microsoft.AspNetCore.Http;
+
+namespace KvStore.Grpc.Server;
+
+/// <summary>A method with its handler and its counters.</summary>
+/// <param name="Method">The method.</param>
+/// <param name="Run">The package's endpoint.</param>
+/// <param name="OutlivesServer">Whether a stopping server completes the method's streams, if there is time.</param>
+internal sealed record MethodEntry(RpcMethod Method, RequestDelegate Run, bool OutlivesServer)
+{
+    public MethodCounters Counters { get; } = new(Method);
+
+    /// <summary>The same method, with counters that no metric shows.</summary>
+    public MethodEntry Uncounted() => new(Method, Run, OutlivesServer);
+}

@@ -1,0 +1,4 @@
+namespace KvStore.Grpc;
+
+/// <summary>The paths of the PEM files. Null: not configured.</summary>
+public sealed record TlsFiles(string? CertificateFile, string? KeyFile, string? CaFile, string? CrlFile);

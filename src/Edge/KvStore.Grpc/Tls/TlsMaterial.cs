@@ -1,0 +1,36 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+
+namespace KvStore.Grpc;
+
+/// <summary>The content of the files when they were read. Immutable; replaced as a whole.</summary>
+public sealed record TlsMaterial
+{
+    /// <summary>Our own certificate with its key; null when none is configured.</summary>
+    public X509Certificate2? Certificate { get; init; }
+
+    /// <summary>
+    /// The own certificate with its intermediate certificates, in the form that handshakes need; null if none is
+    /// configured.
+    /// </summary>
+    public SslStreamCertificateContext? OwnContext { get; init; }
+
+    /// <summary>The only trusted CAs; null for the system's.</summary>
+    public X509Certificate2Collection? Authorities { get; init; }
+
+    /// <summary>
+    /// <see cref="Authorities"/> in parsed form, so that they are not parsed for each handshake; null for the system's.
+    /// </summary>
+    internal TrustedCertificates? Trusted { get; init; }
+
+    /// <summary>True if the files hang, so that they may hold other certificates by now.</summary>
+    public bool MayBeOutdated { get; init; }
+
+    public RevocationList? Revoked { get; init; }
+
+    /// <summary>
+    /// Why the revocation list could not be read; null if it was read or none is configured. While it is set, all
+    /// certificates are refused.
+    /// </summary>
+    public string? RevocationFailure { get; init; }
+}

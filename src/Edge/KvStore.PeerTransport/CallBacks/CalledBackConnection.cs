@@ -1,0 +1,26 @@
+namespace KvStore.PeerTransport;
+
+/// <summary>
+/// A connection that a peer has opened on request. It belongs to a request of the web server, which lasts until it is
+/// disposed.
+/// </summary>
+internal sealed class CalledBackConnection(Stream stream, Action abort) : IDisposable
+{
+    private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public Stream Stream => stream;
+
+    public Task Released => _released.Task;
+
+    /// <summary>Closes the connection, which ends a read or write that waits.</summary>
+    public void Abort() => abort();
+
+    /// <summary>No read or write may wait any more.</summary>
+    public void Dispose()
+    {
+        if (Released.IsCompleted)
+            return;
+        abort();
+        _released.SetResult();
+    }
+}

@@ -1,0 +1,29 @@
+using System.Text;
+using KvStore.Grpc;
+
+namespace KvStore.PeerTransport;
+
+/// <summary>
+/// The reason why a receiver ends a stream, sent as one message against the stream's direction: the status code in one
+/// byte, then the text in UTF-8. The code OK ends nothing; <see cref="CallBacks"/> uses it.
+/// </summary>
+internal static class PeerGoAway
+{
+    /// <summary>Enough for a code and a sentence.</summary>
+    public const int BytesMax = 4096;
+
+    /// <summary>The encoded message with its prefix.</summary>
+    public static byte[] Encode(in GrpcStatus status)
+    {
+        var text = Encoding.UTF8.GetBytes(status.Message);
+        var framed = PeerFrames.Allocate(1 + text.Length);
+        framed[PeerFrames.HeadBytes] = (byte)status.Code;
+        text.CopyTo(framed, PeerFrames.HeadBytes + 1);
+        return framed;
+    }
+
+    public static GrpcStatus Decode(ReadOnlySpan<byte> message) =>
+        message.IsEmpty
+            ? new GrpcStatus(StatusCode.Unavailable, "the peer closed the stream")
+            : new GrpcStatus((StatusCode)message[0], Encoding.UTF8.GetString(message[1..]));
+}
