@@ -112,44 +112,22 @@ public sealed record PeerHandshake(
             !TryHex(header(ClusterHeader), out var cluster)
             || !TryHex(header(FromHeader), out var from)
             || !TryHex(header(ToHeader), out var to)
-            || !int.TryParse(header(VersionHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var version)
+            || !TryDecimal(header(VersionHeader), out int version)
         )
             return null;
         var urls = header(UrlsHeader) is { Length: > 0 } list ? list.Split(',') : [];
         var handshake = new PeerHandshake(new ClusterId(cluster), new MemberId(from), new MemberId(to), version, urls)
         {
             Introduction = header(IntroductionHeader),
-            MemoryBytes = long.TryParse(
-                header(MemoryHeader),
-                NumberStyles.None,
-                CultureInfo.InvariantCulture,
-                out var memory
-            )
-                ? memory
-                : null,
-            Priority = int.TryParse(
-                header(PriorityHeader),
-                NumberStyles.None,
-                CultureInfo.InvariantCulture,
-                out var priority
-            )
-                ? priority
-                : LeaderPriority.Default,
+            MemoryBytes = TryDecimal(header(MemoryHeader), out long memory) ? memory : null,
+            Priority = TryDecimal(header(PriorityHeader), out int priority) ? priority : LeaderPriority.Default,
         };
-        if (int.TryParse(header(FeaturesHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var features))
+        if (TryDecimal(header(FeaturesHeader), out int features))
             handshake = handshake with { Features = (PeerFeatures)features };
         // Every version accepts at least the old maximum. A smaller number would stop all entries to that member.
-        return int.TryParse(
-            header(FrameBytesHeader),
-            NumberStyles.None,
-            CultureInfo.InvariantCulture,
-            out var frameBytes
-        )
-            ? handshake with
-            {
-                FrameBytesMax = Math.Max(frameBytes, RequestSizes.FormerFrameBytesMax),
-            }
-            : handshake;
+        if (TryDecimal(header(FrameBytesHeader), out int frameBytes))
+            handshake = handshake with { FrameBytesMax = Math.Max(frameBytes, RequestSizes.FormerFrameBytesMax) };
+        return handshake;
     }
 
     /// <summary>OK if the handshake is meant for us; otherwise the error for the logs of both members.</summary>
@@ -189,6 +167,12 @@ public sealed record PeerHandshake(
         };
 
     private static GrpcStatus Refuse(string text) => new(StatusCode.FailedPrecondition, text);
+
+    private static bool TryDecimal(string? value, out int number) =>
+        int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out number);
+
+    private static bool TryDecimal(string? value, out long number) =>
+        long.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out number);
 
     private static bool TryHex(string? value, out ulong number)
     {

@@ -188,9 +188,15 @@ internal sealed class PeerLink : IAsyncDisposable
         stop.ThrowIfCancellationRequested();
         var wasOneWay = Counters.IsOneWay;
         if (failure is null || !CanCallBack)
-            Counters.IsOneWay = _hasCalledBack = false;
+        {
+            _hasCalledBack = false;
+            Counters.IsOneWay = false;
+        }
         else if (answers)
-            Counters.IsOneWay = _hasCalledBack = true;
+        {
+            _hasCalledBack = true;
+            Counters.IsOneWay = true;
+        }
 
         if (failure is null && wasOneWay)
             Events.OnTwoWay?.Invoke(Member);
@@ -216,11 +222,10 @@ internal sealed class PeerLink : IAsyncDisposable
         var limit = Options.ProbeInterval > Options.RedialAfter ? Options.ProbeInterval : Options.RedialAfter;
         try
         {
-            await (
-                isCarried
-                    ? _carriedCalls.CallAsync(headers, default, limit, stop)
-                    : DialAndCallAsync(PeerMethods.Probe, headers, default, limit, stop)
-            ).ConfigureAwait(false);
+            var probing = isCarried
+                ? _carriedCalls.CallAsync(headers, default, limit, stop)
+                : DialAndCallAsync(PeerMethods.Probe, headers, default, limit, stop);
+            await probing.ConfigureAwait(false);
         }
         catch (GrpcException failure)
         {

@@ -20,9 +20,10 @@ internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, Cancell
             if (!HasLimit)
                 return caller;
             _timer ??= new CancellationTokenSource(TimeSpan.FromTicks(Math.Max(0, Left.Ticks)), time);
-            return caller.CanBeCanceled
-                ? (_either ??= CancellationTokenSource.CreateLinkedTokenSource(caller, _timer.Token)).Token
-                : _timer.Token;
+            if (!caller.CanBeCanceled)
+                return _timer.Token;
+            _either ??= CancellationTokenSource.CreateLinkedTokenSource(caller, _timer.Token);
+            return _either.Token;
         }
     }
 

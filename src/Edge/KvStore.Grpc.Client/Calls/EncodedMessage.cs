@@ -76,7 +76,9 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
         var rented = ArrayPool<byte>.Shared.Rent(length);
         context.PayloadAsReadOnlySequence().CopyTo(rented);
         var message = _spare ?? new EncodedMessage(ReadOnlyMemory<byte>.Empty);
-        (message.Bytes, message._rented, _spare) = (rented.AsMemory(0, length), rented, null);
+        message.Bytes = rented.AsMemory(0, length);
+        message._rented = rented;
+        _spare = null;
         return message;
     }
 }

@@ -50,7 +50,8 @@ internal sealed class RepeatableBody : HttpContent
             _writeLock.Release();
         }
 
-        await (_writing ??= _messages.CopyToAsync(new Messages(this))).ConfigureAwait(false);
+        _writing ??= _messages.CopyToAsync(new Messages(this));
+        await _writing.ConfigureAwait(false);
     }
 
     protected override bool TryComputeLength(out long length)

@@ -41,15 +41,10 @@ internal static class AddressRace
         var interleaved = families
             .SelectMany(static family => family.Select(static (address, rank) => (Address: address, Rank: rank)))
             .OrderBy(static ranked => ranked.Rank);
-        return found.Length > 0
-            ? await RaceAsync(
-                    [.. interleaved.Select(ranked => new IPEndPoint(ranked.Address, name.Port))],
-                    open,
-                    options.Time,
-                    cancellationToken
-                )
-                .ConfigureAwait(false)
-            : throw new SocketException((int)SocketError.NoData);
+        if (found.Length == 0)
+            throw new SocketException((int)SocketError.NoData);
+        IPEndPoint[] addresses = [.. interleaved.Select(ranked => new IPEndPoint(ranked.Address, name.Port))];
+        return await RaceAsync(addresses, open, options.Time, cancellationToken).ConfigureAwait(false);
     }
 
     private static async Task<Socket> RaceAsync(

@@ -122,14 +122,12 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
         var dialled = host.Length == 0 && authority.Length > 0 ? "localhost" : HostName.ToDial(host);
         host = Bracketed(dialled ?? "");
         port = DefaultPort;
-        return dialled is not null
-            && (
-                digits.Length == 0
-                || (
-                    int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out port)
-                    && port is > 0 and <= ushort.MaxValue
-                )
-            );
+        if (dialled is null)
+            return false;
+        if (digits.Length == 0)
+            return true;
+        return int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out port)
+            && port is > 0 and <= ushort.MaxValue;
     }
 
     /// <summary>

@@ -19,7 +19,8 @@ internal static class SchemeProbe
         CancellationToken cancellationToken
     )
     {
-        var (clear, secure) = name.SocketPath is null ? ("http", "https") : ("unix", "unixs");
+        var clear = name.SocketPath is null ? "http" : "unix";
+        var secure = name.SocketPath is null ? "https" : "unixs";
         if (name.IsTls)
         {
             await connection.ExchangePrefaceAsync(cancellationToken).ConfigureAwait(false);

@@ -56,7 +56,11 @@ internal sealed class SilenceMonitor(
             do
             {
                 while (Volatile.Read(ref _calls) > 0)
-                    await FollowAsync(_quiet = new Quiet(endpoint.Connection)).ConfigureAwait(false);
+                {
+                    var quiet = new Quiet(endpoint.Connection);
+                    _quiet = quiet;
+                    await FollowAsync(quiet).ConfigureAwait(false);
+                }
                 Interlocked.Exchange(ref _isRunning, 0);
             } while (Volatile.Read(ref _calls) > 0 && Interlocked.Exchange(ref _isRunning, 1) == 0);
         }

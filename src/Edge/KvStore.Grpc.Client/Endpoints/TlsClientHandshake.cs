@@ -71,8 +71,10 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         try
         {
             var parameters = Parameters(material, http, (certificate, chain) =>
-                (refusal = Refusal(material, certificate, chain)) is null
-            );
+            {
+                refusal = Refusal(material, certificate, chain);
+                return refusal is null;
+            });
             if (material.OwnContext is null)
             {
                 // .NET calls this before the handshake, and again with the server's certificate if the server asks for

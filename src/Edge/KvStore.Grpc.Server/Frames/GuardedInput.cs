@@ -78,13 +78,8 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
                     backlog.OnOpened();
                 if (frame.EndsStream || frame.Type == FrameHead.Reset)
                     backlog.OnEnded();
-                if (
-                    frame is
-                    {
-                        Type: FrameHead.Headers or FrameHead.Continuation,
-                        PayloadBytes: > ConnectionMemory.UsualHeaderBytes
-                    }
-                )
+                var hasHeaders = frame.Type is FrameHead.Headers or FrameHead.Continuation;
+                if (hasHeaders && frame.PayloadBytes > ConnectionMemory.UsualHeaderBytes)
                     backlog.Memory?.OnHeaders(frame.PayloadBytes);
                 if (!pings.OnRead(frame))
                 {

@@ -30,7 +30,8 @@ internal sealed class GuardedOutput(PipeWriter output, ClientPings pings, Framed
     {
         if (exit.IsAskedFor && !_isOver && _walker.IsBetweenFrames)
             WriteGoAway();
-        return _lent = _isOver ? new byte[Math.Max(sizeHint, FrameHead.Bytes)] : output.GetMemory(sizeHint);
+        _lent = _isOver ? new byte[Math.Max(sizeHint, FrameHead.Bytes)] : output.GetMemory(sizeHint);
+        return _lent;
     }
 
     public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;

@@ -153,7 +153,11 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             AllowRenegotiation = false,
             CipherSuitesPolicy = CipherSuites(),
             RemoteCertificateValidationCallback = asksForCertificate
-                ? (_, certificate, chain, _) => (attempt.Refusal = Refusal(certificate, chain, material)) is null
+                ? (_, certificate, chain, _) =>
+                {
+                    attempt.Refusal = Refusal(certificate, chain, material);
+                    return attempt.Refusal is null;
+                }
                 : null,
         };
     }

@@ -33,7 +33,10 @@ public sealed class NameLookup
         lock (_lock)
         {
             if (!_running.TryGetValue(host, out var lookup))
-                _running[host] = lookup = Start(host);
+            {
+                lookup = Start(host);
+                _running[host] = lookup;
+            }
             return lookup.WaitAsync(cancellationToken);
         }
     }

@@ -89,7 +89,10 @@ internal sealed class CallBacks(PeerTransportOptions options)
             return null;
         using var late = new CancellationTokenSource(options.ConnectTimeout, options.Time);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, stop);
-        var arrival = _awaited[(peer, purpose)] = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        var arrival = new TaskCompletionSource<CalledBackConnection>(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        );
+        _awaited[(peer, purpose)] = arrival;
         line.Requests.Writer.TryWrite(purpose);
         await ((Task)Task.WhenAny(arrival.Task, line.Ended.Task))
             .WaitAsync(ending.Token)
@@ -130,11 +133,10 @@ internal sealed class CallBacks(PeerTransportOptions options)
         try
         {
             await stream.WriteAsync(CallFrames.Headers(headers), cancellationToken).ConfigureAwait(false);
-            return PeerGoAway
-                .Decode(
-                    await PeerFrames.ReadOneAsync(stream, PeerGoAway.BytesMax, cancellationToken).ConfigureAwait(false)
-                )
-                .IsOK;
+            var verdict = await PeerFrames
+                .ReadOneAsync(stream, PeerGoAway.BytesMax, cancellationToken)
+                .ConfigureAwait(false);
+            return PeerGoAway.Decode(verdict).IsOK;
         }
         catch (Exception failed) when (failed is OperationCanceledException or IOException or GrpcException)
         {

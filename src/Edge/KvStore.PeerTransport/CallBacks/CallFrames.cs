@@ -90,13 +90,11 @@ internal static class CallFrames
         if (frame.Length == NumberBytes)
             return (BinaryPrimitives.ReadInt64BigEndian(frame), null, []);
         var length = frame.Length < RequestHeadBytes ? -1 : BinaryPrimitives.ReadInt32BigEndian(frame[NumberBytes..]);
-        return length is >= 0 and <= HeadersBytesMax && length <= frame.Length - RequestHeadBytes
-            ? (
-                BinaryPrimitives.ReadInt64BigEndian(frame),
-                ReadHeaders(frame.Slice(RequestHeadBytes, length)),
-                frame[(RequestHeadBytes + length)..].ToArray()
-            )
-            : throw Malformed();
+        if (length is < 0 or > HeadersBytesMax || length > frame.Length - RequestHeadBytes)
+            throw Malformed();
+        var number = BinaryPrimitives.ReadInt64BigEndian(frame);
+        var header = ReadHeaders(frame.Slice(RequestHeadBytes, length));
+        return (number, header, frame[(RequestHeadBytes + length)..].ToArray());
     }
 
     public static byte[] Answer(long number, ReadOnlySpan<byte> body) => Answer(number, StatusCode.OK, body);

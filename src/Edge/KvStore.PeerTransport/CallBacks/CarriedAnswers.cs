@@ -53,7 +53,9 @@ internal sealed class CarriedAnswers(
     {
         if (_running.Count >= RunningMax)
             return false;
-        var cancelled = (_running[number] = new CancellationTokenSource()).Token;
+        var cancellation = new CancellationTokenSource();
+        _running[number] = cancellation;
+        var cancelled = cancellation.Token;
         _ = Task.Run(
             async () =>
             {

@@ -83,7 +83,10 @@ internal sealed class CarriedCalls(PeerLink link)
     )
     {
         var number = Interlocked.Increment(ref _numbers);
-        var answer = connected.Waiting[number] = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        var answer = new TaskCompletionSource<(GrpcStatus Status, byte[] Body)>(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        );
+        connected.Waiting[number] = answer;
         try
         {
             await connected
