@@ -12,14 +12,13 @@ internal static class Completer
     /// <summary>The hidden command that lists completions.</summary>
     public const string Word = "__complete";
 
-    /// <summary>The same command without descriptions.</summary>
+    /// <summary>The hidden command that lists completions without descriptions.</summary>
     public const string BareWord = "__completeNoDesc";
 
     /// <summary>
-    /// One line for each completion, with a tab before its description. Without any, the shell completes file names.
+    /// Returns a line for each completion of the last word, which may be empty, with a tab before its description.
+    /// Without any, the shell completes file names. `words` excludes the program's name.
     /// </summary>
-    /// <param name="root">All commands.</param>
-    /// <param name="words">The words after the program's name. The last one is incomplete and may be empty.</param>
     public static IEnumerable<string> Of(Command root, IReadOnlyList<string> words)
     {
         var whole = Rejoined(words);

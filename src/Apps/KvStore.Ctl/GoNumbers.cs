@@ -7,8 +7,8 @@ namespace KvStore.Ctl;
 internal static class GoNumbers
 {
     /// <summary>
-    /// As for pflag, 0x10, 0o20, 0b10000 and 1_6 are 16. But 016 is 16 too, not octal: released scripts may pad
-    /// numbers.
+    /// Takes the radix from the prefix, as pflag does: 0x10, 0o20, 0b10000 and 1_6 are 16. But 016 is 16 too, not
+    /// octal: existing scripts may pad numbers.
     /// </summary>
     public const int RadixOfPrefix = 0;
 

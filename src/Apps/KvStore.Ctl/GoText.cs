@@ -22,7 +22,7 @@ internal static class GoText
 
     public static string OfBytes(ByteString bytes) => OfBytes(bytes.Span);
 
-    /// <summary>Converts a normal .NET string, such as a member's name.</summary>
+    /// <summary>Converts a normal .NET string, such as a member's name, to one char per UTF-8 byte.</summary>
     public static string Of(string text) => OfBytes(Encoding.UTF8.GetBytes(text));
 
     public static ByteString ToBytes(string text) => ByteString.CopyFrom(Encoding.Latin1.GetBytes(text));
@@ -123,10 +123,10 @@ internal static class GoLines
 {
     public static bool TryRead(TextReader input, out string line) => TryRead(input, InputLimit.BytesMin, out line);
 
-    /// <param name="input">The input, in GoText form.</param>
-    /// <param name="bytesMax">A longer line ends the program.</param>
-    /// <param name="line">The line without the line feed, or the rest of the input.</param>
-    /// <returns>False if the input ends without a line feed.</returns>
+    /// <summary>
+    /// Reads a line without its line feed, one char per byte. If the input ends first, returns false and the rest. A
+    /// line over `bytesMax` ends the program.
+    /// </summary>
     public static bool TryRead(TextReader input, int bytesMax, out string line)
     {
         var text = new StringBuilder();

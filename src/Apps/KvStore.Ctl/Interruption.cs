@@ -15,8 +15,8 @@ internal sealed class Interruption : IDisposable
     private const int Terminate = 15;
 
     /// <summary>
-    /// .NET starts a thread for a signal's handler. So the end of a reader that the same interrupt has killed may be
-    /// noticed first.
+    /// How long to wait for a signal's handler, for which .NET starts a thread. If Ctrl+C also killed the output's
+    /// reader, the broken pipe may be noticed first.
     /// </summary>
     private static readonly TimeSpan _handlerDelayMax = TimeSpan.FromMilliseconds(200);
 
@@ -37,12 +37,11 @@ internal sealed class Interruption : IDisposable
 
     /// <summary>
     /// Starts to handle signals. Call it before any other registration, because .NET never handles a signal that was
-    /// ignored at the first one.
+    /// ignored at the first registration.
     /// </summary>
     /// <param name="holdsLock">
-    ///  True if the command holds a lock until a signal. As in etcdctl, it then handles interrupts even in the
-    ///  background of a script, where the shell makes programs ignore them. It also handles the end of its terminal,
-    ///  unless `nohup` started it.
+    /// True if the command holds a lock until a signal. As in etcdctl, it then handles SIGINT even in a script's
+    /// background, where the shell ignores it. It also handles SIGHUP, unless `nohup` started it.
     /// </param>
     public void Listen(bool holdsLock)
     {
@@ -57,8 +56,8 @@ internal sealed class Interruption : IDisposable
             );
         }
 
-        // Handlers run on different threads, so an interrupt may arrive after a signal that was sent later. Only two
-        // interrupts give up a lock.
+        // While a lock is held, only a second SIGINT ends the program at once. Other signals do not count, because
+        // handlers run on different threads, in any order.
         Handle(PosixSignal.SIGINT, Interrupt, () => !holdsLock || Interlocked.Increment(ref _interrupts) > 1);
         // `timeout` and a closing terminal send their signal twice, which must not leave the lock behind.
         Handle(PosixSignal.SIGTERM, Terminate, () => !holdsLock);
@@ -66,7 +65,7 @@ internal sealed class Interruption : IDisposable
             Handle(PosixSignal.SIGHUP, HangUp, static () => false);
     }
 
-    /// <summary>The reader of standard output or error is gone. SIGPIPE ends etcdctl then.</summary>
+    /// <summary>Stops the program because its output or error pipe is closed, as SIGPIPE does with etcdctl.</summary>
     public void OnReaderGone()
     {
         _isReaderGone = true;
@@ -101,8 +100,8 @@ internal sealed class Interruption : IDisposable
     }
 
     /// <summary>
-    /// An interrupt has priority over a reader that is gone: a terminal interrupts both programs, and the shell checks
-    /// how the first one ended.
+    /// The signal to end with, or 0. SIGINT wins over SIGPIPE: a terminal interrupts both programs of a pipe, and the
+    /// shell checks how the first ended.
     /// </summary>
     private int SignalBehind(ExitCode code)
     {

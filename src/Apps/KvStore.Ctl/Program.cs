@@ -6,7 +6,7 @@ namespace KvStore.Ctl;
 
 internal static class Program
 {
-    /// <summary>With .NET's default, a value of a megabyte takes a thousand system calls.</summary>
+    /// <summary>With .NET's default buffer, writing a megabyte takes a thousand system calls.</summary>
     private const int OutputBufferBytes = 32 * 1024;
 
     public static async Task<int> Main(string[] arguments)

@@ -11,8 +11,8 @@ internal static class ProgramName
     public const string OfflineTool = "etcdutl";
 
     /// <summary>
-    /// One of the three names; any other name counts as `kvctl`. .NET shows only the target of a link, so the name
-    /// comes from the kernel.
+    /// The tool to behave as; an unknown name counts as `kvctl`. The name comes from the kernel, because .NET shows
+    /// only a link's target.
     /// </summary>
     public static string Current { get; } = Of(GivenBytes.Program ?? Own);
 

@@ -5,12 +5,13 @@ namespace KvStore.Ctl;
 /// <summary>Chooses the URLs at which `top` and the console may call a member that is not in `--endpoints`.</summary>
 internal static class AdvertisedUrls
 {
-    /// <summary>Why a running member has no usable URL.</summary>
+    /// <summary>The error if --endpoints use TLS, but a member advertises only clear-text URLs.</summary>
     public const string NoneWithTls = "the member advertises no address with TLS";
 
     /// <summary>
-    /// A password or token that was given for TLS must not go to an advertised address in clear text. A URL that other
-    /// members advertise too, such as that of a load balancer, may lead to any member, so it is the last resort.
+    /// The member's client URLs that may be called. If all given endpoints use TLS, so must these, to protect passwords
+    /// and tokens. URLs that other members advertise too (a load balancer) may lead to any member, so they are the last
+    /// resort.
     /// </summary>
     public static string[] Usable(Member member, IEnumerable<Member> cluster, IEnumerable<string> givenEndpoints)
     {

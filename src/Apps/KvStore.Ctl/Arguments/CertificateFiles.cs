@@ -10,7 +10,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class CertificateFiles
 {
-    /// <summary>Large enough that a program, named by mistake, gets etcdctl's error.</summary>
+    /// <summary>Large enough that an executable, named by mistake, gets etcdctl's error.</summary>
     private const int BytesMax = 64 << 20;
 
     /// <summary>Checks that the file contains at least one certificate, and only valid ones.</summary>
@@ -27,7 +27,6 @@ internal static class CertificateFiles
         }
     }
 
-    /// <summary>Checks that the key belongs to the certificate.</summary>
     public static void MustBeAPair(string certificateFile, string keyFile)
     {
         // Reading each file first gives an error that names it.

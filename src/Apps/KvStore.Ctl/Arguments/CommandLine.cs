@@ -9,14 +9,13 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class CommandLine
 {
-    /// <summary>`@file` is a value, not a file with more arguments.</summary>
+    /// <summary>Treats `@file` as a value, not as a file with more arguments.</summary>
     private static readonly ParserConfiguration _literalParsing = new()
     {
         EnablePosixBundling = false,
         ResponseFileTokenReplacer = null,
     };
 
-    /// <summary>All commands have this flag.</summary>
     public static Option<bool> Help { get; } = Flag.Boolean("--help", "help for this command", letter: 'h');
 
     /// <exception cref="CtlException">A word is invalid. The text is etcdctl's.</exception>
@@ -26,7 +25,7 @@ internal static class CommandLine
         return refusal is null ? line : throw refusal;
     }
 
-    /// <summary>Reads the words before the first invalid one. Completion needs them.</summary>
+    /// <summary>Parses the words up to the first invalid one, without throwing. Shell completion needs this.</summary>
     public static ParseResult Read(Command root, IReadOnlyList<string> words, out CtlException? refusal)
     {
         var rest = words.ToList();
@@ -138,8 +137,7 @@ internal static class CommandLine
         };
 
     /// <summary>
-    /// Similar commands, found by System.CommandLine. Only for the name `kvctl`, because etcdctl has other rules for
-    /// similar names.
+    /// Suggests commands with similar names. Only when run as `kvctl`, because etcdctl has other rules for that.
     /// </summary>
     private static string Near(Command root, string word)
     {
@@ -148,7 +146,7 @@ internal static class CommandLine
         var line = root.Parse([root.Name, word], _literalParsing);
         var action = (ParseErrorAction)line.Action!;
         action.ShowHelp = false;
-        // Without this, System.CommandLine writes in red, and .NET changes the settings of the terminal for good.
+        // Without this, System.CommandLine writes in red, and .NET permanently changes the terminal's settings.
         Environment.SetEnvironmentVariable("NO_COLOR", "1");
         using var said = new StringWriter();
         line.Invoke(new InvocationConfiguration { Output = said, Error = TextWriter.Null });

@@ -3,12 +3,11 @@ namespace KvStore.Ctl;
 /// <summary>A command that can be run. Groups of commands are a plain <see cref="Command"/>.</summary>
 internal sealed class CtlCommand : Command
 {
-    /// <summary>Some options belong to several commands, and a process may run several command lines at once.</summary>
+    /// <summary>
+    /// Guards <see cref="Complete"/>: commands share options, and a process may run several command lines at once.
+    /// </summary>
     private static readonly Lock _completionLock = new();
 
-    /// <param name="name">One word.</param>
-    /// <param name="summary">One line of help.</param>
-    /// <param name="syntax">The arguments, as the usage line shows them.</param>
     public CtlCommand(string name, string summary, string syntax = "")
         : base(name, summary)
     {
@@ -38,7 +37,7 @@ internal sealed class CtlCommand : Command
     /// </summary>
     public bool HasTimeout { get; init; } = true;
 
-    /// <summary>Whether `top` leaves out the command's reads.</summary>
+    /// <summary>Whether `kvctl top` leaves this command's reads out of its statistics.</summary>
     public bool IsObserver { get; init; }
 
     /// <summary>

@@ -2,7 +2,7 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
-/// <summary>What the program uses from the machine. Tests replace it.</summary>
+/// <summary>The program's streams, environment variables, clock and DNS. Tests replace them.</summary>
 internal sealed record CtlEnvironment
 {
     /// <inheritdoc cref="ProgramName.Typed"/>
@@ -20,24 +20,21 @@ internal sealed record CtlEnvironment
     /// <summary>Whether standard output is a terminal, so that a person reads it and not a script.</summary>
     public bool PrintsToTerminal { get; init; }
 
-    /// <summary>The environment variables, in GoText form.</summary>
+    /// <summary>The environment variables, one char per byte (<see cref="GoText"/>).</summary>
     public required IReadOnlyDictionary<string, string> Variables { get; init; }
 
-    /// <summary>Shows a prompt and reads a password, in GoText form.</summary>
+    /// <summary>Shows a prompt and reads a password, one char per byte.</summary>
     public required Func<string, string> AskPassword { get; init; }
 
-    /// <summary>
-    /// Called by commands that only watch something, so that they end when the reader of their output is gone.
-    /// </summary>
+    /// <summary>Makes the command end when its output pipe is closed. Commands that only watch call it.</summary>
     public Action EndWithReader { get; init; } = static () => { };
 
-    /// <summary>Called once, before the command runs.</summary>
+    /// <summary>Installs the signal handlers. Called once, before the command runs.</summary>
     public Action<CtlCommand> ListenForSignals { get; init; } = static _ => { };
 
     /// <inheritdoc cref="Interruption.Terminating"/>
     public CancellationToken Terminating { get; init; }
 
-    /// <summary>The clock for timeouts and progress.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>Creates the DNS client when it is needed.</summary>

@@ -16,7 +16,7 @@ internal static class DiscoveredEndpoints
         ("http", "etcd-client"),
     ];
 
-    /// <returns>Null: use `--endpoints`.</returns>
+    /// <summary>Returns null if `--endpoints` is to be used.</summary>
     public static async Task<IReadOnlyList<string>?> FindAsync(
         ParseResult flags,
         Func<DnsServiceLookup> names,

@@ -13,11 +13,7 @@ internal static class Flag
     public static Option<bool> Boolean(string name, string usage, bool standard = false, char? letter = null) =>
         Of<bool>(name, standard ? "true" : "false", usage, letter, TryBoolean);
 
-    /// <param name="name">The name, with dashes.</param>
-    /// <param name="standard">The default value.</param>
-    /// <param name="usage">One line of help.</param>
-    /// <param name="letter">The one-letter name.</param>
-    /// <param name="values">The values that shell completion offers.</param>
+    /// <summary>A string flag. `standard` is its default, and `values` are offered by shell completion.</summary>
     public static Option<string> Text(
         string name,
         string standard,
@@ -37,7 +33,7 @@ internal static class Flag
             GoNumbers.TryParseInt64(text, GoNumbers.RadixOfPrefix, out value, out error)
         );
 
-    /// <summary>A number as in etcdctl, or a size with a unit.</summary>
+    /// <summary>A flag that takes a plain number, as in etcdctl, or a size with a unit.</summary>
     public static Option<long> Bytes(string name, string standard, string usage) =>
         Of(name, standard, usage, letter: null, static (string text, out long value, out string error) =>
         {
@@ -77,7 +73,7 @@ internal static class Flag
 
     public static string[] Split(string text) => text.Length > 0 ? text.Split(',') : [];
 
-    /// <summary>strconv.ParseBool.</summary>
+    /// <summary>Parses as Go's strconv.ParseBool does.</summary>
     public static bool TryBoolean(string text, out bool value, out string error)
     {
         value = text is "1" or "t" or "T" or "true" or "TRUE" or "True";
@@ -109,9 +105,9 @@ internal static class Flag
         {
             Description = usage,
             HelpName = standard,
-            // Global flags also apply to the commands.
+            // Makes a global flag apply to subcommands too.
             Recursive = true,
-            // The last of repeated flags counts, but all must be valid.
+            // If a flag is repeated, the last value counts, but all must be valid.
             Arity = ArgumentArity.OneOrMore,
             DefaultValueFactory = _ =>
                 read(standard, out var value, out var error) ? value : throw new FormatException(error),

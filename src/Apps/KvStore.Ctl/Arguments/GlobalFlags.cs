@@ -9,7 +9,7 @@ internal static class GlobalFlags
     // as in gRPC's client; servers reject more frequent pings
     private static readonly TimeSpan _keepAliveTimeMin = TimeSpan.FromSeconds(10);
 
-    // gRPC's default, for the value 0
+    // gRPC's default, used for --keepalive-timeout=0
     private static readonly TimeSpan _keepAliveTimeoutDefault = TimeSpan.FromSeconds(20);
 
     // as in etcd's client: more than a server accepts by default, less than gRPC's 4 MiB
@@ -79,11 +79,11 @@ internal static class GlobalFlags
         ),
     ];
 
-    /// <summary>The client options from the flags.</summary>
-    /// <param name="flags">The flags, including environment variables.</param>
-    /// <param name="addresses">The endpoints, from `--endpoints` or DNS.</param>
-    /// <param name="askPassword">Asks for the password at the terminal, if the flags contain only a user.</param>
-    /// <param name="trace">With `--debug`, receives a line for each event on the connections.</param>
+    /// <summary>
+    /// Builds the client options from the flags, which include environment variables. The addresses come from
+    /// `--endpoints` or DNS. Asks for the password if only a user is given. With `--debug`, `trace` receives each
+    /// connection event.
+    /// </summary>
     public static KvClientOptions ClientOptions(
         ParseResult flags,
         IReadOnlyList<string> addresses,
@@ -124,7 +124,8 @@ internal static class GlobalFlags
             ReceiveBytesMax = Bytes(flags, "--max-recv-bytes", int.MaxValue),
             SendBytesMax = SendBytesMax(flags),
             OnTrace = flags.GetValue<bool>("--debug") ? trace : null,
-            // etcdctl waits for its timeout whatever the cause, and scripts rely on its text and exit code.
+            // etcdctl retries any connection failure until its timeout, and scripts rely on that error text and exit
+            // code.
             FailsFast = false,
         };
     }
@@ -143,7 +144,9 @@ internal static class GlobalFlags
         return limit > TimeSpan.Zero ? limit : Timeout.InfiniteTimeSpan;
     }
 
-    /// <summary>A negative time counts as zero, because .NET reads -1 ms as "no limit".</summary>
+    /// <summary>
+    /// The value of `--command-timeout`. Negative counts as zero, because .NET reads -1 ms as "no limit".
+    /// </summary>
     public static TimeSpan CommandTimeout(ParseResult flags) =>
         flags.GetValue<TimeSpan>("--command-timeout") is var limit && limit > TimeSpan.Zero ? limit : TimeSpan.Zero;
 

@@ -5,8 +5,8 @@ using KvStore.Platform;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Ends the reading of input that could never be sent. etcdctl reads all of it first, which may take all memory, or for
-/// ever.
+/// Stops reading input that is too large to be sent. etcdctl reads all input first, which may exhaust memory or never
+/// end.
 /// </summary>
 /// <param name="sendBytesMax">--max-request-bytes.</param>
 internal readonly struct InputLimit(int sendBytesMax)
@@ -25,7 +25,7 @@ internal readonly struct InputLimit(int sendBytesMax)
     /// </summary>
     public int BytesMax => (int)Math.Clamp(CharactersPerByte * sendBytesMax, BytesMin, RequestSizes.RequestBytesMax);
 
-    /// <param name="input">In GoText form.</param>
+    /// <summary>Reads all input, which has one char per byte.</summary>
     public ByteString ReadValue(TextReader input)
     {
         using var value = new MemoryStream();
@@ -41,7 +41,7 @@ internal readonly struct InputLimit(int sendBytesMax)
         return UnsafeByteOperations.UnsafeWrap(value.GetBuffer().AsMemory(0, (int)value.Length));
     }
 
-    /// <summary>Call this before more is added to a request that has this size already.</summary>
+    /// <summary>Throws if a request is already too large to send. Call it before adding more.</summary>
     public void CheckSize(long requestBytes)
     {
         if (requestBytes > Math.Min(sendBytesMax, BytesMax))

@@ -3,7 +3,6 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
-/// <summary>One run of a command, with its arguments, its outputs and its client.</summary>
 internal sealed class Invocation : IDisposable
 {
     private readonly Lock _tracing = new();
@@ -36,7 +35,7 @@ internal sealed class Invocation : IDisposable
 
     public CtlCommand Command => (CtlCommand)Line.CommandResult.Command;
 
-    /// <summary>Shows the progress of work that takes longer than a second.</summary>
+    /// <summary>Shows the progress of work that takes over a second.</summary>
     public ProgressLine Progress => new(Errors, Environment.HasTerminal, Environment.Time);
 
     public KvClientOptions ClientOptions => _options ??= Describe();
@@ -76,7 +75,7 @@ internal sealed class Invocation : IDisposable
 
     private void Trace(string line)
     {
-        // Called by any thread, while the command itself may write.
+        // Any thread may trace, while the command itself writes.
         lock (_tracing)
         {
             Errors.Write(GoText.Of($"{DateTimeOffset.UtcNow:yyyy/MM/dd HH:mm:ss.fff} {line}\n"));

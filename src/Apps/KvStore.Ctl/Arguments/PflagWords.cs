@@ -12,12 +12,10 @@ internal static class PflagWords
     public static Option? Find(IEnumerable<Option> flags, string name) =>
         flags.FirstOrDefault(flag => flag.Name == name || (name.Length == 2 && flag.Aliases.Contains(name)));
 
-    /// <param name="words">The words after the command's name.</param>
-    /// <param name="flags">The flags of the command.</param>
-    /// <param name="takesWords">
-    /// False for a group of commands. It only shows its help, and other words could be read as commands.
-    /// </param>
-    /// <param name="written">Receives the words before the first invalid one.</param>
+    /// <summary>
+    /// Appends the words after the command's name to `written`, rewritten, up to the first invalid one. `takesWords` is
+    /// false for a group of commands: it only shows its help, and arguments could be read as commands.
+    /// </summary>
     /// <exception cref="FormatException">A word is invalid. The text is pflag's.</exception>
     public static void Write(
         IEnumerable<string> words,
@@ -84,7 +82,7 @@ internal static class PflagWords
         }
     }
 
-    /// <summary>Adds the value from the next word. A boolean never uses the next word.</summary>
+    /// <summary>Writes a flag with the next word as its value. A boolean takes no word.</summary>
     private static void WriteWithNext(Option flag, Queue<string> rest, List<string> written, string shown)
     {
         if (flag is Option<bool>)

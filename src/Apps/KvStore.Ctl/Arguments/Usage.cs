@@ -40,11 +40,10 @@ internal static class Usage
         );
     }
 
-    /// <summary>The full name of a command, such as `kvctl member add`.</summary>
     public static string PathOf(Command command) =>
         command.Parents.FirstOrDefault() is Command parent ? $"{PathOf(parent)} {command.Name}" : command.Name;
 
-    /// <summary>`  -w, --write-out`, or spaces in place of the letter.</summary>
+    /// <summary>Formats a flag's names for the help: `  -w, --write-out`, with spaces if it has no letter.</summary>
     public static string NamesOf(Option flag) =>
         $"  {flag.Aliases.FirstOrDefault() ?? "  "}{(flag.Aliases.Count > 0 ? "," : " ")} {flag.Name}";
 

@@ -39,8 +39,8 @@ internal static class Variables
             var read = CommandLine.Read(root, extended, out var refused);
             if (refused is not null)
             {
-                // etcdctl ignores the error, and pflag leaves a boolean false. Its default would be unsafe:
-                // INSECURE_TRANSPORT=no must not send clear text.
+                // etcdctl ignores an invalid value, and pflag leaves a boolean false. The flag's default would be
+                // unsafe: INSECURE_TRANSPORT=no must not send clear text.
                 errors.Write(
                     WarningLine.Of(
                         $"invalid value of {name}; using {(flag is Option<bool> ? "false" : "the default")}",
@@ -122,7 +122,7 @@ internal static class Variables
             ? string.Join(',', line.GetResult(flag)!.Tokens)
             : line.GetResult(flag)!.Tokens[^1].Value;
 
-    // etcdctl shows secrets. KvStore does not, because people send debug output to others.
+    // Unlike etcdctl, kvctl hides secrets in debug output, because people share that output.
     private static bool IsSecret(Option flag) => flag.Name is "--password" or "--user" or "--auth-jwt-token";
 
     private static bool IsKnown(string suffix) =>

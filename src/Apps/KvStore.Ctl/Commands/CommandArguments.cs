@@ -4,7 +4,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads ids, which are hexadecimal on the command line.</summary>
+/// <summary>Parses ids, which are hexadecimal on the command line.</summary>
 internal static class Ids
 {
     public static long Lease(string text) =>

@@ -1,10 +1,9 @@
 namespace KvStore.Ctl;
 
-/// <summary>All commands, in the order of the help.</summary>
 internal static class CommandTree
 {
     /// <summary>
-    /// The commands of kvctl and etcdctl, or those of etcdutl, by the name that the program was called by.
+    /// The command tree of etcdutl if the program was called by that name, otherwise of kvctl and etcdctl.
     /// </summary>
     public static Command Root { get; } =
         ProgramName.Current == ProgramName.OfflineTool
@@ -63,7 +62,7 @@ internal static class CommandTree
     /// <summary>The commands of etcdutl, which need no server. kvctl has them too, under the same names.</summary>
     private static Command Offline()
     {
-        // In etcdutl, this flag is global.
+        // In etcdutl, --timeout is a global flag, so remove it from the commands.
         foreach (
             var command in new[]
             {

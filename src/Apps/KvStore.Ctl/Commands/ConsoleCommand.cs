@@ -32,7 +32,7 @@ internal static class ConsoleCommand
             );
 
         using var api = new ConsoleApi(call, mayWrite, mayEdit);
-        // Reports a wrong address, certificate or password on the terminal, as other commands do. This call needs no
+        // A first call, so that a wrong address, certificate or password is reported on the terminal. It needs no
         // quorum.
         await api.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping);
         using var server = new ConsoleServer((int)port, api);

@@ -25,8 +25,7 @@ internal static class DelCommand
         };
 
     /// <summary>
-    /// With two keys, a mistyped one can delete far too much. So the command waits before it deletes, unless `--range`
-    /// is set.
+    /// Builds the request. A mistyped range end can delete far too much, so this waits first, unless `--range` is set.
     /// </summary>
     public static DeleteRangeRequest Request(Invocation call, List<string> arguments, ParseResult flags)
     {

@@ -161,7 +161,7 @@ internal static class EndpointCommands
         }
     }
 
-    /// <summary>For an invalid endpoint, the error is from the client's constructor.</summary>
+    /// <summary>The text of a gRPC error, or of the client constructor's error for an invalid endpoint.</summary>
     private static string WordsOf(Exception failed) =>
         failed is GrpcException refused ? ErrorText.Of(refused) : GoText.Of(failed.Message);
 }

@@ -188,7 +188,7 @@ internal static class GetCommand
                 $"bad sort target {flags.GetRequiredValue<string>("--sort-by")}"
             ),
         };
-        // The store already has the keys in ascending order. Requesting it would make the server sort them again.
+        // Omit ascending order by key: the store already has it, and the server would sort again.
         return order == RangeRequest.Types.SortOrder.Ascend && target == RangeRequest.Types.SortTarget.Key
             ? (RangeRequest.Types.SortOrder.None, target)
             : (order, target);

@@ -74,7 +74,6 @@ internal static class OptionsCommand
 
 internal static class VersionCommand
 {
-    /// <summary>The API version of etcd 3.7.</summary>
     private const string ApiVersion = "3.7";
 
     /// <summary>

@@ -16,7 +16,8 @@ namespace KvStore.Ctl;
 internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDisplay display)
 {
     /// <summary>
-    /// etcd ignores a request for progress while the watcher is behind, and lets watchers catch up every 100 ms.
+    /// How often to request progress: etcd ignores the request while the watcher is behind, and lets watchers catch up
+    /// every 100 ms.
     /// </summary>
     private static readonly TimeSpan _progressInterval = TimeSpan.FromMilliseconds(250);
 
@@ -48,8 +49,8 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
         var now = await ReadAsync(revision: 0);
         if (from > now.Header.Revision)
             throw new CtlException(ExitCode.Error, EtcdErrors.FutureRevision.Text);
-        // For a key that exists, the end does not depend on progress notifications, which old releases of etcd send too
-        // early.
+        // For an existing key, stop at its last change. That avoids progress notifications, which old etcd releases
+        // send too early.
         var until = now.Kvs is [var current] ? current.ModRevision : now.Header.Revision;
         while (true)
         {
@@ -78,7 +79,8 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     }
 
     /// <summary>
-    /// The version that was current at a revision outlives the compaction of its own revision, but no watch reports it.
+    /// Prints the key as it was at a revision. That version survives the compaction of its own revision, but no watch
+    /// reports it.
     /// </summary>
     private async Task PrintStateAsync(long revision)
     {
@@ -102,7 +104,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
             await call.Output.FlushAsync();
             if (await watch.ReadWithinAsync(_progressInterval, call.Environment.Time, call.Stopping) is not { } batch)
             {
-                // A watch waits for a lost cluster for ever. This call fails after --command-timeout.
+                // A watch would wait forever for an unreachable cluster. This read fails after --command-timeout.
                 await call.Client.Kv.RangeAsync(new RangeRequest { Key = key, CountOnly = true }, call.Stopping);
                 if (needsProgress)
                     await watch.RequestProgressAsync(call.Stopping);
@@ -122,7 +124,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     private async Task<RangeResponse> ReadAsync(long revision) =>
         await call.Client.Kv.RangeAsync(new RangeRequest { Key = key, Revision = revision }, call.Stopping);
 
-    /// <summary>Version zero is a deletion.</summary>
+    /// <summary>Prints one change of the key. Version zero is a deletion.</summary>
     private void Print(long revision, long version, long lease, ReadOnlySpan<byte> stored)
     {
         if (revision <= _printed)

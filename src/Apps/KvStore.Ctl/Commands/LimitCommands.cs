@@ -4,7 +4,7 @@ using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
 
-/// <summary>Limits by prefix, which etcd does not have.</summary>
+/// <summary>`kvctl limit`: quotas and rate limits per key prefix, which etcd lacks.</summary>
 internal static class LimitCommands
 {
     private const string Keys = "--keys";

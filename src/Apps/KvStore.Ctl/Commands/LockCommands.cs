@@ -47,8 +47,8 @@ internal static class LockCommand
     }
 
     /// <summary>
-    /// The program gets the lock's key and its revision (the fence) in environment variables. The lock is held until
-    /// the program has ended, also after a signal.
+    /// Runs the program with the lock's key and revision (the fencing token) in environment variables. The lock is held
+    /// until the program ends, even after a signal.
     /// </summary>
     private static async Task ExecuteAsync(Invocation call, AcquiredKey acquired, RangeResponse held)
     {
@@ -87,7 +87,6 @@ internal static class LockCommand
     }
 }
 
-/// <summary>Campaigns with a proposal and stays leader until a signal, or observes the leaders.</summary>
 internal static class ElectCommand
 {
     public static Command Definition { get; } =

@@ -8,15 +8,14 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
-/// <summary>Mirrors keys to another cluster until it is stopped.</summary>
 internal static class MakeMirrorCommand
 {
     /// <summary>How often to print the number of mirrored keys, as in etcdctl.</summary>
     private static readonly TimeSpan _reportInterval = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// A cluster that takes longer to answer is reported. It is the default of `--command-timeout`, and outlasts an
-    /// election.
+    /// A cluster that takes longer to answer is reported as unreachable. This is the default of `--command-timeout`,
+    /// and outlasts an election.
     /// </summary>
     private static readonly TimeSpan _answerTimeout = TimeSpan.FromSeconds(5);
 
@@ -121,8 +120,8 @@ internal static class MakeMirrorCommand
             throw new CtlException(ExitCode.BadArguments, $"--max-txn-ops must be 0 or more, not {operations}");
         // As in etcdctl, 0 means no limit.
         var operationsMax = operations is 0 or > int.MaxValue ? int.MaxValue : (int)operations;
-        // With --rev but neither flag, etcdctl removes the prefix. KvStore keeps the names of the keys, as without
-        // --rev.
+        // With --rev but no flag for the destination prefix, etcdctl strips the prefix. kvctl keeps the key names, as
+        // without --rev.
         var renamed = isBare || destination.Length > 0 ? destination : prefix;
         return new MirrorPlan(
             GoText.ToBytes(prefix),
@@ -169,8 +168,8 @@ internal static class MakeMirrorCommand
     }
 
     /// <summary>
-    /// The mirror's own calls wait for a cluster without a limit, and it makes none while the source has no changes. So
-    /// a separate read checks the cluster at the start, and after each period in which nothing was copied.
+    /// Warns of an unreachable cluster, by a separate read at the start and after each period without copies. The
+    /// mirror's own calls have no timeout, and it makes none while the source is idle.
     /// </summary>
     private static async Task ReportOutagesAsync(
         Invocation call,
@@ -254,7 +253,7 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     private long _total;
     private long _revision;
 
-    /// <summary>Why the destination has not taken the present transaction yet.</summary>
+    /// <summary>Why the destination has not accepted the current transaction yet, or null.</summary>
     public string? Refusal { get; private set; }
 
     /// <summary>Puts and deletes that the destination has confirmed.</summary>
@@ -360,7 +359,7 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     }
 
     /// <summary>
-    /// Repeats the transaction if the destination fails during it. Repeating the same puts and deletes does no harm,
+    /// Sends the pending transaction, and retries after transient errors. Repeating puts and deletes is harmless,
     /// because nothing else should write to the destination.
     /// </summary>
     private async Task CommitAsync(CancellationToken stopping)
@@ -389,15 +388,10 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     }
 }
 
-/// <summary>What to mirror, from which revision, and under which names.</summary>
-/// <param name="Prefix">The prefix of the keys. Empty: all keys.</param>
-/// <param name="DestinationPrefix">Replaces the prefix at the destination.</param>
-/// <param name="FirstRevision">
-/// The first revision to mirror. 0 or 1: copy the current keys, then mirror their changes.
-/// </param>
-/// <param name="TxnOperationsMax">
-/// Maximum number of operations in one transaction. The destination has a limit too, by default 128.
-/// </param>
+/// <summary>
+/// What to mirror. `Prefix` (empty: all keys) becomes `DestinationPrefix`. A `FirstRevision` of 0 or 1 copies the
+/// current keys before their changes. The destination limits the operations per transaction too, by default to 128.
+/// </summary>
 internal sealed record MirrorPlan(
     ByteString Prefix,
     ByteString DestinationPrefix,

@@ -10,7 +10,8 @@ namespace KvStore.Ctl;
 internal static class MemberRelease
 {
     /// <summary>
-    /// Scripts count the columns of etcdctl's output. So without the flag, only a table on a terminal gets one more.
+    /// Whether to show the release column. Scripts count etcdctl's columns, so without --release only a table on a
+    /// terminal gets it.
     /// </summary>
     public static bool IsWanted(Invocation call) =>
         call.Line.GetValue<bool>("--release")
@@ -18,9 +19,9 @@ internal static class MemberRelease
             call.Environment.PrintsToTerminal && ProgramName.Current == ProgramName.Own && call.Printer is TablePrinter
         );
 
-    /// <returns>
-    /// In GoText form. Empty if the server names no release, as etcd does, or if its port serves only gRPC.
-    /// </returns>
+    /// <summary>
+    /// Returns the release, one char per byte. Empty if the server names none (etcd), or its port serves only gRPC.
+    /// </summary>
     public static async Task<string> ReadAsync(Invocation call, string endpoint, bool isQuiet = false)
     {
         var options = call.ClientOptions;

@@ -143,8 +143,8 @@ internal sealed record ReplacementState
     public bool IsDone { get; private init; }
 
     /// <summary>
-    /// True if the new member is not added yet, or was added without the member to replace. Also true if another member
-    /// has the URLs, so that the cluster refuses the request with its own error.
+    /// Whether to send the request to replace: the new member is not added yet, or was added without naming the old
+    /// one. Also true if another member has the URLs, so that the cluster gives its own error.
     /// </summary>
     public bool IsToBeAsked => Joining is null || Joining.Replaces != Replaced?.Member.ID;
 
@@ -154,7 +154,7 @@ internal sealed record ReplacementState
         var joining = seen.Members.FirstOrDefault(member =>
             member.Member.PeerURLs.Order(StringComparer.Ordinal).SequenceEqual(urls, StringComparer.Ordinal)
         );
-        // Both members may have the same name.
+        // Skip the new member, which may have the same name as the old one.
         var replaced = Find(seen.Members.Where(member => member != joining), oldMember);
         var wasReplaced =
             replaced is null
@@ -191,7 +191,8 @@ internal sealed record ReplacementState
     }
 
     /// <summary>
-    /// A word that is not an id may be the name of a removed member, because the cluster does not keep those names.
+    /// Whether a word may denote this removed member. Any name may, because the cluster forgets the names of removed
+    /// members.
     /// </summary>
     private static bool IsOrWas(ulong id, string idOrName) =>
         !GoNumbers.TryParseHexUInt64(idOrName, out var given, out _) || given == id;
@@ -201,8 +202,8 @@ internal sealed record ReplacementState
 }
 
 /// <summary>
-/// Repeats calls that fail because of a lost member or an election, until there was no answer for too long. Also calls
-/// members that it has learned about from answers, because those of the command line may be removed.
+/// Lets callers retry after a lost member or an election, until no answer has come for `limit`. Also calls members
+/// learned from answers, because those on the command line may be removed.
 /// </summary>
 internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposable
 {
@@ -215,7 +216,7 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     private KvClient? _learned;
     private long _since = Stopwatch.GetTimestamp();
 
-    /// <summary>Null if no member answered this time.</summary>
+    /// <summary>Makes one attempt. Returns null after a transient failure.</summary>
     public async Task<T?> TryCallAsync<T>(Func<KvClient, Task<T>> ask)
         where T : class
     {
@@ -251,7 +252,9 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
 
     public void Dispose() => _learned?.Dispose();
 
-    /// <summary>The learner that refuses a call may be the one that is about to be promoted.</summary>
+    /// <summary>
+    /// Whether an error is transient. A learner's refusal is, because it may be about to be promoted.
+    /// </summary>
     private bool MayRetry(GrpcException unanswered) =>
         !call.Stopping.IsCancellationRequested
         && (unanswered.IsTransient() || unanswered.Message == "etcdserver: rpc not supported for learner");

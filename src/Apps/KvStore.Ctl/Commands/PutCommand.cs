@@ -56,7 +56,7 @@ internal static class PutCommand
 
     private static async Task RunAsync(Invocation call)
     {
-        // First, because the client may ask for a password, which comes before the value on standard input.
+        // Create the client first: it may ask for a password, which precedes the value on standard input.
         var client = call.Client;
         var request = Request(call.Arguments, call.Line, () => call.InputLimit.ReadValue(call.Input));
         call.Printer.Put(await client.Kv.PutAsync(request, call.Stopping));

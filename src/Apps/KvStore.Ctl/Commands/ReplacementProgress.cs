@@ -8,7 +8,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, TimeProvider time) : IDisposable
 {
-    /// <summary>A replacement that takes less time writes nothing into the log of a script.</summary>
+    /// <summary>Time between progress lines. A faster replacement writes nothing into a script's log.</summary>
     private static readonly TimeSpan _repeatInterval = TimeSpan.FromSeconds(10);
 
     private string _shown = "";
@@ -51,8 +51,8 @@ internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, T
     }
 
     /// <summary>
-    /// Short enough for one line of a terminal. A member publishes its name only when it has caught up, and an older
-    /// leader sends no line.
+    /// The progress as one short line. A member publishes its name only when it has caught up, and an older leader
+    /// sends no `behind`.
     /// </summary>
     private static string Text(ReplacementState state, CatchUpLine? behind) =>
         state.Joining switch

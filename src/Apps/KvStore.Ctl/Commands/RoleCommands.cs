@@ -40,7 +40,6 @@ internal static class RoleCommands
             },
         };
 
-    /// <summary>Lists the read permissions of a role, then its write permissions.</summary>
     public static string Describe(string name, AuthRoleGetResponse role)
     {
         var text = new StringBuilder($"Role {name}\nKV Read:");

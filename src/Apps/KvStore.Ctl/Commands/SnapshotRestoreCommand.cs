@@ -12,7 +12,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class SnapshotRestoreCommand
 {
-    /// <summary>For the revisions that clients saw after the snapshot. etcd's manual uses the same.</summary>
+    /// <summary>A margin for the revisions that clients saw after the snapshot, as in etcd's manual.</summary>
     private const long UnsavedRevisions = 1_000_000_000;
 
     public static async Task RunAsync(Invocation call)
@@ -34,9 +34,9 @@ internal static class SnapshotRestoreCommand
     }
 
     /// <summary>
-    /// Prints the bump that takes a snapshot's revision to the time in microseconds. No cluster writes a million
-    /// revisions in a second, so that is above the revisions of all earlier restores, which the snapshot cannot know
-    /// of.
+    /// Prints the bump that raises a snapshot's revision to the current time in microseconds. No cluster writes a
+    /// million revisions a second, so that exceeds the revisions of all earlier restores, which the snapshot cannot
+    /// know.
     /// </summary>
     public static Task BumpAsync(Invocation call)
     {
@@ -119,7 +119,7 @@ internal static class SnapshotRestoreCommand
         );
     }
 
-    /// <summary>Checks the file's hash first, and shows the progress.</summary>
+    /// <summary>Opens the snapshot, checks its hash, and shows progress while `read` runs.</summary>
     private static Task<T> ReadAsync<T>(Invocation call, Func<SnapshotSource, T> read)
     {
         ReadOnlyFile? opened = null;

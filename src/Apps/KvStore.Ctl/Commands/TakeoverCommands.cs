@@ -7,7 +7,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>The commands around a start on etcd's data directory (docs/operate/takeover.md).</summary>
+/// <summary>Commands for starting KvStore on etcd's data directory (docs/operate/takeover.md).</summary>
 internal static class TakeoverCommands
 {
     public static Command Group { get; } =
@@ -59,8 +59,8 @@ internal static class TakeoverCommands
             var files = new OsFileSystem();
             var etcd = DataDirectory.Options(call.Line);
             var bytes = TakeoverFiles.RemoveEtcdFiles(files, etcd);
-            // A short text has taken the place of etcd's database. Like all files there, it must be the member's, and
-            // not root's.
+            // A short note has replaced etcd's database file. Like all files there, it must belong to the member's
+            // user, not root.
             if (
                 Environment.IsPrivilegedProcess
                 && OperatingSystem.IsLinux()
@@ -121,7 +121,7 @@ internal static class TakeoverCommands
             [
                 $"the disk of {etcd.DataDirectory} has too little space; free {Size(needed - free)} more, or shrink the database with defrag",
             ];
-        // The log may have a disk of its own.
+        // The WAL may be on a separate disk.
         if (etcd.Wal.SegmentBytes - new DriveInfo(etcd.WalDirectory).AvailableFreeSpace is > 0 and var missing)
             return [$"the disk of {etcd.WalDirectory} has too little space; free {Size(missing)} more"];
         Say(call, "this directory can be taken over");
@@ -197,8 +197,8 @@ internal static class TakeoverCommands
             || version >= new Version(3, 8)
         )
             yield return $"KvStore takes over etcd 3.5, 3.6 and 3.7, not {status.Version}";
-        // These could save an index without its data, or lose a write in a defragmentation. Their files do not show the
-        // release.
+        // Releases before 3.5.6 could save an index without its data, or lose a write in a defragmentation. Their files
+        // do not show the release.
         else if (version < new Version(3, 5, 6))
             yield return $"members of etcd {status.Version} can have different data; upgrade to the latest 3.5, and compare them with \"endpoint hashkv\"";
         if (status.DowngradeInfo is { Enabled: true })
@@ -208,13 +208,13 @@ internal static class TakeoverCommands
     }
 
     /// <summary>
-    /// A minority goes first, without the leader. Then the last members of etcd each have every committed entry, and
-    /// need no snapshot from each other.
+    /// Prints the order of the takeover. A minority without the leader goes first. Then the remaining etcd members each
+    /// have every committed entry, and need no snapshot from each other.
     /// </summary>
     /// <remarks>
-    /// After SIGTERM, etcd waits up to 7 s for its clients' streams, and a leader as long for a successor. That does no
-    /// harm while the first of the last members ends, because the others serve. Then etcd has no majority, so the rest
-    /// has nothing to finish.
+    /// After SIGTERM, etcd waits up to 7 s for client streams, and a leader as long for a successor. That is harmless
+    /// for the first of the remaining members, because the others still serve. Then etcd has no majority and nothing to
+    /// finish, so the rest get SIGKILL.
     /// </remarks>
     private static void SayOrder(Invocation call, List<Member> members, ulong leader)
     {

@@ -1,8 +1,8 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The part of `takeover check` that names members whose peer port is closed. They serve before and after a takeover,
-/// so it only warns.
+/// The part of `takeover check` that names members whose peer port is unreachable. It only warns, because they serve
+/// before and after a takeover.
 /// </summary>
 internal static class TakeoverPeerUrls
 {

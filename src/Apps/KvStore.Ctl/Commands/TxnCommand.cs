@@ -95,7 +95,7 @@ internal static class TxnCommand
     }
 }
 
-/// <summary>A line `target("key") op "value"`.</summary>
+/// <summary>Parses a txn comparison of the form `target("key") op "value"`.</summary>
 internal static class TxnCompare
 {
     public static Compare Parse(string line)
@@ -115,7 +115,7 @@ internal static class TxnCompare
             "!=" => Compare.Types.CompareResult.NotEqual,
             ">" => Compare.Types.CompareResult.Greater,
             "<" => Compare.Types.CompareResult.Less,
-            // etcdctl crashes in this case.
+            // An unknown operator, on which etcdctl crashes.
             _ => throw new CtlException(ExitCode.InvalidInput, $"invalid txn compare request: {line}"),
         };
         return compare;

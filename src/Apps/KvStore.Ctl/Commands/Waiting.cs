@@ -10,18 +10,13 @@ internal static class Waiting
     /// <summary>etcd's default time to live of a session.</summary>
     public const long SessionSeconds = 60;
 
-    /// <summary>The pause before a release is sent again.</summary>
     private static readonly TimeSpan _releaseBackoff = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Opens a session and waits in the queue. The client waits itself, so it keeps its place if a member fails. After
-    /// an outage that was longer than the session, it enters again with a new one. A signal while waiting is an error,
-    /// because the lock was not acquired.
+    /// Opens a session, and waits in `enter` for the key of the lock or election. The client does the waiting, so it
+    /// keeps its position if a member fails. After an outage longer than the TTL, it queues again with a new session. A
+    /// signal meanwhile is an error. `lostText` is etcdctl's error for a removed key or lease.
     /// </summary>
-    /// <param name="call">The command.</param>
-    /// <param name="ttlSeconds">The session's time to live.</param>
-    /// <param name="lostText">etcdctl's error if the key or the lease is removed while waiting.</param>
-    /// <param name="enter">Waits, and returns the key.</param>
     public static async Task<AcquiredKey> AcquireAsync(
         Invocation call,
         long ttlSeconds,
@@ -41,7 +36,7 @@ internal static class Waiting
             catch (PlaceLostException)
                 when (session!.Lost.IsCancellationRequested && !call.Stopping.IsCancellationRequested)
             {
-                // The old place would block the new one until it expires.
+                // Release the old key, which would block the new one until it expires.
                 await session.DisposeAsync();
                 if (await session.Ended != SessionEnd.NotRenewed)
                     throw new CtlException(ExitCode.Error, lostText);
@@ -70,8 +65,8 @@ internal static class Waiting
         await session.OrphanAsync();
         for (var attemptTimeout = client.Options.SilenceTimeout!.Value; ; await Task.Delay(_releaseBackoff, limit))
         {
-            // etcd loses a write that a follower passed to a frozen leader, and says so only after --command-timeout
-            // has passed.
+            // Limit each attempt: etcd loses a write that a follower forwarded to a frozen leader, and reports that
+            // only after --command-timeout.
             using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit);
             attempt.CancelAfter(LongTimes.Limit(attemptTimeout));
             try
@@ -95,8 +90,8 @@ internal static class Waiting
     }
 
     /// <summary>
-    /// Makes calls that a signal must not cancel. After a signal, they have --command-timeout left, so that the program
-    /// also ends without a cluster.
+    /// Makes calls that a signal must not cancel at once. After a signal they get --command-timeout, so the program
+    /// ends even if the cluster is down.
     /// </summary>
     public static async Task FinishAsync(Invocation call, Func<CancellationToken, Task> send)
     {
@@ -117,7 +112,7 @@ internal static class Waiting
     }
 }
 
-/// <summary>The first place in the queue of a lock or an election, with its own session.</summary>
+/// <summary>An acquired lock or leadership: its key and its session.</summary>
 internal sealed class AcquiredKey(Invocation call, Session session, KvBytes key) : IAsyncDisposable
 {
     public async Task<RangeResponse> ReadKeyAsync()
@@ -128,7 +123,7 @@ internal sealed class AcquiredKey(Invocation call, Session session, KvBytes key)
         return read;
     }
 
-    /// <summary>Prints the key, and holds it until a signal.</summary>
+    /// <summary>Prints the key, and holds the lock or leadership until a signal.</summary>
     public async Task HoldAsync(RangeResponse shown, string lostText)
     {
         call.Printer.Get(shown);

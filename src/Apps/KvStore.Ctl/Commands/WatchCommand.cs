@@ -150,7 +150,7 @@ internal static class WatchCommand
         }
         catch (OperationCanceledException) when (call.Stopping.IsCancellationRequested)
         {
-            // The thread that reads lines does not keep the process alive.
+            // A signal ends the watch. The thread that reads input does not keep the process alive.
         }
         catch (Exception failed)
         {
@@ -238,19 +238,15 @@ internal static class WatchCommand
             : call.Environment.Variables.GetValueOrDefault("ETCDCTL_" + name);
 }
 
-/// <summary>The arguments of a watch: what to watch, and a program to run for each event.</summary>
 internal sealed record WatchArguments(WatchCreateRequest Request, IReadOnlyList<string> Program)
 {
     /// <summary>An error that does not end the interactive mode, or null.</summary>
     public string? Conflict { get; private init; }
 
     /// <summary>
-    /// The words before `--` are the key and the end of the range, those after it the program. As in etcdctl, of three
-    /// or more only the first counts.
+    /// The words before `--` are the key and range end, those after it the program. As in etcdctl, of three or more
+    /// words before it only the first counts. `key` and `end` are defaults from the environment.
     /// </summary>
-    /// <param name="line">The command line or interactive line.</param>
-    /// <param name="key">The default key, from the environment.</param>
-    /// <param name="end">The default end of the range, from the environment.</param>
     public static WatchArguments Of(ParseResult line, string? key, string? end)
     {
         var behind = line

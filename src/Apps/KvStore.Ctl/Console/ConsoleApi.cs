@@ -36,7 +36,7 @@ internal sealed class ConsoleApi : IDisposable
         _access = new AccessLists(Client);
         _keys = (request, cancellation) =>
         {
-            // Without a leader, the data of one member is all there is to see. The page then says that it may be old.
+            // Without a leader, only serializable reads work. The page then says that the data may be stale.
             request.Serializable = Monitor.IsLeaderless;
             return Client.Kv.RangeAsync(request, cancellation);
         };
@@ -95,7 +95,7 @@ internal sealed class ConsoleApi : IDisposable
             _ => throw new ConsoleException(HttpStatusCode.NotFound, "unknown call"),
         };
 
-    /// <summary>The calls that answer with many lines. Null for the others.</summary>
+    /// <summary>Dispatches the calls that stream lines of JSON. Null for any other call.</summary>
     public IAsyncEnumerable<JsonObject>? LinesOf(string name, ConsoleRequest request, CancellationToken cancellation) =>
         name switch
         {

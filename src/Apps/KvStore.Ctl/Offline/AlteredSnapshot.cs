@@ -4,16 +4,15 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Finds out what has happened on its way to a snapshot that cannot be read. Its owner must not take a sound backup for
-/// lost.
+/// Detects how an unreadable snapshot was altered in transfer, so that its owner does not give up on an intact backup.
 /// </summary>
 internal static class AlteredSnapshot
 {
-    /// <summary>A snapshot is whole sectors and a hash.</summary>
+    /// <summary>A snapshot's length is a multiple of this, plus its hash.</summary>
     private const int SectorBytes = 512;
     private const int SumBytes = 32;
 
-    /// <summary>Each stored pair begins with the byte of a line feed, so this much has many.</summary>
+    /// <summary>Bytes to inspect. Each stored pair begins with a line feed byte, so this sample has many.</summary>
     private const int SampleBytes = 1 << 20;
 
     private const string CopyAgain = "copy the original again as a binary file";
@@ -30,7 +29,7 @@ internal static class AlteredSnapshot
                     $"begins with a byte-order mark, so it was saved as text; remove the mark with `tail -c +4`, or {CopyAgain}",
                 [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] =>
                     $"was saved as text in UTF-16, as > does in PowerShell; {CopyAgain}",
-                // The header of the first page, and its magic number.
+                // The first bbolt page's header and magic number, in base64.
                 _ when sample.StartsWith("AAAAAAAAAAAEAAAAAAAAAO3a"u8) =>
                     "is encoded in base64; decode it with `base64 -di`",
                 _ => sample is [0, ..] ? OfLineEnds(file, sample) : null,

@@ -6,10 +6,8 @@ using KvStore.RocksDb;
 
 namespace KvStore.Ctl;
 
-/// <summary>The flags of commands that work on the data directory of a stopped member.</summary>
 internal static class DataDirectory
 {
-    // short enough that the user does not notice it
     private static readonly TimeSpan _lockRetryInterval = TimeSpan.FromMilliseconds(100);
 
     public static Option<string> Flag { get; } =
@@ -55,7 +53,6 @@ internal static class DataDirectory
         }
     }
 
-    /// <summary>The directories as the flags name them.</summary>
     public static NodeOptions Options(ParseResult flags)
     {
         var options = new NodeOptions

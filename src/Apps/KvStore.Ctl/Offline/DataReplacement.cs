@@ -17,10 +17,10 @@ namespace KvStore.Ctl;
 /// restoring/before-TIME   an empty file; "restored" in the new data names it
 /// before-TIME/            restoring/ after the exchange: a data directory with the old data
 /// </code>
-/// The exchange is the one step that decides. Until then a later run deletes restoring/. After it, member/restored
-/// names the empty file in restoring/, and a later run completes the rest. A log outside of member/ is moved away
-/// before the exchange, and the new one takes its place after it. In between the member has no log, and refuses to
-/// start. A run that does not reach the exchange, or the next one, puts the old log back.
+/// The exchange is the commit point. After a crash before it, the next run deletes restoring/. After it,
+/// member/restored names the empty file in restoring/, and the next run completes the rest. A WAL outside member/ is
+/// moved away before the exchange, and the new WAL moved in after it. In between the member has no WAL, and refuses to
+/// start. If the exchange is not reached, this run or the next puts the old WAL back.
 /// </remarks>
 internal sealed class DataReplacement(Invocation call, NodeOptions live)
 {
@@ -32,7 +32,9 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     private readonly string _work = live.DataDirectory + "/restoring";
     private readonly bool _hasOwnLog = live.WalDirectory != live.MemberDirectory + "/wal";
 
-    /// <summary>The member's own data is the source, so no refusal may advise to move it away.</summary>
+    /// <summary>
+    /// True for `member recover`. The member's own data is then the source, so no error may advise moving it away.
+    /// </summary>
     public bool IsRecovery { get; init; }
 
     private NodeOptions Staged =>
@@ -40,7 +42,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             ? new() { DataDirectory = _work, WalDirectory = live.WalDirectory + ".restoring" }
             : new() { DataDirectory = _work };
 
-    /// <summary>As the mark has it. Empty for a log in member/.</summary>
+    /// <summary>The WAL directory as the restore record stores it. Empty if it is in member/.</summary>
     private string Log => _hasOwnLog ? Uri.EscapeDataString(live.WalDirectory) : "";
 
     private string MoveAwayAdvice =>
@@ -50,16 +52,16 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
 
     private string Act => IsRecovery ? "member recover" : "--replace";
 
-    /// <summary>For directories that cannot be exchanged.</summary>
+    /// <summary>The advice if the directories cannot be exchanged.</summary>
     private string InPlaceAdvice =>
         IsRecovery
             ? "keep a copy of the member's directories, and start it once with --force-new-cluster"
             : "move the old data away, and restore without --replace";
 
+    /// <summary>Replaces the data, unless the last restore was the same.</summary>
     /// <param name="plan">The new cluster.</param>
     /// <param name="source">
-    /// Names the data and its bump. Null if these are not known yet, or if there is no bump: the member then gets new
-    /// data in any case.
+    /// Identifies the data and its revision bump. If null (unknown yet, or no bump), the data is always replaced.
     /// </param>
     /// <param name="verify">Reads all of the source, for a dry run.</param>
     /// <param name="fill">Writes the source to an empty store.</param>
@@ -99,11 +101,11 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     }
 
     /// <summary>
-    /// For new data that is made from the member's own. The member cannot start meanwhile, not even in a dry run.
+    /// Replaces the data by data derived from it. The member cannot start meanwhile, even in a dry run.
     /// </summary>
     /// <param name="work">
-    /// Finds the member's data whole. It gets the function that replaces this data, given a plan, the new revision and
-    /// a fill.
+    /// Runs when the member's data is complete. It gets the function that replaces the data, given a plan, the new
+    /// revision and a writer for the store.
     /// </param>
     public Outcome RunOnOwnData(Func<Func<BootstrapPlan, Revision, Action<IOrderedStore>, Outcome>, Outcome> work)
     {
@@ -126,7 +128,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         return work(
             (plan, revision, fill) =>
             {
-                // A dry run refuses only now, because it must show the data of every member.
+                // Check this late, so that a dry run first shows the member's data in any case.
                 CheckPaths();
                 CheckExchange(WorkingCopy.PathIn(live));
                 if (Outcome.IsDryRun(call))
@@ -194,7 +196,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             );
     }
 
-    /// <summary>A log that stayed in another place would be applied to the new store.</summary>
+    /// <summary>Refuses a store whose WAL is missing: a WAL left elsewhere would be applied to the new store.</summary>
     private void CheckLog()
     {
         bool HasFiles(string directory) => _files.List(directory).Any(static name => name != "LOCK");
@@ -293,8 +295,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     }
 
     /// <summary>
-    /// Returns the owner for the new data: that of member/, or of the nearest directory above it. Null unless this is
-    /// root.
+    /// Creates the data directory. Returns the owner for the new data: that of member/, or of the nearest existing
+    /// parent. Null unless running as root.
     /// </summary>
     private FileOwner? CreateDataDirectory()
     {
@@ -315,7 +317,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         return owner;
     }
 
-    /// <summary>The steps after the exchange. Each can be repeated.</summary>
+    /// <summary>Finishes a replacement after the directories were exchanged. Each step is idempotent.</summary>
     private void Complete(RestoreRecord restore)
     {
         CheckPaths();
@@ -339,14 +341,15 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
 
     private void MoveLogIntoPlace(string log)
     {
-        // A start that found no log has left an empty directory.
+        // A member that tried to start without a WAL has left an empty directory.
         if (Directory.Exists(live.WalDirectory))
             Directory.Delete(live.WalDirectory);
         Move(log, live.WalDirectory);
     }
 
     /// <summary>
-    /// The mark of complete new data that was not exchanged. Refuses if restoring/ may have the old data instead.
+    /// The record of restored data that is complete but not yet exchanged, or null. Throws if restoring/ may hold the
+    /// old data instead.
     /// </summary>
     private RestoreRecord? FindStaged()
     {
@@ -373,7 +376,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         {
             if (_hasOwnLog && Directory.Exists($"{live.WalDirectory}.{kept}"))
                 MoveLogIntoPlace($"{live.WalDirectory}.{kept}");
-            // Without this file, half-deleted data is not mistaken for the old data.
+            // Delete the before-TIME file first, so that half-deleted data is not mistaken for the old data.
             _files.Delete($"{_work}/{kept}");
             _files.SyncDirectory(_work);
         }
@@ -408,7 +411,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     }
 
     /// <summary>
-    /// Clients may have seen the revisions of the last restore, unless that was from the same source.
+    /// Refuses a revision not above that of the last restore, which clients may have seen, unless the source is the
+    /// same.
     /// </summary>
     private static RestoredData RequireHigherRevision(RestoreRecord? last, RestoredData data)
     {
@@ -422,7 +426,10 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         );
     }
 
-    /// <summary>Null also for a damaged file, because a restore is the remedy for damage.</summary>
+    /// <summary>
+    /// Reads the record of the last restore. Null if it is missing or damaged, because a restore is the remedy for
+    /// damage.
+    /// </summary>
     private static RestoreRecord? ReadRecord(NodeOptions data)
     {
         try
@@ -464,6 +471,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     private sealed record RestoreRecord(string Source, Revision Revision, string Kept, string Log);
 }
 
-/// <param name="Revision">The revision of the new data.</param>
-/// <param name="Source">Names the data and its bump, on one line. Null without a bump.</param>
+/// <summary>
+/// The revision of restored data, and one line that identifies its source and revision bump (null without a bump).
+/// </summary>
 internal readonly record struct RestoredData(Revision Revision, string? Source);

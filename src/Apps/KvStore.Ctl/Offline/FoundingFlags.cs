@@ -26,7 +26,10 @@ internal static class FoundingFlags
         Flag.Text("--name", "default", "Human-readable name for this member"),
     ];
 
-    /// <summary>If one flag has a host name and another an address, waits until the name can be resolved.</summary>
+    /// <summary>
+    /// Builds the bootstrap plan from the flags. If one has a host name and another an address, waits until the name
+    /// resolves.
+    /// </summary>
     public static async Task<BootstrapPlan> PlanAsync(RestoreTarget flags, CancellationToken stopping)
     {
         var self = flags["--name"];
@@ -97,7 +100,7 @@ internal static class FoundingFlags
         }
     }
 
-    /// <summary>The first difference, as etcd describes it.</summary>
+    /// <summary>Describes the first difference of two URL lists, in etcd's words.</summary>
     private static string Unequal(List<string> advertised, List<string> own)
     {
         string Quoted(List<string> urls) => $"[{string.Join(' ', urls.Select(GoText.Quote))}]";

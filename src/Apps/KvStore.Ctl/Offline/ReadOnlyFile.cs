@@ -33,7 +33,7 @@ internal sealed class ReadOnlyFile : IFile
     /// <summary>For the progress line. Bytes that are read twice count twice. Thread-safe.</summary>
     public long BytesRead => Volatile.Read(ref _bytesRead);
 
-    /// <summary>When it is cancelled, the next read throws.</summary>
+    /// <summary>Once this token is cancelled, the next read throws.</summary>
     public CancellationToken Stopping { private get; set; }
 
     public int ReadAt(long offset, Span<byte> destination)

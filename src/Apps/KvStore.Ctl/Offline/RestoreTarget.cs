@@ -17,8 +17,8 @@ internal sealed class RestoreTarget
             throw new CtlException(ExitCode.BadArguments, "--dry-run needs --replace");
         if (!_flags.IsGiven("--env-file"))
             return;
-        // The --initial-cluster flags of the file describe the cluster at this member's first start, so they differ
-        // between members.
+        // The file's --initial-cluster cannot be used: it describes the cluster at this member's first start, so it
+        // differs between members.
         if (!_flags.IsGiven("--initial-cluster"))
             throw new CtlException(
                 ExitCode.BadArguments,
@@ -50,7 +50,7 @@ internal sealed class RestoreTarget
 
     public bool Replaces { get; }
 
-    /// <summary>In GoText form. The default is the server's.</summary>
+    /// <summary>The data directory, one char per byte. The default is the server's.</summary>
     public string DataDirectory => this["--data-dir"] is { Length: > 0 } given ? given : this["--name"] + ".etcd";
 
     public NodeOptions Directories
@@ -65,13 +65,15 @@ internal sealed class RestoreTarget
         }
     }
 
-    /// <summary>In GoText form.</summary>
+    /// <summary>A flag's value from the command line, else from the environment file, one char per byte.</summary>
     public string this[string flag] =>
         !_flags.IsGiven(flag) && _fromFile.GetValueOrDefault(flag) is { } value
             ? GoText.Of(value)
             : _flags.GetRequiredValue<string>(flag);
 
-    /// <summary>For a restore that does not replace, with etcdutl's error texts.</summary>
+    /// <summary>
+    /// The target directories of a restore without --replace. Throws etcdutl's errors if they are occupied.
+    /// </summary>
     public NodeOptions EmptyDirectories()
     {
         var data = DataDirectory;

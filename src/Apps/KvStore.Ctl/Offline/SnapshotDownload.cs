@@ -19,7 +19,7 @@ internal sealed class SnapshotDownload
 
     private SnapshotDownload() { }
 
-    /// <returns>The storage version. Empty from older servers.</returns>
+    /// <summary>Saves a snapshot and returns its storage version, which is empty from older servers.</summary>
     public static async Task<string> SaveAsync(
         KvClient client,
         string target,

@@ -12,7 +12,9 @@ namespace KvStore.Ctl;
 /// <summary>Answers `get --snapshot` from a file, as a member with the same data would.</summary>
 internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
 {
-    /// <summary>About 300,000 of Kubernetes' keys. A larger range takes more passes over the file.</summary>
+    /// <summary>
+    /// Memory for one pass over the file: about 300,000 Kubernetes keys. A larger range takes more passes.
+    /// </summary>
     private const long PassBytes = 64 << 20;
 
     private long _count;
@@ -64,7 +66,7 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
     {
         var at = request.Revision > 0 ? new Revision(request.Revision) : keys.Latest;
         var isDescending = request is { SortTarget: SortTarget.Key, SortOrder: SortOrder.Descend };
-        // As in etcd, a sort target without an order sorts only one key more than the limit.
+        // As in etcd, with a sort target but no order, only the first limit + 1 keys are sorted.
         var isLimited =
             request is
             {

@@ -9,13 +9,13 @@ internal static class SnapshotReading
 {
     private const string Remedy = "take backups with `kvctl snapshot save`";
 
-    /// <param name="path">The file.</param>
-    /// <param name="act">The operation that etcdutl names if the file is missing: `open` or `stat`.</param>
-    /// <param name="read">Reads the snapshot.</param>
+    /// <summary>
+    /// Opens a snapshot for `read`. `act` is the operation that etcdutl names if the file is missing: `open` or `stat`.
+    /// </summary>
     public static T With<T>(string path, string act, Func<SnapshotSource, T> read) =>
         With(path, act, (source, _) => read(source));
 
-    /// <summary>Also passes the file, which shows how much of it has been read.</summary>
+    /// <summary>Opens a snapshot, and also gives `read` the file, which counts the bytes read.</summary>
     public static T With<T>(string path, string act, Func<SnapshotSource, ReadOnlyFile, T> read)
     {
         var name = GoText.ToUnicode(path);
@@ -46,13 +46,16 @@ internal static class SnapshotReading
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
-            // A running member locks that file.
+            // The file may be etcd's outdated database, which a running member locks. Report that instead.
             RefuseOutdatedDatabase(name, path);
             throw new CtlException(ExitCode.Error, GoText.Of(failed.Message));
         }
     }
 
-    /// <summary>For commands that etcdutl lacks. Its own error has only the bytes of both hashes.</summary>
+    /// <summary>
+    /// Checks the snapshot's hash with a readable error, for commands that etcdutl lacks. etcdutl's error has only the
+    /// bytes of both hashes.
+    /// </summary>
     public static void CheckSum(SnapshotSource source, string path, string remedy)
     {
         try

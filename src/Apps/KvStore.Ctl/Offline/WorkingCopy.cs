@@ -4,9 +4,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// A copy of a stopped member's log and store that may be opened and changed. It lies in the data directory until it is
-/// disposed. The tables of the store never change, so it only links to them. The caller must keep the member from
-/// starting.
+/// A writable, temporary copy of a stopped member's WAL and store, inside the data directory. SST files never change,
+/// so they are only linked. The caller must keep the member from starting.
 /// </summary>
 internal sealed class WorkingCopy : IDisposable
 {
@@ -15,7 +14,7 @@ internal sealed class WorkingCopy : IDisposable
     public WorkingCopy(NodeOptions member)
     {
         Directories = new NodeOptions { DataDirectory = PathIn(member) };
-        // A run that was killed may have left one.
+        // Delete any copy that a killed run has left.
         Dispose();
         try
         {
@@ -38,7 +37,7 @@ internal sealed class WorkingCopy : IDisposable
     private void Copy(string from, string to)
     {
         _files.CreateDirectory(to);
-        // Closing a file would give up this process's lock on it.
+        // Skip LOCK: closing it after copying would release this process's lock on it.
         foreach (var name in _files.List(from).Where(static name => name is not ("LOCK" or "lost+found")))
         {
             var source = Path.Combine(from, name);

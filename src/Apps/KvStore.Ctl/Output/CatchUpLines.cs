@@ -3,10 +3,12 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Finds what the statuses of a cluster say about a member that is behind.</summary>
 internal static class CatchUpLines
 {
-    /// <summary>The leader's line is preferred, because the member only repeats it. Null if there is none.</summary>
+    /// <summary>
+    /// The status line about a member that is catching up, or null. The leader's is preferred, because the member only
+    /// repeats it.
+    /// </summary>
     public static CatchUpLine? About(ulong member, IEnumerable<StatusResponse?> statuses) =>
         statuses
             .OfType<StatusResponse>()

@@ -22,7 +22,6 @@ internal sealed class DecodingPrinter(
 
     protected override string Format => "decoded";
 
-    /// <summary>The printer that the flags of a `get` ask for.</summary>
     public static Printer ForGet(Invocation call, bool keysOnly = false)
     {
         var valuesOnly = call.Line.GetValue<bool>("--print-value-only");
@@ -73,10 +72,10 @@ internal sealed class DecodingPrinter(
         }
     }
 
-    /// <summary>A stream of documents that kubectl and jq can read.</summary>
+    /// <summary>Prints a value as one document of a stream that kubectl and jq can read.</summary>
     private void Value(DecodedValue value)
     {
-        // In a pipe or a file, nobody sees the placeholders before they are applied.
+        // Warn, because in a pipe or file nobody sees the placeholders before they are applied.
         if (value.SecretsHidden && !_hasWarned)
         {
             call.Errors.Write(

@@ -250,7 +250,7 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
     }
 
     /// <summary>
-    /// Disarming several alarms takes several calls. The combined answer has no header, so zeros are printed.
+    /// Prints a header, or zeros for none: the combined answer of disarming several alarms has no header.
     /// </summary>
     private void Header(ResponseHeader? header)
     {

@@ -53,7 +53,7 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
                 CultureInfo.InvariantCulture,
                 $"\"id\":{answer.ID},\"ttl\":{answer.TTL},\"granted-ttl\":{answer.GrantedTTL},\"keys\":"
             );
-        // An unused Go slice is null.
+        // Go prints a nil slice as null.
         json.Append(
             answer.Keys.Count == 0
                 ? "null"
@@ -151,7 +151,7 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
         Line(json.Append(']').ToString());
     }
 
-    /// <summary>Only in answers about members, `--hex` changes ids to hexadecimal strings.</summary>
+    /// <summary>Prints an answer about members. Only in these does `--hex` make ids hexadecimal strings.</summary>
     private void Members(IMessage answer, ResponseHeader header, IEnumerable<Member> members, Member? changed = null)
     {
         if (!hex)

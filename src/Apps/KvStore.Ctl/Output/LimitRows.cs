@@ -3,7 +3,6 @@ using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
 
-/// <summary>Shows the use of a prefix beside its limit.</summary>
 internal static class LimitRows
 {
     public static string[] Heads => ["prefix", "keys", "bytes", "writes per second", "bytes per second"];

@@ -6,7 +6,7 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// One output format. Answers without a special method go to <see cref="Message"/>, which may refuse them.
+/// An output format. Answers without a method of their own go to <see cref="Message"/>, which may refuse them.
 /// </summary>
 internal abstract class Printer(TextWriter output)
 {
@@ -97,7 +97,6 @@ internal sealed record EndpointStatus(string Endpoint, StatusResponse Status, st
 
 internal sealed record EndpointHash(string Endpoint, HashKVResponse Hash);
 
-/// <summary>Prints one answer in a transaction like the answer of a single command.</summary>
 internal static class TxnPart
 {
     public static void Print(Printer printer, ResponseOp response)

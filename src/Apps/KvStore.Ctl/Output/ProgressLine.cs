@@ -11,13 +11,11 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
     /// <summary>Progress is shown only after this time.</summary>
     public static readonly TimeSpan Silence = TimeSpan.FromSeconds(1);
 
-    /// <summary>How often the line is updated.</summary>
     private static readonly TimeSpan _interval = TimeSpan.FromMilliseconds(200);
 
     private const int BarColumns = 30;
     private const string Wiped = "\r\u001b[K"; // go to the start of the line and clear it
 
-    /// <summary>Waits for the work and shows the text as it changes.</summary>
     public async Task WhileAsync(Task work, Func<string> text)
     {
         if (hasTerminal && !await EndsWithinAsync(work, Silence))
@@ -30,7 +28,6 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
         await work;
     }
 
-    /// <summary>Waits for the work's result and shows the text as it changes.</summary>
     public async Task<T> WhileAsync<T>(Task<T> work, Func<string> text)
     {
         await WhileAsync((Task)work, text);
@@ -40,7 +37,7 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
     /// <summary>Writes a whole line in place of the progress, which comes back below it.</summary>
     public Task InsertAsync(string line) => WriteAsync(hasTerminal ? Wiped + line : line);
 
-    /// <summary>"  12 / 60 [======>                       ] 20 %".</summary>
+    /// <summary>Formats a progress bar, such as "12 / 60 [======>                       ] 20 %".</summary>
     public static string Bar(long done, long total)
     {
         var share = total <= 0 ? 1 : Math.Clamp((double)done / total, 0, 1);

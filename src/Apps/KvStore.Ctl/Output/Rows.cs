@@ -101,11 +101,13 @@ internal static class Rows
         return status.IsReadReplica ? [.. row, ReadReplica] : row;
     }
 
-    /// <summary>Without a comma, which separates the columns of the simple format.</summary>
+    /// <summary>
+    /// The status's lines about lagging members, without commas, which separate the simple format's columns.
+    /// </summary>
     public static string CatchingUp(StatusResponse status) =>
         GoText.Of(string.Join(". ", status.CatchingUp)).Replace(',', ';');
 
-    /// <summary>Without a comma, which separates the columns of the simple format.</summary>
+    /// <summary>The archive's state, without commas, which separate the simple format's columns.</summary>
     public static string Of(ArchiveStatus archive) =>
         $"archive lag {GoNumbers.Duration(TimeSpan.FromMilliseconds(archive.LagMs))}{(archive.IsWriter ? " (writer)" : "")}"
         + (archive.Gaps == 0 ? "" : $"; gaps: {Number(archive.Gaps)}")

@@ -20,8 +20,7 @@ internal sealed class ValueDisplay
     private bool _showsSecrets;
     private bool _showsManagedFields;
 
-    /// <param name="line">The line that has the flags of <see cref="DetailFlags"/>.</param>
-    /// <param name="call">Has the format.</param>
+    /// <summary>Takes the <see cref="DetailFlags"/> from `line`, and the output format from `call`.</summary>
     public ValueDisplay(ParseResult line, Invocation call)
     {
         _showsSecrets = line.GetValue<bool>("--show-secrets");
@@ -46,7 +45,7 @@ internal sealed class ValueDisplay
             Flag.Boolean("--show-secrets", "Show the data of decoded Secrets"),
         ];
 
-    /// <summary>Null without `--decode`.</summary>
+    /// <summary>The display that the flags ask for. Null without `--decode`.</summary>
     public static ValueDisplay? Of(ParseResult line, Invocation call)
     {
         if (line.GetValue<bool>("--decode"))
@@ -71,7 +70,7 @@ internal sealed class ValueDisplay
         return _showsManagedFields ? decoded.WithManagedFields() : decoded;
     }
 
-    /// <summary>The value's lines in GoText form.</summary>
+    /// <summary>The value's lines, one char per byte.</summary>
     public static string Text(DecodedValue value)
     {
         using var text = new StringWriter();
@@ -80,8 +79,8 @@ internal sealed class ValueDisplay
     }
 
     /// <summary>
-    /// Prints the changes, or the whole value if there is only one. The lines are indented, so none can pass for a
-    /// heading.
+    /// Prints the changes between two values, or the whole value if one is null. Lines are indented, so none looks like
+    /// a heading.
     /// </summary>
     public static void WriteDetails(TextWriter output, DecodedValue? before, DecodedValue? after)
     {
@@ -116,7 +115,7 @@ internal sealed class ValueDisplay
         output.Write(changes.Count == 0 ? Indent + "the same value\n" : "");
     }
 
-    /// <summary>A key is text, unless it is not UTF-8.</summary>
+    /// <summary>Adds the key as text, or in base64 if it is not UTF-8.</summary>
     public static void AddKey(JsonObject json, ByteString key)
     {
         json.Remove("key");
@@ -162,8 +161,8 @@ internal sealed class ValueDisplay
         ]);
 
     /// <summary>
-    /// One line in ASCII. The default encoder would also write quotes and angle brackets as numbers, which are hard to
-    /// read.
+    /// Writes JSON as one ASCII line. The default encoder would also escape quotes and angle brackets as numbers, which
+    /// is hard to read.
     /// </summary>
     public static void WriteJson(TextWriter output, JsonObject json)
     {

@@ -10,7 +10,9 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class WarningLine
 {
-    /// <summary>The line with its line feed, in GoText form. The arguments are ordinary text.</summary>
+    /// <summary>
+    /// Returns the line with its line feed, one char per byte. The arguments are normal .NET strings.
+    /// </summary>
     public static string Of(string message, string field, string value)
     {
         var time = DateTimeOffset.UtcNow.ToString("yyyy-MM-ddTHH:mm:ss.ffffffZ", CultureInfo.InvariantCulture);

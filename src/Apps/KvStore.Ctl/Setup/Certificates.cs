@@ -6,18 +6,17 @@ using KvStore.Grpc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Makes and reads certificates. They have the form of those of deploy/certs/make-certs.sh, so each tool can continue
-/// the other's folder.
+/// Creates and reads certificates of the same form as deploy/certs/make-certs.sh, so both tools can work on one folder.
 /// </summary>
 internal static class Certificates
 {
     private const string ServerUsage = "1.3.6.1.5.5.7.3.1";
     private const string ClientUsage = "1.3.6.1.5.5.7.3.2";
 
-    /// <summary>The clocks of other machines may be behind.</summary>
+    /// <summary>Certificates are backdated by this time, because other machines' clocks may be behind.</summary>
     private static readonly TimeSpan _clockErrorMax = TimeSpan.FromHours(1);
 
-    /// <summary>Each CA has a name of its own, because some clients choose among CAs by name alone.</summary>
+    /// <summary>Creates a CA with a unique name, because some clients choose among CAs by name alone.</summary>
     public static (string Certificate, string Key) NewAuthority(DateTimeOffset now, TimeSpan life)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -41,11 +40,9 @@ internal static class Certificates
         return (Pem(made), key.ExportECPrivateKeyPem() + "\n");
     }
 
-    /// <summary>A certificate with a new key. It ends no later than its CA.</summary>
-    /// <param name="authority">The CA, with its key.</param>
-    /// <param name="holder">The names and the purpose.</param>
-    /// <param name="now">The time.</param>
-    /// <param name="life">How long it is valid.</param>
+    /// <summary>
+    /// Issues a certificate with a new key. It expires no later than `authority`, which must have its private key.
+    /// </summary>
     public static (string Certificate, string Key) Issue(
         X509Certificate2 authority,
         CertificateHolder holder,
@@ -80,8 +77,7 @@ internal static class Certificates
         return (Pem(made), key.ExportECPrivateKeyPem() + "\n");
     }
 
-    /// <param name="pem">One certificate or more.</param>
-    /// <param name="file">For the error.</param>
+    /// <summary>Parses one or more certificates. Errors name `file`.</summary>
     public static X509Certificate2Collection Parse(string pem, string file)
     {
         try
@@ -96,7 +92,7 @@ internal static class Certificates
         }
     }
 
-    /// <summary>Null if the key is not this certificate's.</summary>
+    /// <summary>The certificate with its private key. Null if the key does not match.</summary>
     public static X509Certificate2? WithKey(X509Certificate2 certificate, string key)
     {
         try
@@ -139,10 +135,10 @@ internal static class Certificates
     private static byte[] NewSerial() => [1, .. RandomNumberGenerator.GetBytes(15)];
 }
 
-/// <summary>What a renewal keeps of a certificate.</summary>
+/// <summary>The parts of a certificate that a renewal keeps: subject, host names and purpose.</summary>
 internal sealed record CertificateHolder(X500DistinguishedName Subject, X509Extension? Hosts, bool IsMember)
 {
-    /// <summary>Only members have this name, and the peer port accepts only certificates with it.</summary>
+    /// <summary>Only members' certificates have this host name, and the peer port requires it.</summary>
     public const string MemberHostName = "localhost";
 
     public static CertificateHolder Of(X509Certificate2 certificate) =>

@@ -4,9 +4,9 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The administrator's folder of one cluster. Changes collect in memory, and <see cref="Commit"/> makes all or none of
-/// them: it writes them to a directory, renames that to `.pending`, and moves them into place from there. After a kill,
-/// the next command moves the rest.
+/// The administrator's setup folder of one cluster. Changes collect in memory, and <see cref="Commit"/> applies them
+/// atomically: it writes them to a directory, renames that to `.pending`, and moves them into place. After a crash, the
+/// next command moves the rest.
 /// </summary>
 internal sealed class ClusterFolder : IDisposable
 {
@@ -16,7 +16,7 @@ internal sealed class ClusterFolder : IDisposable
     /// <summary>The suffix of an empty file that stands for a deletion.</summary>
     private const string Deleted = ".deleted";
 
-    /// <summary>A bundle of all public CAs has a quarter of this.</summary>
+    /// <summary>Four times the size of a bundle of all public CAs.</summary>
     private const int FileBytesMax = 1 << 20;
 
     private readonly OsFileSystem _files = new();
@@ -56,7 +56,7 @@ internal sealed class ClusterFolder : IDisposable
 
     public string ShownOf(string name) => Path.Combine(Shown, name);
 
-    /// <summary>The names, without their suffix, of the files that have it.</summary>
+    /// <summary>The names of the files with this suffix, without the suffix.</summary>
     public List<string> Names(string suffix) =>
         [
             .. _files
@@ -67,18 +67,17 @@ internal sealed class ClusterFolder : IDisposable
                 .Order(StringComparer.Ordinal),
         ];
 
-    /// <summary>Null if there is no such file.</summary>
+    /// <summary>The file's text, including staged changes. Null if it is missing.</summary>
     public string? Read(string name) => Read(name, SmallFiles.ReadSavedText);
 
-    /// <param name="name">The file.</param>
-    /// <param name="text">Null deletes it.</param>
+    /// <summary>Stages a file's new text. Null deletes the file.</summary>
     public void Set(string name, string? text)
     {
         if (!Has(name, text))
             _changes[name] = text;
     }
 
-    /// <param name="unchanged">What to say if there is no change.</param>
+    /// <summary>Writes the staged changes. `unchanged` is the message if there are none.</summary>
     public Outcome Commit(string unchanged)
     {
         if (_changes.Count == 0)
@@ -101,7 +100,7 @@ internal sealed class ClusterFolder : IDisposable
     {
         try
         {
-            // Exactly: a shell or OpenSSL would not read the same text in another encoding.
+            // Compare without converting the encoding: a shell or OpenSSL could not read the same text in another one.
             return Read(name, SmallFiles.ReadText) == text;
         }
         catch (IOException)

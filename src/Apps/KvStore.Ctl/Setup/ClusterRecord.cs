@@ -6,8 +6,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The members of a cluster, as its folder last knew them. The member files and kvctl.env are made from this record,
-/// the certificates and settings.env, so any command can write them again.
+/// The members of a cluster, as last recorded in its setup folder. The member files and kvctl.env are generated from
+/// this record, the certificates and settings.env, so any command can rewrite them.
 /// </summary>
 internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
 {
@@ -19,14 +19,14 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         string.Join(',', Members.SelectMany(static member => member.PeerUrls.Select(url => $"{member.Name}={url}")));
 
     /// <summary>
-    /// A member that joined, or that the cluster named, shows it. Without one, the folder cannot know.
+    /// True if the cluster is known to have started: a member joined it, or was learned from it. False means unknown.
     /// </summary>
     public bool HasRun =>
         Members.Exists(static member => member.Settings.GetValueOrDefault("ETCD_INITIAL_CLUSTER_STATE") != "new");
 
     public static ClusterRecord New() => new(RandomNumberGenerator.GetHexString(16, lowercase: true), []);
 
-    /// <summary>Null for a folder without one, such as a folder of make-certs.sh.</summary>
+    /// <summary>Reads the folder's record. Null if it has none, such as a folder of make-certs.sh.</summary>
     public static ClusterRecord? Read(ClusterFolder folder)
     {
         static string[] Urls(JsonNode member, string name) => Flag.Split(FolderJson.Text(member, name));
@@ -53,11 +53,11 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
             : null;
     }
 
-    /// <summary>Throws now what <see cref="Refresh"/> would throw after the cluster has changed.</summary>
+    /// <summary>Throws the errors of <see cref="Refresh"/> early, before the cluster is changed.</summary>
     public static void CheckFolder(ClusterFolder folder, FolderAuthority authority) =>
         _ = MemberFiles(folder, authority, record: null);
 
-    /// <summary>Sets the files that follow from the others.</summary>
+    /// <summary>Regenerates the member files, cluster.json and kvctl.env.</summary>
     public static void Refresh(ClusterFolder folder, FolderAuthority authority, ClusterRecord? record)
     {
         foreach (var file in MemberFiles(folder, authority, record))
@@ -69,7 +69,7 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     }
 
     /// <summary>
-    /// Whether this member is listed, with its name and its address. Refuses another member with one of the two.
+    /// Whether a member with this name and address is listed. Throws if another member has only one of the two.
     /// </summary>
     public bool HasAlready(MemberAddress address)
     {
@@ -160,10 +160,10 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     }
 }
 
-/// <param name="Name">The member's name.</param>
-/// <param name="PeerUrls">They identify the member, which has no name in the cluster until it has started.</param>
-/// <param name="ClientUrls">For kvctl.env.</param>
-/// <param name="Settings">For its first start. Empty for a member that was added without this folder.</param>
+/// <summary>
+/// A member in the folder's record. `PeerUrls` identify it, because the cluster knows no name until it starts.
+/// `ClientUrls` are for kvctl.env. `Settings` are for its first start, and empty if it was added without this folder.
+/// </summary>
 internal sealed record RecordedMember(
     string Name,
     IReadOnlyList<string> PeerUrls,
@@ -174,12 +174,10 @@ internal sealed record RecordedMember(
     public static RecordedMember Of(MemberAddress address) =>
         new(address.Name, [address.PeerUrl], [address.ClientUrl], []);
 
-    /// <summary>
-    /// True if it was added without this folder, or by a run that was killed, and has not started yet.
-    /// </summary>
+    /// <summary>True if the member has not started yet, and was added without this folder or by a killed run.</summary>
     public bool IsNameless => ClientUrls.Count == 0;
 
-    /// <summary>As `member replace` names a member that has not started.</summary>
+    /// <summary>The name for a member that has not started, as in `member replace`.</summary>
     public static string NameOf(ulong id) => $"member-{id:x}";
 
     public bool IsAt(IEnumerable<string> peerUrls) => PeerUrls.Intersect(peerUrls, StringComparer.Ordinal).Any();

@@ -20,7 +20,7 @@ internal sealed class ConfigDirectory : IDisposable
     private readonly OsFileSystem _files = new();
     private readonly DirectoryLock? _lock;
 
-    /// <summary>Null: the member runs as the user of this process.</summary>
+    /// <summary>The service account. Null if the member runs as this process's user.</summary>
     private readonly UserAccount? _service;
 
     public ConfigDirectory(Invocation call)
@@ -51,7 +51,7 @@ internal sealed class ConfigDirectory : IDisposable
     public EnvironmentFile Settings =>
         field ??= File.Exists(SettingsPath) ? EnvironmentFile.Read(SettingsPath) : new EnvironmentFile("");
 
-    /// <summary>A warning of the check that the caller is about to make untrue. It is not shown.</summary>
+    /// <summary>A warning of `kvstore check` to hide, because the caller is about to remove its cause.</summary>
     public string? OutdatedWarning { get; set; }
 
     private string StagedSettings => SettingsPath + ".new";
@@ -60,14 +60,13 @@ internal sealed class ConfigDirectory : IDisposable
 
     private FileOwner? Owner => _service is null ? null : new FileOwner(0, _service.Ids.Group);
 
-    /// <summary>Null if there is no such file.</summary>
     public string? ReadCertificate(string name) =>
         Path.Combine(CertificatesPath, name) is var path && File.Exists(path) ? File.ReadAllText(path) : null;
 
-    /// <summary>Checks, and then changes what differs.</summary>
-    /// <param name="settings">The whole new file.</param>
-    /// <param name="certificates">By the names of their files. Other files of the directory stay.</param>
-    /// <returns>The paths of what differs.</returns>
+    /// <summary>
+    /// Checks and installs the whole new settings file, and the certificates (by file name; other files stay). Returns
+    /// the paths that differ.
+    /// </summary>
     public List<string> Change(EnvironmentFile settings, IReadOnlyDictionary<string, string> certificates)
     {
         var hasSettings = settings.Text != Settings.Text;
@@ -123,7 +122,7 @@ internal sealed class ConfigDirectory : IDisposable
         _files.SyncDirectory(StagedCertificates);
     }
 
-    /// <summary>Keeps the owners and modes of files, and copies links as links.</summary>
+    /// <summary>Copies with the files' owners and modes, and links as links.</summary>
     private void CopyDirectory(string from, string to)
     {
         _files.CreateDirectory(to);
@@ -158,7 +157,7 @@ internal sealed class ConfigDirectory : IDisposable
             return;
         }
 
-        // The new directory first gets the name for the old one, so that no step is left after the exchange.
+        // First rename the new directory to the backup's name, so that the exchange is the last step.
         var kept = CertificatesPath + ".before";
         _files.DeleteDirectory(kept);
         Directory.Move(StagedCertificates, kept);
@@ -189,7 +188,7 @@ internal sealed class ConfigDirectory : IDisposable
         lines.ForEach(line => _call.Errors.Write(GoText.Of(line + "\n")));
         if (!isValid)
             throw Outcome.Refusal("the member would not work with these files, so nothing was changed");
-        // A start only warns of these. Here it is certainly a typing error.
+        // The server only warns of unknown variables. A newly added one is certainly a typo, so refuse it.
         var added = settings.Values.Keys.Except(Settings.Values.Keys);
         if (added.FirstOrDefault(name => lines.Contains(ServerCheck.Unrecognized + name)) is { } unknown)
             throw Outcome.Refusal($"kvstore has no setting {unknown}, so nothing was changed; see \"kvstore --help\"");

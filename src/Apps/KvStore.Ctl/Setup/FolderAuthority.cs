@@ -3,10 +3,9 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
-/// <summary>The CA of a cluster's folder, and the certificates beside it.</summary>
+/// <summary>The CA of a cluster's setup folder, and the certificates beside it.</summary>
 /// <remarks>
-/// ca.crt has all trusted CAs, and ca.key is the key of the one that signs. The files of the other keys show how far a
-/// change of the CA is:
+/// ca.crt has all trusted CAs, and ca.key is the signing CA's key. The other key files show the stage of a CA rotation:
 /// <code>
 /// one CA ──trust──► two, ca-next.key ──switch──► two, ca-old.key ──finish──► one CA
 /// </code>
@@ -21,7 +20,6 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
 
     private const int DaysDefault = 365;
 
-    /// <summary>A hundred years.</summary>
     private const int DaysMax = 36_500;
 
     /// <summary>X.509's limit for a common name.</summary>
@@ -31,7 +29,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
 
     private readonly DateTimeOffset _now = call.Environment.Time.GetUtcNow();
 
-    // `cluster remove` has no such flag, and makes no certificate.
+    // `cluster remove` has no --days, and issues no certificate.
     private readonly TimeSpan _life = (call.Command.Options.Contains(Days) ? call.Line.GetValue(Days) : DaysDefault)
         is > 0
             and <= DaysMax
@@ -52,7 +50,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
 
     private X509Certificate2Collection Trusted => Certificates.Parse(Required(Bundle), folder.ShownOf(Bundle));
 
-    /// <summary>A name is also that of files.</summary>
+    /// <summary>Validates the name of a member or client, which is also used in file names.</summary>
     public static string CheckName(string name)
     {
         var isValid =
@@ -68,7 +66,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
         );
     }
 
-    /// <summary>Null if there is none.</summary>
+    /// <summary>The certificate of a member or client, or null.</summary>
     public X509Certificate2? Find(string name) =>
         folder.Read(name + ".crt") is { } pem ? Certificates.Parse(pem, folder.ShownOf(name + ".crt"))[0] : null;
 
@@ -90,8 +88,9 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
             [.. member.Hosts, CertificateHolder.MemberHostName]
         );
 
-    /// <param name="name">The member or client.</param>
-    /// <param name="within">Renew only a certificate that ends within this time. Null: any.</param>
+    /// <summary>
+    /// Renews the certificate of a member or client, if it expires `within` this time (null: always).
+    /// </summary>
     public void Renew(string name, TimeSpan? within)
     {
         var old = Find(name) ?? throw Outcome.Refusal($"{folder.Shown} has no certificate {name}.crt");
@@ -119,14 +118,14 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
             );
         var next = Signer(NextKey);
         var holders = OwnHolders;
-        // openssl signs with the first certificate of the file.
+        // Put the new CA first, because openssl signs with the file's first certificate.
         folder.Set(
             Bundle,
             string.Concat(
                 Trusted.Select(Certificates.Pem).Prepend(Certificates.Pem(next)).Distinct(StringComparer.Ordinal)
             )
         );
-        // The old key may be lost, which is a reason for a new CA.
+        // The old key may be missing: losing it is one reason for a new CA.
         folder.Set(OldKey, folder.Read(Key) ?? "");
         folder.Set(Key, key);
         folder.Set(NextKey, null);
@@ -172,7 +171,9 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
             ? [.. Trusted.Where(authority => Certificates.WithKey(authority, key) is not null)]
             : [];
 
-    /// <summary>If the CA's key is lost, any trusted CA may be this one.</summary>
+    /// <summary>
+    /// Whether this folder's CA issued this non-CA certificate. If the CA's key is lost, any trusted CA counts.
+    /// </summary>
     private bool IsOwn(X509Certificate2 certificate) =>
         !certificate
             .Extensions.OfType<X509BasicConstraintsExtension>()

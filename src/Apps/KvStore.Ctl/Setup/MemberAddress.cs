@@ -4,10 +4,10 @@ using System.Net.Sockets;
 
 namespace KvStore.Ctl;
 
-/// <summary>A member as the user names it: NAME=HOST[:PORT][,HOST…].</summary>
-/// <param name="Name">The member's name.</param>
-/// <param name="Hosts">The first is the member's address. The others are only in its certificate.</param>
-/// <param name="Port">For clients. The next two ports are for members and for metrics.</param>
+/// <summary>
+/// A member as the user names it: NAME=HOST[:PORT][,HOST…]. The first host is its address; the others are only in its
+/// certificate. `Port` is for clients, and the next two ports are for peers and metrics.
+/// </summary>
 internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, int Port)
 {
     public const string Syntax = "<name>=<host>[:<port>][,<host>...]";
@@ -19,10 +19,12 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
 
     public string PeerUrl => Url("https", Hosts[0], Port + 1);
 
-    /// <summary>A member can listen only on an address, not on a name.</summary>
+    /// <summary>
+    /// The host to listen on: all addresses for a DNS name, because a member cannot listen on a name.
+    /// </summary>
     private string ListenHost => Hosts[0] == "localhost" || IPAddress.TryParse(Hosts[0], out _) ? Hosts[0] : "0.0.0.0";
 
-    /// <param name="word">In GoText form.</param>
+    /// <summary>Parses an argument, which has one char per byte.</summary>
     public static MemberAddress Parse(string word)
     {
         var text = GoText.ToUnicode(word);
@@ -97,12 +99,12 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
         );
 
     /// <summary>
-    /// Null for anything that other machines cannot connect to. .NET also reads 10.0.1 and 010.0.0.1 as addresses, but
-    /// they are typing errors.
+    /// The normalized host, or null if other machines cannot connect to it. .NET also reads 10.0.1 and 010.0.0.1 as
+    /// addresses, but they are typos.
     /// </summary>
     private static string? HostOf(string text)
     {
-        // The zone names an interface of the members' machines, so it stays as it is written.
+        // An IPv6 zone names an interface on the members' machines, so it stays as written.
         if ((text is ['[', .. var inner, ']'] ? inner : text).Split('%') is [var local, var zone])
         {
             var isInterface =

@@ -25,7 +25,7 @@ internal sealed record MemberFile(
 
     private const int Format = 1;
 
-    /// <summary>Room for the largest CA file of a folder.</summary>
+    /// <summary>Large enough for a member file with the largest allowed CA bundle.</summary>
     private const int BytesMax = 2 << 20;
 
     private string Sum =>
@@ -50,8 +50,8 @@ internal sealed record MemberFile(
     {
         var damaged =
             $"{path} is damaged, or is not a member's file; copy NAME{Suffix} from the cluster's folder again";
-        // Mail breaks long lines, and indents with other spaces. Values have both only as escapes, and the checksum
-        // covers them.
+        // Undo the line breaks and non-breaking spaces that mail adds. Real values contain both only as escapes, which
+        // the checksum covers.
         var text = SmallFiles.ReadSavedText(path, BytesMax).ReplaceLineEndings("").Replace('\u00A0', ' ');
         return FolderJson.Read(text, damaged, root =>
         {
@@ -88,7 +88,6 @@ internal sealed record MemberFile(
         );
 }
 
-/// <summary>Reads and writes the JSON of member files and of a cluster's record.</summary>
 internal static class FolderJson
 {
     public static T Read<T>(string text, string damaged, Func<JsonNode, T> read)

@@ -8,7 +8,7 @@ internal sealed class MemberSettings(EnvironmentFile file)
 {
     public const string ForceVariable = "ETCD_FORCE_NEW_CLUSTER";
 
-    /// <summary>The WorkingDirectory of the unit.</summary>
+    /// <summary>The WorkingDirectory of the systemd unit.</summary>
     private const string Home = "/var/lib/kvstore";
 
     public string Name => this["ETCD_NAME"] ?? "default";
@@ -30,11 +30,11 @@ internal sealed class MemberSettings(EnvironmentFile file)
 
     public bool HasLog => HasFiles(Directories.WalDirectory);
 
-    /// <summary>Null for an empty value, too, as for the server.</summary>
+    /// <summary>A variable's value. Null if it is unset or empty, as the server reads it.</summary>
     public string? this[string variable] =>
         file.Values.GetValueOrDefault(variable)?.Trim() is { Length: > 0 } value ? value : null;
 
-    /// <summary>With a configuration file, the server ignores all variables.</summary>
+    /// <summary>Throws if ETCD_CONFIG_FILE is set, because the server then ignores all variables.</summary>
     public void RefuseConfigFile(string path)
     {
         if (this["ETCD_CONFIG_FILE"] is { } other)

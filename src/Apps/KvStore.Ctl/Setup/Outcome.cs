@@ -4,11 +4,10 @@ using KvStore.Platform;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The rules of commands that bring files into a state (ADR 0050): they have `--dry-run`, and the last line of their
-/// output begins with `changed:`, `would change:` or `unchanged:`. Scripts and playbooks rely on these words.
+/// The result of an idempotent setup command (ADR 0050). Such commands have `--dry-run`, and their last line is
+/// `changed:`, `would change:` or `unchanged:`, followed by `Text`, a normal .NET string. Scripts and playbooks rely on
+/// these words.
 /// </summary>
-/// <param name="IsChange">False if everything was already as it should be.</param>
-/// <param name="Text">The rest of the line, as ordinary text.</param>
 internal readonly record struct Outcome(bool IsChange, string Text)
 {
     public static Option<bool> DryRun { get; } =
@@ -20,10 +19,10 @@ internal readonly record struct Outcome(bool IsChange, string Text)
 
     public static bool IsDryRun(Invocation call) => call.Line.GetValue(DryRun);
 
-    /// <summary>An error with an ordinary text.</summary>
+    /// <summary>Creates a command's error from a normal .NET string.</summary>
     public static CtlException Refusal(string text, ExitCode code = ExitCode.Error) => new(code, GoText.Of(text));
 
-    /// <summary>A command that needs no cluster.</summary>
+    /// <summary>Defines a setup command that needs no cluster.</summary>
     public static CtlCommand Local(
         string name,
         string summary,

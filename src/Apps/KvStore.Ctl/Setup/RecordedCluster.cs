@@ -14,11 +14,11 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     private static readonly TimeSpan _retryBackoff = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
-    /// Longer than an election, and than the time for which a cluster refuses changes after a member has connected.
+    /// Outlasts an election, and the time for which a cluster refuses membership changes after a member has connected.
     /// </summary>
     private static readonly TimeSpan _retryTimeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>A member that is ready has caught up, so its exchange takes about a second.</summary>
+    /// <summary>How long to wait for a replacement. A ready member has caught up, so it takes about a second.</summary>
     private static readonly TimeSpan _replacementTimeout = TimeSpan.FromSeconds(60);
 
     private bool _isChanged;
@@ -66,7 +66,7 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     }
 
     /// <summary>
-    /// False if the cluster has no such member. Waits for a replacement, which removes the member by itself.
+    /// Removes a member; false if the cluster has no such member. If it is being replaced, waits for that to remove it.
     /// </summary>
     public async Task<bool> RemoveAsync(string name)
     {
@@ -115,7 +115,7 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
         return Outcome.IsDryRun(call) ? Task.CompletedTask : change();
     }
 
-    /// <summary>Repeats a step until it returns true.</summary>
+    /// <summary>Reads the members and runs the step, until the step returns true.</summary>
     private async Task RetryAsync(Func<KvClient, ProgressResponse, Task<bool>> step)
     {
         using var retrying = new RetryingClient(call, _retryTimeout);

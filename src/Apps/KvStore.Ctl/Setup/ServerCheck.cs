@@ -11,7 +11,7 @@ internal sealed partial class ServerCheck(string program)
     public const string Unrecognized = "warning: unrecognized environment variable ";
 
     /// <summary>
-    /// Prefers the server beside this program, which is of the same release. Null if this machine has none.
+    /// Finds the kvstore program, or null. Prefers the one beside kvctl, which is of the same release.
     /// </summary>
     public static ServerCheck? Find(Invocation call)
     {
@@ -48,8 +48,8 @@ internal sealed partial class ServerCheck(string program)
     }
 
     /// <summary>
-    /// What is wrong with settings on any machine: unknown names and invalid values. Their files and addresses need not
-    /// be here.
+    /// The errors that settings have on any machine: unknown names and invalid values. Files and addresses that they
+    /// name need not exist here.
     /// </summary>
     public IEnumerable<string> TypingErrors(string settings) =>
         Run(settings, user: null)

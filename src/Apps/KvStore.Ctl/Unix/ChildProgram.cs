@@ -72,7 +72,7 @@ internal static class ChildProgram
         _ = ActionsInit(actions);
         try
         {
-            // A child would inherit the signals that we ignore, and SIGPIPE, which .NET ignores: `yes | head` would
+            // Reset the signals that we or .NET (SIGPIPE) ignore. The child would inherit that, and `yes | head` would
             // never end.
             _ = EmptySignals(signals);
             _ = AddSignal(signals, BrokenPipe);

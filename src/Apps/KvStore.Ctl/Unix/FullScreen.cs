@@ -35,7 +35,7 @@ internal sealed class FullScreen : IDisposable
             // These signals end the program without running Dispose.
             _signals.Add(PosixSignalRegistration.Create(PosixSignal.SIGQUIT, _ => Restore()));
             _signals.Add(PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ => Restore()));
-            // So does a second one of these, which `timeout` sends.
+            // SIGTERM and SIGINT also skip Dispose if they come twice, as from `timeout`.
             _signals.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Restore()));
             _signals.Add(PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => Restore()));
         }
@@ -52,7 +52,7 @@ internal sealed class FullScreen : IDisposable
             new Thread(() => ReadKeys(environment.Input)) { IsBackground = true }.Start();
     }
 
-    /// <summary>80 by 24 if the terminal does not tell.</summary>
+    /// <summary>The terminal's size, or 80 by 24 if unknown.</summary>
     public static (int Width, int Height) Size
     {
         get
@@ -67,13 +67,13 @@ internal sealed class FullScreen : IDisposable
     public static bool IsPossible(CtlEnvironment environment) =>
         environment.PrintsToTerminal && Environment.GetEnvironmentVariable("TERM") != "dumb";
 
-    /// <summary>A change of the size arrives as Ctrl+L, the usual key to draw again.</summary>
+    /// <summary>Waits for a keystroke. A resize arrives as Ctrl+L, the usual key to redraw.</summary>
     public Task<char> NextKeyAsync(CancellationToken cancellationToken) =>
         _keys.Reader.ReadAsync(cancellationToken).AsTask();
 
     public void Draw(IReadOnlyList<string> lines)
     {
-        // Erasing after a line that fills the width would remove its last character.
+        // Erase each line before writing it: erasing after a full-width line would remove its last character.
         var text = GoText.Of(
             $"\e[H{string.Concat(lines.SkipLast(1).Select(static line => $"\e[K{line}\r\n"))}\e[J{lines[^1]}"
         );
@@ -93,7 +93,9 @@ internal sealed class FullScreen : IDisposable
             signal.Dispose();
     }
 
-    /// <summary>Returns the old settings; null if standard input is not a terminal.</summary>
+    /// <summary>
+    /// Turns off line buffering and echo. Returns the old settings; null if standard input is not a terminal.
+    /// </summary>
     private static byte[]? UseSingleKeys()
     {
         var old = new byte[SettingsBytes];
@@ -115,8 +117,8 @@ internal sealed class FullScreen : IDisposable
     {
         try
         {
-            // Function keys and the keypad send "\e[" or "\eO", perhaps numbers, and a letter. That letter is no key:
-            // F2 ends with Q.
+            // Skip escape sequences: function keys and the keypad send "\e[" or "\eO", perhaps numbers, and a letter.
+            // F2 ends with Q, which must not quit.
             var previous = 0;
             var isInSequence = false;
             while (

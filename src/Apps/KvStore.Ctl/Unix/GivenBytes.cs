@@ -15,9 +15,10 @@ internal static class GivenBytes
     /// <summary>The name that the caller used for the program. Null if the system does not show it.</summary>
     public static string? Program => _commandLine.FirstOrDefault();
 
-    /// <param name="decoded">
-    /// The arguments from .NET. Their number shows how many words before them belong to the program's name or to .NET.
-    /// </param>
+    /// <summary>
+    /// The arguments as bytes. The number of .NET's `decoded` arguments shows how many leading words belong to the
+    /// program's name or to .NET.
+    /// </summary>
     public static List<string> Arguments(string[] decoded) =>
         _commandLine.Count > decoded.Length ? _commandLine[^decoded.Length..] : [.. decoded.Select(GoText.Of)];
 
@@ -37,7 +38,6 @@ internal static class GivenBytes
         return variables;
     }
 
-    /// <summary>Reads a list of texts that end with a zero byte.</summary>
     private static List<string> Read(string file)
     {
         var texts = new List<string>();

@@ -10,7 +10,7 @@ internal sealed class InputDescriptor(CancellationToken stopping) : Stream
 {
     private const int Input = 0;
 
-    /// <summary>Not the caller's buffer, because an abandoned read may still write to it.</summary>
+    /// <summary>Reads go here, not to the caller's buffer, because an abandoned read may still write to it.</summary>
     private readonly byte[] _buffer = new byte[64 * 1024];
 
     public override bool CanRead => true;

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Standard output or error. When the reader is gone, it calls the program once and drops further output. Other
-/// programs are ended by SIGPIPE then, which .NET ignores. Only one writer at a time is allowed.
+/// Standard output or error. When the pipe is closed, it calls `onReaderGone` once and drops further output, because
+/// .NET ignores the SIGPIPE that ends other programs. Only one writer at a time is allowed.
 /// </summary>
 internal sealed class OutputDescriptor : Stream
 {

@@ -14,7 +14,7 @@ internal static class PasswordPrompt
     private const int SettingsBytes = 256;
     private const int LocalFlagsAt = 12;
 
-    /// <returns>In GoText form.</returns>
+    /// <summary>Returns the password, one char per byte.</summary>
     public static string Ask(string prompt, TextWriter errors, TextReader input)
     {
         errors.Write(prompt);
@@ -37,14 +37,16 @@ internal static class PasswordPrompt
         }
         finally
         {
-            // This is needed after a signal too. Otherwise the shell would not show what the user types.
+            // Restore echo, also after a signal. Otherwise the shell would not show what the user types.
             Use(settings);
             errors.Write("\n");
             errors.Flush();
         }
     }
 
-    /// <summary>For macOS and Windows, whose terminal settings have another form.</summary>
+    /// <summary>
+    /// Reads the password key by key, for macOS and Windows, whose terminal settings have another form.
+    /// </summary>
     private static string ByKeys(TextWriter errors)
     {
         var typed = new StringBuilder();

@@ -66,7 +66,6 @@ internal static class SystemCalls
         _ = Poll(ref asked, 1, -1);
     }
 
-    /// <summary>Waits until the reader of a descriptor is gone.</summary>
     public static void WaitUntilReaderGone(int descriptor)
     {
         var asked = new Polled { Descriptor = descriptor };

@@ -1,7 +1,7 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The commands for the archive of --archive-url, which etcd does not have. Only `revert` needs a cluster.
+/// The commands for the backup archive (the server's --archive-url), which etcd lacks. Only `revert` needs a cluster.
 /// </summary>
 internal static class ArchiveCommands
 {

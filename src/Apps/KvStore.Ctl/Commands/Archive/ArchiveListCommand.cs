@@ -3,7 +3,9 @@ using KvStore.Archive;
 
 namespace KvStore.Ctl;
 
-/// <summary>Shows each history with its origin and its spans. It needs no key.</summary>
+/// <summary>
+/// `archive list`: shows each history (timeline) with its parent and restorable time spans. It needs no encryption key.
+/// </summary>
 internal static class ArchiveListCommand
 {
     public static async Task RunAsync(Invocation call)
@@ -38,7 +40,7 @@ internal static class ArchiveListCommand
         }
         catch (ArchiveException)
         {
-            // No restore needs that object. `archive verify` reports it.
+            // No restore needs the lineage object. `archive verify` reports its damage.
             lineage = null;
         }
 

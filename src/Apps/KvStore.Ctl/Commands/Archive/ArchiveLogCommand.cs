@@ -21,7 +21,7 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
             OpenedArchive.WantsJson(call),
             ArchivedKeys.Prefixes(call.Line, "--prefix")
         );
-        // A line of progress would mix with the lines on the same terminal.
+        // On a terminal, the progress line would mix with the output.
         return OpenedArchive.WithAsync(call, 1, command.Print, showsProgress: !call.Environment.PrintsToTerminal);
     }
 
@@ -114,7 +114,8 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
                     json["prefix"] = Convert.ToBase64String(record.Name.Span)
                 );
                 break;
-            // Each change of a user or a role also writes this record, for the revision in it.
+            // Each change of a user or role also writes the auth record, for its revision. Written alone, the record
+            // means that authentication was switched.
             case RecordTable.Auth when change.Records.Count == 1:
                 Print(change, record.Value.Span[0] == 0 ? "AUTH-DISABLE" : "AUTH-ENABLE", "", static _ => { });
                 break;

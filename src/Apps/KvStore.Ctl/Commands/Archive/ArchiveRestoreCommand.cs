@@ -112,7 +112,10 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             $"--history {ArchiveNames.Folder(archive.Reader.History)} --to-index {index} --bump-revision {bump}"
         );
 
-    /// <summary>A run can know that it is repeated only if it has the flags that an earlier one printed.</summary>
+    /// <summary>
+    /// Restores over a member's existing data. A repeated run is recognized only by the --to-index and --bump-revision
+    /// that the first run printed.
+    /// </summary>
     private Outcome Replace(DataReplacement replacement, BootstrapPlan plan)
     {
         var same =
@@ -162,7 +165,8 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     }
 
     /// <summary>
-    /// The state is built in a store beside the file, because a snapshot is written in the order of its keys.
+    /// Writes a snapshot file. The state is first built in a temporary store beside it, because a snapshot is written
+    /// in key order.
     /// </summary>
     private string ToSnapshot(string path)
     {
@@ -218,7 +222,8 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     }
 
     /// <summary>
-    /// Clients may also have seen the revisions of a cluster that was restored from this archive earlier.
+    /// The highest revision of all histories, because clients may have seen those of an earlier restored cluster. Zero
+    /// if the bump is given.
     /// </summary>
     private Revision HighestRevision() =>
         givenBump is null

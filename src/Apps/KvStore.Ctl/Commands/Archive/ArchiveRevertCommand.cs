@@ -11,10 +11,10 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
 {
-    /// <summary>For the keys in an error. Standard output has all that are busy.</summary>
+    /// <summary>An error names at most this many concurrently changed keys. Standard output lists all.</summary>
     private const int NamesMax = 10;
 
-    /// <summary>The steps that have ended, with the action that they had in the end.</summary>
+    /// <summary>The finished steps, each with its final action.</summary>
     private readonly List<RevertStep> _done = [];
     private readonly ValueDisplay? _display = ValueDisplay.Of(call.Line, call);
 
@@ -63,7 +63,8 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
         var steps = await call.Progress.WhileAsync(plan.MakeAsync(then, prefixes), static () =>
             "comparing with the cluster"
         );
-        // What differs may have been written before the time, and exist nowhere but in the cluster.
+        // The archive ends before the requested time. A differing key may have been written in between, and exist only
+        // in the cluster.
         if (isAfterEnd && steps.Exists(static step => step.Writes))
         {
             throw new CtlException(

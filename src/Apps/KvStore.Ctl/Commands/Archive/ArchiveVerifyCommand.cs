@@ -4,7 +4,8 @@ using KvStore.Archive;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads every wanted history back. The exit code says whether all is well; each fault gets a line on standard error.
+/// `archive verify`: reads the selected histories in full. Each fault gets a line on standard error, and makes the
+/// command fail.
 /// </summary>
 internal static class ArchiveVerifyCommand
 {

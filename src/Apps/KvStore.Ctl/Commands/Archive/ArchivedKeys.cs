@@ -5,8 +5,7 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Some keys as they were at an archived moment. It reads the whole base and the changes after it, and keeps only these
-/// keys.
+/// Reads selected keys as they were at an archived moment, by replaying the whole base snapshot and later changes.
 /// </summary>
 internal static class ArchivedKeys
 {
@@ -42,7 +41,7 @@ internal static class ArchivedKeys
 
     public static int Compare(ByteString left, ByteString right) => left.Span.SequenceCompareTo(right.Span);
 
-    /// <summary>The values of a flag for prefixes in order, without those that a shorter one covers.</summary>
+    /// <summary>The prefixes that a flag gives, sorted, without those that a shorter prefix covers.</summary>
     public static List<ByteString> Prefixes(ParseResult flags, string flag)
     {
         var prefixes = new List<ByteString>();

@@ -4,7 +4,8 @@ using KvStore.Decoding;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// What `archive revert --dry-run --decode` adds to the line of a key: the changes from now to then, or the only value.
+/// The details that `archive revert --dry-run --decode` shows for a key: the diff from the current to the archived
+/// value, or whichever of them exists.
 /// </summary>
 internal static class DecodedRevert
 {

@@ -7,7 +7,8 @@ using KvStore.Primitives;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The archive that a command line names, with its keys, its history and its moment. Its methods wait for the store.
+/// The archive that a command line names, with the encryption keys, history and moment that its flags select. Its
+/// methods block on I/O.
 /// </summary>
 internal sealed class OpenedArchive : IDisposable
 {
@@ -39,10 +40,10 @@ internal sealed class OpenedArchive : IDisposable
             ? found
             : throw new ArchiveException($"{Url} has no archive");
 
-    /// <summary>The history that is meant without --history, if the archive has it.</summary>
+    /// <summary>The history to use without --history, if the archive has it.</summary>
     public string? DefaultHistory { private get; set; }
 
-    /// <summary>The history of --history, or the default one, or all.</summary>
+    /// <summary>The selected histories: that of --history, else the default one, else all.</summary>
     public List<ulong> Wanted
     {
         get
@@ -61,7 +62,7 @@ internal sealed class OpenedArchive : IDisposable
     }
 
     /// <summary>
-    /// The reader of the only wanted history. Nobody but the operator knows which of several is the right one.
+    /// The reader of the selected history. Throws if there are several, because only the operator can choose.
     /// </summary>
     public ArchiveReader Reader =>
         Wanted is [var only]
@@ -103,7 +104,7 @@ internal sealed class OpenedArchive : IDisposable
     }
 
     /// <summary>
-    /// True for -w json. The commands whose answers are no messages of etcd have only this and the simple format.
+    /// True for -w json. Refuses all formats but json and simple, because these commands print no etcd messages.
     /// </summary>
     public static bool WantsJson(Invocation call) =>
         call.Line.GetRequiredValue<string>("--write-out") switch
@@ -124,7 +125,7 @@ internal sealed class OpenedArchive : IDisposable
         return reader;
     }
 
-    /// <summary>The way to the moment that one of these flags names, or to the latest.</summary>
+    /// <summary>Prepares a replay up to the moment that one of these flags names, or to the latest.</summary>
     public ArchiveReplay Replay(string timeFlag, string revisionFlag, string? indexFlag) =>
         Replay(MomentOf(timeFlag, revisionFlag, indexFlag));
 
@@ -148,7 +149,7 @@ internal sealed class OpenedArchive : IDisposable
         };
     }
 
-    /// <summary>Warns of a time after the archive's end.</summary>
+    /// <summary>Prepares a replay up to a moment. Warns if that is after the archive's end.</summary>
     public ArchiveReplay Replay(ArchiveMoment moment)
     {
         var reader = Reader;
@@ -206,7 +207,7 @@ internal sealed class OpenedArchive : IDisposable
                 $"{GoNumbers.Size((ulong)reader.BytesRead)} of about {GoNumbers.Size((ulong)Math.Max(expectedBytes, reader.BytesRead))} read"
             );
 
-    /// <summary>The next reader lists the archive again.</summary>
+    /// <summary>Drops the cached readers, so that the archive is listed again.</summary>
     public void CloseReaders()
     {
         foreach (var reader in _readers.Values)

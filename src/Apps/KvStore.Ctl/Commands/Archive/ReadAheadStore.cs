@@ -3,11 +3,12 @@ using KvStore.Platform;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// An archive's store for one reader. It fetches announced objects meanwhile, and a signal ends each wait.
+/// Wraps an archive's store for one reader, and prefetches the objects that the reader announces. A signal ends each
+/// wait.
 /// </summary>
 internal sealed class ReadAheadStore(IArchiveStore store, CancellationToken stopping) : IArchiveStore, IDisposable
 {
-    /// <summary>Twice as many as a reader announces. Those that it never reads are forgotten.</summary>
+    /// <summary>Maximum of prefetched objects: twice what a reader announces. Unread ones are evicted.</summary>
     private const int FetchedMax = 16;
 
     private readonly OrderedDictionary<string, Task<byte[]?>> _fetched = [];
@@ -36,7 +37,7 @@ internal sealed class ReadAheadStore(IArchiveStore store, CancellationToken stop
 
     public void Dispose() => (store as IDisposable)?.Dispose();
 
-    // Not on the pool: the store waits, and needs the pool for its connections.
+    // Uses its own thread: the store blocks, and needs the thread pool for its connections.
     private Task<T> Start<T>(Func<T> call) =>
         Task.Factory.StartNew(call, stopping, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 

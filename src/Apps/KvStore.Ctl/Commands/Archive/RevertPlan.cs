@@ -8,7 +8,7 @@ namespace KvStore.Ctl;
 /// <summary>Compares the keys of an archived moment with those of the running cluster.</summary>
 internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWithoutLease, CancellationToken stopping)
 {
-    /// <summary>Small enough for an answer with values of a megabyte.</summary>
+    /// <summary>Keys per range call: few enough for values of a megabyte.</summary>
     private const int PageKeys = 128;
 
     private readonly Dictionary<long, bool> _leasesAlive = [];
@@ -16,19 +16,18 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
     /// <summary>Whether the steps get <see cref="RevertStep.Now"/>, which takes memory.</summary>
     public bool KeepsCurrentValues { get; init; }
 
-    /// <summary>The prefixes of the keys that get no step. None is a prefix of another.</summary>
+    /// <summary>The key prefixes that are not reverted. None is a prefix of another.</summary>
     public required List<ByteString> Excluded { get; init; }
 
-    /// <summary>Those of <see cref="Excluded"/> that have a key, then or now.</summary>
+    /// <summary>The prefixes in <see cref="Excluded"/> that match an archived or current key.</summary>
     public HashSet<ByteString> UsedExclusions { get; } = [];
 
-    /// <summary>The prefixes without a key, then or now. They are probably mistyped.</summary>
+    /// <summary>The prefixes that match no archived or current key, probably mistyped.</summary>
     public List<ByteString> EmptyPrefixes { get; } = [];
 
     /// <summary>
-    /// The differences. Deletions come first, and make room under a limit. The others are in the order in which their
-    /// keys were created. So an owner in Kubernetes is back before its dependents, which would otherwise be collected
-    /// as garbage.
+    /// Returns a step for each differing key. Deletions come first, to make room under a prefix limit. The other keys
+    /// follow in creation order, so a Kubernetes owner is back before its dependents can be garbage-collected.
     /// </summary>
     /// <param name="then">The archived keys. It is emptied.</param>
     /// <param name="prefixes">None is a prefix of another.</param>
@@ -90,7 +89,7 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
         };
     }
 
-    /// <summary>True also for "no lease".</summary>
+    /// <summary>Whether the lease still exists. True also for 0 (no lease).</summary>
     private async Task<bool> IsAliveAsync(long lease)
     {
         if (lease == 0)
@@ -104,7 +103,8 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
     }
 
     /// <summary>
-    /// The pages need no common revision, which a compaction could take away: each write compares its own key.
+    /// Reads the current keys in pages. These share no revision, which could be compacted meanwhile: each later write
+    /// compares its own key anyway.
     /// </summary>
     private async IAsyncEnumerable<KeyValue> ReadAsync(ByteString prefix)
     {
@@ -127,12 +127,12 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
 }
 
 /// <summary>
-/// What happens to one key. It is written only if its revision is still the one that was seen; zero means that it is
-/// missing.
+/// The revert of one key. The key is written only if its mod revision is still `SeenRevision` (zero: the key is
+/// missing).
 /// </summary>
 internal sealed record RevertStep(RevertAction Action, ByteString Key, long SeenRevision)
 {
-    /// <summary>Null for a newer key.</summary>
+    /// <summary>The archived pair. Null if the key did not exist at that moment.</summary>
     public KeyValue? Then { get; init; }
 
     /// <summary>The value in the cluster, if there is one and the plan keeps it.</summary>
@@ -149,10 +149,10 @@ internal enum RevertAction
     Change,
     Delete,
 
-    /// <summary>A newer key, without --delete-newer.</summary>
+    /// <summary>A key created after the archived moment stays, because --delete-newer is not set.</summary>
     Keep,
 
-    /// <summary>A key whose lease is gone, without --without-lease.</summary>
+    /// <summary>The key is skipped: its lease is gone, and --without-lease is not set.</summary>
     Skip,
 
     /// <summary>A key that somebody else has changed between the plan and its transaction.</summary>

@@ -3,12 +3,14 @@ using KvStore.Archive;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Finds the archived moment for a revert, and makes sure that it is one of the running cluster. It waits for the
-/// store.
+/// Finds the archived moment for a revert, and checks that it belongs to the running cluster's history. Blocks on I/O.
 /// </summary>
 internal static class RevertSource
 {
-    /// <summary>Three seconds in all. A working archive has each change after one.</summary>
+    /// <summary>
+    /// How many times to list an archive that lags: three seconds in all. A healthy archive has each change within one
+    /// second.
+    /// </summary>
     private const int Listings = 6;
     private static readonly TimeSpan _listingInterval = TimeSpan.FromMilliseconds(500);
 

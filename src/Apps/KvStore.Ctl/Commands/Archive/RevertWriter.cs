@@ -6,13 +6,10 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Writes the steps of a revert in their order, many in one transaction. A key that cannot be written for a reason of
-/// its own holds up no other. No key is written that has changed since the plan saw it.
+/// Writes the steps of a revert in order, many per transaction. A key that cannot be written does not block the others,
+/// and keys that changed since the plan are left alone. `putsWithoutLease` applies to leases that end meanwhile.
+/// `onDone` gets each step once, with its final action.
 /// </summary>
-/// <param name="client">The cluster.</param>
-/// <param name="putsWithoutLease">For keys whose lease ends during the revert.</param>
-/// <param name="onDone">Gets each step once, with the action that it had in the end.</param>
-/// <param name="stopping">Ends the revert.</param>
 internal sealed class RevertWriter(
     KvClient client,
     bool putsWithoutLease,
@@ -20,7 +17,9 @@ internal sealed class RevertWriter(
     CancellationToken stopping
 )
 {
-    /// <summary>Half of what a server takes by default. If it refuses that, the transactions get smaller.</summary>
+    /// <summary>
+    /// Half of a server's default limit of operations per transaction. If it refuses that, transactions get smaller.
+    /// </summary>
     private const int TxnKeysMax = 64;
     private const int TxnBytesMax = 512 << 10;
 
@@ -80,7 +79,7 @@ internal sealed class RevertWriter(
         }
         catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.LeaseNotFound.Text && batch.Count > 1)
         {
-            // The error does not say which lease.
+            // The error does not say which lease is gone, so bisect the batch.
             await WriteAsync(batch[..(batch.Count / 2)]);
             return batch[(batch.Count / 2)..];
         }
@@ -96,8 +95,8 @@ internal sealed class RevertWriter(
     }
 
     /// <summary>
-    /// Waits at a rate limit. With several keys it gives up: other writers may never leave enough of the allowance for
-    /// them.
+    /// Sends a transaction, and retries it at a rate limit. A batch of several keys gives up eventually: other writers
+    /// may never leave enough allowance for it.
     /// </summary>
     private async Task<TxnResponse> SendAsync(List<RevertStep> batch)
     {
@@ -137,8 +136,8 @@ internal sealed class RevertWriter(
     }
 
     /// <summary>
-    /// The limit of the member, of its gRPC server, or of kvctl. The client gives an answer that is too large another
-    /// code.
+    /// Whether the request exceeded the size limit of the member, its gRPC server or kvctl. An oversized response gets
+    /// another code from the client.
     /// </summary>
     private static bool IsTooLarge(GrpcException refused) =>
         refused.Status.Message == EtcdErrors.RequestTooLarge.Text
@@ -150,7 +149,9 @@ internal sealed class RevertWriter(
             )
         );
 
-    /// <summary>Either rate of a prefix's limit. A refused write changes nothing.</summary>
+    /// <summary>
+    /// Whether a prefix's write rate or byte rate limit refused the write, which then changed nothing.
+    /// </summary>
     private static bool IsTooFast(GrpcException refused) =>
         refused.Status.Message.StartsWith("kvstore: rate limit exceeded", StringComparison.Ordinal)
         || refused.Status.Message.StartsWith("kvstore: byte rate limit exceeded", StringComparison.Ordinal);

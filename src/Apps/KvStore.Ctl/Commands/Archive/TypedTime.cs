@@ -15,16 +15,14 @@ internal static partial class TypedTime
 
     private const string Months = "jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec";
 
-    /// <summary>So many digits have the seconds since 1970, from 2001 to 2286.</summary>
+    /// <summary>Unix timestamps from 2001 to 2286 have this many digits.</summary>
     private const int EpochDigits = 10;
 
-    /// <param name="text">What was typed.</param>
-    /// <param name="now">In UTC.</param>
-    /// <param name="earliest">
-    /// The archive's first moment. A time without a day or a year is taken only if it has come once since then.
-    /// </param>
-    /// <returns>In UTC.</returns>
-    /// <exception cref="FormatException">The text is no time, or could be several.</exception>
+    /// <summary>
+    /// Parses a time. `now` and the result are in UTC. A time without a day or year is accepted only if it has occurred
+    /// just once since `earliest`, the archive's first moment.
+    /// </summary>
+    /// <exception cref="FormatException">The text is invalid or ambiguous.</exception>
     public static DateTime Parse(string text, DateTime now, Func<DateTime?> earliest)
     {
         text = string.Join(' ', text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries));
@@ -39,7 +37,7 @@ internal static partial class TypedTime
                     );
             if (text is ['@', .. var number] && OfEpoch(number) is { } epoch)
                 return epoch;
-            // As `date +%s` prints it. Digits that mean a later time are rather a date or a revision.
+            // A Unix timestamp, as from `date +%s`. If in the future, the digits are more likely a date or a revision.
             if (text.Split('.')[0].Length == EpochDigits && OfEpoch(text) is { } bare && bare <= now)
                 return bare;
             return Clock().Match(text) is { Success: true } clock
@@ -86,7 +84,8 @@ internal static partial class TypedTime
 
         var day = DayOf(clock, time, zone, now, earliest);
         var moment = InUtc(day, time, zone);
-        // A time with weekday, date and seconds was printed by a program, which knows the season.
+        // Check the zone against daylight saving time, unless weekday, date and seconds show that a program printed the
+        // time.
         if (weekday.Length == 0 || !clock.Groups["day"].Success || !clock.Groups["second"].Success)
             TypedZone.CheckSeason(name, moment);
         return day.DayOfWeek.ToString().StartsWith(weekday, StringComparison.OrdinalIgnoreCase)

@@ -3,13 +3,12 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Ctl;
 
-/// <summary>
-/// Reads the zone of a <see cref="TypedTime"/>: an offset, a place, or an abbreviation that has one meaning.
-/// </summary>
+/// <summary>Parses a time zone: an offset, a name such as Europe/Berlin, or an unambiguous abbreviation.</summary>
 internal static partial class TypedZone
 {
     private const string Choices = "Z for UTC, an offset such as +01:00, or a place such as Europe/Berlin";
 
+    /// <exception cref="FormatException">The zone is missing, unknown or ambiguous.</exception>
     /// <exception cref="FormatException">The text is no zone, or could be several.</exception>
     public static TimeZoneInfo Parse(string text)
     {
@@ -26,7 +25,9 @@ internal static partial class TypedZone
             );
     }
 
-    /// <summary>Null for a place, and for an abbreviation that is ambiguous or unknown.</summary>
+    /// <summary>
+    /// The zone's fixed offset. Null for a name such as Europe/Berlin, and for an ambiguous or unknown abbreviation.
+    /// </summary>
     public static TimeSpan? OffsetOf(string text)
     {
         if (Offset().Match(text) is not { Success: true } offset)
@@ -37,10 +38,10 @@ internal static partial class TypedZone
         return offset.Groups["sign"].Value == "-" ? -size : size;
     }
 
-    /// <summary>People write CET or EST all year, and in summer mean an hour earlier than that says.</summary>
-    /// <exception cref="FormatException">
-    /// The zone is an abbreviation that does not fit the season of the time.
-    /// </exception>
+    /// <summary>
+    /// Throws a FormatException if an abbreviation does not fit the season. People write CET or EST all year, which is
+    /// an hour off in summer.
+    /// </summary>
     public static void CheckSeason(string text, DateTime time)
     {
         if (
@@ -56,8 +57,8 @@ internal static partial class TypedZone
     }
 
     /// <summary>
-    /// With a place that has it for a part of the year. AST, BST, CDT, CST, IST and PST are missing: each means several
-    /// zones.
+    /// An abbreviation's offset and, if it is seasonal, a place that uses it. AST, BST, CDT, CST, IST and PST are left
+    /// out: each means several zones.
     /// </summary>
     private static (double Hours, string? Place)? Abbreviation(string text) =>
         text.ToUpperInvariant() switch

@@ -6,7 +6,6 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>The connections of one run, each to one endpoint, and the options of their calls.</summary>
 internal sealed class BenchConnections : IDisposable
 {
     private readonly List<GrpcChannel> _channels = [];
@@ -33,12 +32,12 @@ internal sealed class BenchConnections : IDisposable
 
     public IReadOnlyList<GrpcChannel> Channels => _channels;
 
-    /// <summary>Calls are never repeated, so that every failure is counted.</summary>
+    /// <summary>Calls are never retried, so that every failure is counted.</summary>
     public CallOptions Options { get; private set; } = new() { Repeat = RepeatRule.Never };
 
     public static async Task<BenchConnections> OpenAsync(Invocation call, int count, GrpcChannelOptions? options = null)
     {
-        // other commands do not, because the programs that `lock` and `watch` start would inherit the limit
+        // Only bench raises the limit: programs that `lock` and `watch` start would inherit it.
         OpenFiles.RaiseLimit();
         var connections = new BenchConnections(call.ClientOptions, count, options ?? new GrpcChannelOptions());
         if (call.ClientOptions is { User: { } user, Password: { } password })

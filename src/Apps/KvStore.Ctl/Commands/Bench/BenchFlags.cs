@@ -2,7 +2,6 @@ using KvStore.Load;
 
 namespace KvStore.Ctl;
 
-/// <summary>The flags of `kvctl bench`.</summary>
 internal static class BenchFlags
 {
     public static IReadOnlyList<Option> Run(string rate = "0") =>
@@ -48,7 +47,6 @@ internal static class BenchFlags
             ValueBytes = (int)Within(call, "val-size", 0, 64 * 1024 * 1024),
         };
 
-    /// <summary>Reads a number and checks its range.</summary>
     public static long Within(Invocation call, string flag, long min, long max)
     {
         var value = call.Line.GetValue<long>("--" + flag);

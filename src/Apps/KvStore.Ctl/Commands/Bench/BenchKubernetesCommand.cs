@@ -7,10 +7,12 @@ using static System.FormattableString;
 
 namespace KvStore.Ctl;
 
-/// <summary>`kvctl bench kubernetes`: says whether a cluster carries a Kubernetes of some size.</summary>
+/// <summary>
+/// `kvctl bench kubernetes`: tests whether a cluster can bear the load of a Kubernetes of a given size.
+/// </summary>
 internal static class BenchKubernetesCommand
 {
-    /// <summary>Each period has 180 lists. With a shorter one, the run would measure little else.</summary>
+    /// <summary>Minimum of --period. Each period has 180 list calls, which would dominate a shorter one.</summary>
     private static readonly TimeSpan _periodMin = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan _periodMax = TimeSpan.FromHours(1);
@@ -167,7 +169,8 @@ internal static class BenchKubernetesCommand
     }
 
     /// <summary>
-    /// Among other keys there is no last compaction, because it would leave their watchers no history at all.
+    /// Deletes the run's keys. With --allow-other-keys it does not compact, because other watchers would lose all
+    /// history.
     /// </summary>
     private static async Task<bool> TryCleanUpAsync(Invocation call, KubernetesRun run)
     {

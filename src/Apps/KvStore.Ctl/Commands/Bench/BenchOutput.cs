@@ -41,7 +41,6 @@ internal sealed class BenchOutput
             var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
         };
 
-    /// <summary>Waits for a run and shows its progress on a terminal.</summary>
     public async Task<TResult> WhileAsync<TResult>(Tally tally, Task<TResult> run)
     {
         var started = Stopwatch.GetTimestamp();
@@ -78,7 +77,9 @@ internal sealed class BenchOutput
             File.WriteAllText(file, BenchPage.Of(results));
     }
 
-    /// <summary>Does not change or create the file, because the run may still fail.</summary>
+    /// <summary>
+    /// Throws if the file is not writable. Leaves no change or new file, because the run may still fail.
+    /// </summary>
     private static void CheckWritable(string file)
     {
         var isThere = File.Exists(file);
@@ -198,7 +199,7 @@ internal static class BenchPage
             CultureInfo.InvariantCulture,
             $"<polyline fill=\"none\" stroke=\"#0a58ca\" stroke-width=\"2\" points=\"{line}\"/>\n"
         );
-        // Labels at most about a dozen points, because more would overlap.
+        // Label only about a dozen points, because more labels would overlap.
         var step = Math.Max(1, points.Count / 12);
         for (var index = 0; index < points.Count; index += step)
             page.Append(
@@ -209,7 +210,6 @@ internal static class BenchPage
     }
 }
 
-/// <summary>The result as text.</summary>
 internal static class BenchText
 {
     private const int BarWidth = 40;
@@ -236,7 +236,6 @@ internal static class BenchText
         return text.Append('\n').ToString();
     }
 
-    /// <summary>Formats microseconds in a suitable unit.</summary>
     public static string Time(double micros) =>
         micros switch
         {

@@ -2,7 +2,6 @@ using KvStore.Load;
 
 namespace KvStore.Ctl;
 
-/// <summary>Measures how many events a cluster delivers to watchers, and how late.</summary>
 internal static class BenchWatchCommands
 {
     private const string DefaultPrefix = "kvctl-bench-watch/";

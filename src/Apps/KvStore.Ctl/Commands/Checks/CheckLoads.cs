@@ -22,7 +22,9 @@ internal sealed class CheckPuts(IReadOnlyList<KvClient> clients, CheckKeys keys)
 
     public string ReasonOf(GrpcException failed) => ErrorText.Of(failed);
 
-    /// <summary>Waits for every put at the end, so that none is applied after the keys are deleted.</summary>
+    /// <summary>
+    /// A plan that waits for all puts at its end, so that none is applied after the keys are deleted.
+    /// </summary>
     public LoadPlan Plan(TimeProvider time) =>
         new()
         {
@@ -63,15 +65,14 @@ internal sealed class CheckKeys(ByteString prefix, int keyBytes, int valueBytes)
     }
 }
 
-/// <summary>How hard `check perf` drives a cluster, and for how long.</summary>
-/// <param name="PutsPerSecond">The rate of all clients together. The cluster must reach nine tenths of it.</param>
-/// <param name="Clients">The number of clients, each with its own connection.</param>
-/// <param name="Duration">The duration of the load.</param>
+/// <summary>
+/// The load of `check perf`. Each client has its own connection. The cluster must reach nine tenths of `PutsPerSecond`,
+/// the rate of all clients together.
+/// </summary>
 internal sealed record PerfLoad(int PutsPerSecond, int Clients, TimeSpan Duration)
 {
     private static readonly TimeSpan _minute = TimeSpan.FromSeconds(60);
 
-    /// <summary>One of etcd's four loads, or null.</summary>
     public static PerfLoad? Named(string name) =>
         name switch
         {
@@ -83,15 +84,14 @@ internal sealed record PerfLoad(int PutsPerSecond, int Clients, TimeSpan Duratio
         };
 }
 
-/// <summary>How much `check datascale` writes.</summary>
-/// <param name="Pairs">The number of keys.</param>
-/// <param name="Clients">The number of clients, each with its own connection.</param>
+/// <summary>
+/// How many keys `check datascale` writes, and with how many clients. Each client has its own connection.
+/// </summary>
 internal sealed record DatascaleLoad(int Pairs, int Clients)
 {
     /// <summary>The size of a key and its value, without the prefix.</summary>
     public const int PairBytes = 1024;
 
-    /// <summary>One of etcd's four loads, or null.</summary>
     public static DatascaleLoad? Named(string name) =>
         name switch
         {

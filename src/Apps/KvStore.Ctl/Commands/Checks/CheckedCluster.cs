@@ -4,7 +4,6 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>The cluster of a check: connects the clients, and cleans up afterwards.</summary>
 internal sealed class CheckedCluster : IDisposable
 {
     /// <summary>The time limit for cleaning up, as in etcdctl.</summary>

@@ -1,9 +1,9 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// A kind of finding. Scripts rely on the names, which are those of deploy/monitoring/alerts.yml where it has one.
+/// A kind of finding of `kvctl doctor`. Scripts and `--ignore` rely on the names, which match the alerts in
+/// deploy/monitoring/alerts.yml where those exist.
 /// </summary>
-/// <param name="Name">For the output and `--ignore`.</param>
 internal sealed record Ailment(string Name)
 {
     public static readonly Ailment ClusterSplit = new(nameof(ClusterSplit));
@@ -17,8 +17,8 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment ForeignMember = new(nameof(ForeignMember));
 
     /// <summary>
-    /// The member answers, but serves no reads. Scripts rely on the printed name, which has nothing to do with a sick
-    /// member in raft.
+    /// The member answers, but serves no reads. Scripts rely on the printed name, which is unrelated to Raft's "sick"
+    /// member.
     /// </summary>
     public static readonly Ailment MemberNotServing = new("MemberSick");
 
@@ -51,7 +51,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment NoTls = new(nameof(NoTls));
     public static readonly Ailment NoAuthentication = new(nameof(NoAuthentication));
 
-    /// <summary>The order of findings with the same severity.</summary>
+    /// <summary>All kinds, in the order in which findings of equal severity are printed.</summary>
     public static readonly Ailment[] All =
     [
         ClusterSplit,
@@ -94,6 +94,6 @@ internal sealed record Ailment(string Name)
         NoAuthentication,
     ];
 
-    /// <summary>Where the manual says more, relative to docs/.</summary>
+    /// <summary>The manual's section on this finding, relative to docs/.</summary>
     public string Page => $"troubleshoot/index.md#{Name.ToLowerInvariant()}";
 }

@@ -2,19 +2,18 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>
-/// Gathers the facts that only several servers together can give: whether their revisions, keys and tokens agree.
-/// </summary>
+/// <summary>Compares several servers: whether their revisions, keys and auth tokens agree.</summary>
 internal static class CrossExamination
 {
     /// <summary>
-    /// etcd commits nothing to its file while it hashes. At this size, that takes a fraction of a second.
+    /// Larger stores are hashed only with --hash, because etcd commits nothing to its file meanwhile. This size takes
+    /// under a second.
     /// </summary>
     public const long HashBytesMax = 64_000_000;
 
     /// <summary>
-    /// Reads from one server after the other, twice around. A linearizable read never shows a lower revision than one
-    /// that has ended before it, so this finds a server that lacks revisions also in a cluster that never stands still.
+    /// Reads from the servers one by one, in two rounds. Linearizable reads never go back in revision, so this finds a
+    /// server that lacks revisions even under constant writes.
     /// </summary>
     public static async Task ReadOneByOneAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
     {
@@ -32,7 +31,7 @@ internal static class CrossExamination
         }
     }
 
-    /// <summary>Clients log in at one member, and send their token to all.</summary>
+    /// <summary>Logs in at one member and tries the token at the others, as clients do.</summary>
     public static async Task PassTokenAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
     {
         if (
@@ -48,8 +47,8 @@ internal static class CrossExamination
     }
 
     /// <summary>
-    /// One server at a time, so that a majority is never held up. Hashes are comparable only at one revision, after the
-    /// same compaction.
+    /// Collects the key hashes from one server at a time, so that a majority is never blocked. Hashes are comparable
+    /// only at one revision and compaction.
     /// </summary>
     public static async Task HashAsync(IReadOnlyList<MemberVisit> visits, Hashing hashing, CancellationToken stopping)
     {
@@ -72,8 +71,8 @@ internal static class CrossExamination
                 return;
         }
 
-        // A compaction has come between. Or the revision is that of the last one, for which only some members of etcd
-        // have kept an older hash.
+        // Retry at the latest revision. A compaction came in between, or the revision was the compacted one, for which
+        // only some etcd members keep an older hash.
         if (able.Count > 1 && await TryHashAsync(able, revision: 0, hashing, stopping))
             return;
         await CompareCompactionsAsync(
@@ -90,8 +89,8 @@ internal static class CrossExamination
     }
 
     /// <summary>
-    /// After a linearizable read, a server has applied every compaction that another one showed before. Only a hash
-    /// tells the last one.
+    /// Notes compaction revisions that still differ after a linearizable read, which applies every compaction seen
+    /// elsewhere before. Only the hash call reports that revision.
     /// </summary>
     private static async Task CompareCompactionsAsync(
         List<MemberVisit> visits,
@@ -145,7 +144,7 @@ internal static class CrossExamination
 
 internal enum Hashing
 {
-    /// <summary>For callers that ask again and again.</summary>
+    /// <summary>For callers that poll.</summary>
     Never,
     SmallStores,
     Always,

@@ -3,17 +3,14 @@ using System.Text.Json;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The result of <see cref="Doctor"/>. Its texts are normal .NET strings, and contain names and errors that servers
-/// have sent.
+/// The result of <see cref="Doctor"/>: a short summary of the cluster, the findings (worst first), and what could not
+/// be checked and why. The texts are normal .NET strings, and contain names and errors from servers.
 /// </summary>
-/// <param name="Summary">The cluster in a few words.</param>
-/// <param name="Findings">The worst first.</param>
-/// <param name="Unchecked">What could not be looked at, and why.</param>
 internal sealed record Diagnosis(string Summary, IReadOnlyList<Finding> Findings, IReadOnlyList<string> Unchecked)
 {
     public Severity? Worst => Findings.Count > 0 ? Findings[0].Severity : null;
 
-    /// <summary>Lines without control characters; exactly one if there is no finding.</summary>
+    /// <summary>The report as lines without control characters; just one line if there is no finding.</summary>
     public IEnumerable<string> Lines()
     {
         for (var i = 0; i < Findings.Count; i++)
@@ -82,12 +79,10 @@ internal sealed record Diagnosis(string Summary, IReadOnlyList<Finding> Findings
     private static string Printable(string line) => string.Join('"', line.Split('"').Select(TopText.Escaped));
 }
 
-/// <summary>One problem, with what to do about it.</summary>
-/// <param name="Severity">How urgent it is.</param>
-/// <param name="Name">The name of its <see cref="Ailment"/>.</param>
-/// <param name="Text">What was seen. It begins with the members, if it concerns some.</param>
-/// <param name="Advice">What to do. Commands are in backticks.</param>
-/// <param name="Page">Where the manual says more, relative to docs/.</param>
+/// <summary>
+/// One problem, named as its <see cref="Ailment"/>. `Text` says what was seen, beginning with any members concerned.
+/// `Advice` has commands in backticks. `Page` is the manual's section, relative to docs/.
+/// </summary>
 internal sealed record Finding(Severity Severity, string Name, string Text, string Advice, string Page)
 {
     public IReadOnlyList<string> Members { get; init; } = [];

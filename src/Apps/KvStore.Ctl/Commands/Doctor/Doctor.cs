@@ -1,16 +1,16 @@
 namespace KvStore.Ctl;
 
-/// <summary>
-/// Turns what an <see cref="Examination"/> has read into findings. The checks are functions of the facts alone.
-/// </summary>
+/// <summary>Turns what an <see cref="Examination"/> has read into findings. The checks are pure functions.</summary>
 internal static class Doctor
 {
-    /// <summary>Long enough to see steady writers, and short enough for someone who waits.</summary>
+    /// <summary>
+    /// How long to watch the cluster: enough to see steady writers, without keeping the user waiting.
+    /// </summary>
     public static readonly TimeSpan IntervalDefault = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Only reads, with clients of its own. A cluster that is down or refuses is a finding, not an exception. Any
-    /// thread.
+    /// Examines the cluster, read-only and with its own clients. A cluster that is down or refuses calls gives a
+    /// finding, not an exception. Thread-safe.
     /// </summary>
     public static async Task<Diagnosis> ExamineAsync(Invocation call, CancellationToken stopping) =>
         Judge(await Examination.RunAsync(call, IntervalDefault, Hashing.Never, stopping), ignored: []);
@@ -45,7 +45,7 @@ internal static class Doctor
         return new Diagnosis(Summary(cluster), [.. findings], [.. Unchecked(cluster)]);
     }
 
-    /// <summary>No write waits for a learner, so these are only warnings there.</summary>
+    /// <summary>The findings that are only warnings on a learner, because no write waits for a learner.</summary>
     private static bool StopsOnlyItsMember(Ailment ailment) =>
         ailment == Ailment.NoLeader
         || ailment == Ailment.MemberStalled
@@ -112,7 +112,7 @@ internal static class Doctor
         return string.Join(", ", parts.Where(static part => !string.IsNullOrEmpty(part)));
     }
 
-    /// <summary>Members that do not answer at all are left out, because they are findings.</summary>
+    /// <summary>Lists what could not be checked. Members that do not answer at all are findings instead.</summary>
     private static IEnumerable<string> Unchecked(ExaminedCluster cluster)
     {
         var ofMembers =

@@ -6,9 +6,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads a cluster in three rounds: the given endpoints, the members that those have not shown in full, and after an
-/// interval all of them again. A round asks its addresses at once, so frozen members cost one call timeout for each
-/// round at most. Then the servers are compared.
+/// Reads a cluster in three rounds: the given endpoints, then members whose data is still incomplete, and after an
+/// interval all again. Each round calls in parallel, so frozen members cost at most one timeout per round. Then the
+/// servers are compared.
 /// </summary>
 internal sealed class Examination(Invocation call) : IDisposable
 {
@@ -94,7 +94,6 @@ internal sealed class Examination(Invocation call) : IDisposable
             };
     }
 
-    /// <summary>Asks the addresses that were not asked yet.</summary>
     private async Task<List<MemberVisit>> VisitAsync(IEnumerable<string> endpoints, CancellationToken stopping)
     {
         var before = _visits.Count;
@@ -105,7 +104,7 @@ internal sealed class Examination(Invocation call) : IDisposable
         return added;
     }
 
-    /// <summary>The newest list of the cluster that most of the endpoints belong to.</summary>
+    /// <summary>The newest member list of the cluster that most endpoints belong to.</summary>
     private static IReadOnlyList<Member> MembersOf(IEnumerable<MemberReading> given) =>
         given
             .Where(static reading => reading.Members is not null)
@@ -116,8 +115,7 @@ internal sealed class Examination(Invocation call) : IDisposable
         ?? [];
 
     /// <summary>
-    /// Prefers the member's own answer, and of those the fullest. Otherwise what one of its advertised addresses has
-    /// given.
+    /// The most complete answer from the member itself. Otherwise the result from one of its advertised addresses.
     /// </summary>
     private MemberVisit? BestVisit(Member member, ulong? clusterId) =>
         _visits
@@ -158,8 +156,8 @@ internal sealed class Examination(Invocation call) : IDisposable
     }
 
     /// <summary>
-    /// A chain ends with its first certificate that expires. A file of CAs may hold old ones, so there the last one
-    /// counts.
+    /// When the client's certificate files expire: a chain with its earliest certificate, a CA file with its latest,
+    /// because it may hold old CAs.
     /// </summary>
     private static IEnumerable<(string File, DateTimeOffset Expires)> OwnCertificates(TlsClientOptions? tls)
     {
@@ -178,7 +176,7 @@ internal sealed class Examination(Invocation call) : IDisposable
         catch (Exception unreadable)
             when (unreadable is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            // The connections have needed the same file, and report it.
+            // Connecting needs the same file, and reports this error.
             return [];
         }
     }

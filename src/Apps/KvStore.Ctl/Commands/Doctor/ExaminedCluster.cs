@@ -4,10 +4,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>All that an <see cref="Examination"/> has read.</summary>
-/// <param name="Now">When it ended.</param>
-/// <param name="Members">By name. Empty if no endpoint gave the list.</param>
-/// <param name="Strays">The given endpoints that belong to none of the members.</param>
+/// <summary>
+/// All that an <see cref="Examination"/>, ending at `Now`, has read. `Members` is sorted by name, and empty if no
+/// endpoint listed them. `Strays` are the given endpoints that belong to no member.
+/// </summary>
 internal sealed record ExaminedCluster(
     DateTimeOffset Now,
     IReadOnlyList<ExaminedMember> Members,
@@ -18,24 +18,21 @@ internal sealed record ExaminedCluster(
     public IReadOnlyList<(string File, DateTimeOffset Expires)> OwnCertificates { get; init; } = [];
 
     /// <summary>
-    /// One for each address at which a server of this cluster has given its status. Several may have the same member
-    /// ID.
+    /// A reading for each address at which a server of this cluster gave its status. Several may share a member ID.
     /// </summary>
     public IReadOnlyList<MemberReading> Compared { get; init; } = [];
 
     public Prescriptions Advice => new(this);
 
-    /// <summary>
-    /// One for each member that has answered. Without a list of members, those of the given endpoints.
-    /// </summary>
+    /// <summary>A reading for each member that answered. Without a member list, those of the given endpoints.</summary>
     public IEnumerable<MemberReading> Readings =>
         Members.Count > 0
             ? Members.Where(static member => member.HasAnswered).Select(static member => member.Reading!)
             : Strays.Where(static stray => stray.Id is not null).DistinctBy(static stray => stray.Id);
 
     /// <summary>
-    /// Null unless the member is behind. Older releases and etcd say only in their metrics that they send it a
-    /// snapshot.
+    /// How a member is catching up, or null if it is not behind. etcd and older releases show a snapshot transfer only
+    /// in their metrics.
     /// </summary>
     public CatchUpLine? CatchUpOf(ulong id) =>
         CatchUpLines.About(id, Readings.Select(static reading => reading.Status))
@@ -61,7 +58,7 @@ internal sealed record ExaminedCluster(
     public string NameOf(MemberReading reading) =>
         Members.Count > 0 && reading.Id is { } id ? NameOf(id) : reading.Name.Text;
 
-    /// <summary>A member has no name before its first start.</summary>
+    /// <summary>The member's name, or its ID if it has never started and so has no name.</summary>
     public string NameOf(ulong id) =>
         Members.FirstOrDefault(member => member.Member.ID == id)?.Member.Name is { Length: > 0 } name
             ? name
@@ -69,17 +66,18 @@ internal sealed record ExaminedCluster(
 }
 
 /// <summary>
-/// A member, and the best reading of its addresses, if it has a usable one. That may be a failure, or the answer of
-/// another member.
+/// A member and the best reading from its addresses (null if none is usable). The reading may be a failure, or another
+/// member's answer.
 /// </summary>
 internal sealed record ExaminedMember(Member Member, MemberReading? Reading)
 {
     /// <summary>
-    /// The answer is from another cluster. A member that was founded alone by mistake has the right member ID there.
+    /// Whether the answer is from another cluster. Its member ID may still match, if the member was bootstrapped alone
+    /// by mistake.
     /// </summary>
     public bool IsForeign { get; init; }
 
-    /// <summary>The reading is that of one of --endpoints.</summary>
+    /// <summary>Whether the reading came from one of --endpoints.</summary>
     public bool IsGiven { get; init; }
 
     public bool HasAnswered => Reading?.Id == Member.ID && !IsForeign;

@@ -12,7 +12,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed record MemberReading(EndpointName Name)
 {
-    /// <summary>Errors come from servers, and must not fill the screen.</summary>
+    /// <summary>Errors from servers are cut to this length, so that they cannot fill the screen.</summary>
     private const int ErrorLengthMax = 300;
 
     public StatusResponse? Status { get; init; }
@@ -23,17 +23,18 @@ internal sealed record MemberReading(EndpointName Name)
 
     public Exception? MetricsFailure { get; init; }
 
-    /// <summary>Why a linearizable read failed.</summary>
     public Exception? ReadFailure { get; init; }
 
     public IReadOnlyList<Member>? Members { get; init; }
 
     public Exception? MembersFailure { get; init; }
 
-    /// <summary>A gRPC proxy lists itself in place of the members, and passes the other calls on.</summary>
+    /// <summary>
+    /// Whether this is a gRPC proxy, which lists itself instead of the members and forwards other calls.
+    /// </summary>
     public bool IsProxy { get; init; }
 
-    /// <summary>Asked for only if this user may not read the status, which has them too.</summary>
+    /// <summary>The alarms. Fetched only if this user may not read the status, which has them too.</summary>
     public IReadOnlyList<AlarmMember> Alarms { get; init; } = [];
 
     /// <summary>The member whose token this server has refused.</summary>
@@ -44,21 +45,24 @@ internal sealed record MemberReading(EndpointName Name)
 
     public ulong? AuthRevision { get; init; }
 
-    /// <summary>The revision of users and roles was another one when this address was asked before.</summary>
+    /// <summary>Whether the auth revision has changed since this address was last asked.</summary>
     public bool AreUsersChanging { get; init; }
 
-    /// <summary>Two statuses in a row had the same entry and revision, and nothing was left to apply.</summary>
+    /// <summary>Whether two statuses in a row had the same index and revision, with nothing left to apply.</summary>
     public bool IsAtRest { get; init; }
 
-    /// <summary>The members at which a linearizable read showed a higher revision than a later one here.</summary>
+    /// <summary>
+    /// The members whose linearizable read showed a higher revision than a later read from this server.
+    /// </summary>
     public IReadOnlyList<ulong> LowerThan { get; init; } = [];
 
     /// <summary>
-    /// Set only if it has stayed another one than at other servers, across linearizable reads at all of them.
+    /// This server's compaction revision. Set only if the servers still disagreed on it after linearizable reads at all
+    /// of them.
     /// </summary>
     public long? OddCompaction { get; init; }
 
-    /// <summary>Reads are refused for this user, so they show no revision.</summary>
+    /// <summary>Whether reads are denied to this user, and so show no revision.</summary>
     public bool MayNotRead { get; init; }
 
     /// <summary>All hashes of one examination are of the same revision and compaction.</summary>
@@ -68,22 +72,23 @@ internal sealed record MemberReading(EndpointName Name)
 
     public SeenHandshake? Tls { get; init; }
 
-    /// <summary>The same process, one interval before.</summary>
+    /// <summary>The reading of the same server process, one interval before.</summary>
     public MemberReading? Earlier { get; init; }
 
-    /// <summary>The time since <see cref="Earlier"/>, at least.</summary>
+    /// <summary>A lower bound of the time since <see cref="Earlier"/>.</summary>
     public TimeSpan Watched { get; init; }
 
     /// <summary>
-    /// In bytes per second. Zero unless the data grew in both halves of the interval, so that one large write is no
-    /// trend.
+    /// The data's growth in bytes per second. Zero unless it grew in both halves of the interval, so that one large
+    /// write is no trend.
     /// </summary>
     public double Growth { get; init; }
 
     public ulong? Id => Status?.Header.MemberId ?? Metrics?.MemberId;
 
     /// <summary>
-    /// A majority has confirmed a linearizable read. Servers ask it before they look at the user's permissions.
+    /// Whether a majority confirmed a linearizable read. A denied read counts too, because servers check permissions
+    /// afterwards.
     /// </summary>
     public bool HasRead => Status is { IsLearner: false } or { IsReadReplica: true } && ReadFailure is null;
 
@@ -91,7 +96,7 @@ internal sealed record MemberReading(EndpointName Name)
 
     public double? SizeBytes => Status?.DbSize ?? Metrics?.Value("etcd_mvcc_db_total_size_in_bytes");
 
-    /// <summary>etcd uses the free pages of its file before it lets the file grow.</summary>
+    /// <summary>The bytes in use, without the free pages that etcd reuses before its file grows.</summary>
     public double? UsedBytes => Status is { DbSizeInUse: > 0 } ? Status.DbSizeInUse : SizeBytes;
 
     /// <summary>Null if there is no quota, or if it is not known. etcd has it in the status only since 3.6.</summary>
@@ -102,14 +107,17 @@ internal sealed record MemberReading(EndpointName Name)
             ? bytes
             : null;
 
-    /// <summary>Null without metrics, because the status of KvStore names a version of etcd.</summary>
+    /// <summary>
+    /// The server's product and release. Null without metrics, because KvStore's status names an etcd version.
+    /// </summary>
     public string? Release => Metrics?.Release;
 
     /// <summary>Why there is no status.</summary>
     public string Error => Words(StatusFailure);
 
     /// <summary>
-    /// A frozen process gives no answer of any kind, while a wrong address or certificate gives an error.
+    /// Whether the status call timed out, as with a frozen process. A wrong address or certificate gives an error
+    /// instead.
     /// </summary>
     public bool IsSilent =>
         StatusFailure?.GetBaseException()
@@ -118,7 +126,8 @@ internal sealed record MemberReading(EndpointName Name)
                 or GrpcException { Code: StatusCode.DeadlineExceeded };
 
     /// <summary>
-    /// Only this shows that nothing runs at the address. A name or a route may be missing only from here.
+    /// Whether the connection was refused. Only that proves that nothing runs there: DNS or routing may fail just on
+    /// this machine.
     /// </summary>
     public bool IsRefused =>
         StatusFailure?.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
@@ -126,7 +135,7 @@ internal sealed record MemberReading(EndpointName Name)
     public double? UptimeSeconds(DateTimeOffset now) =>
         Metrics?.StartTime is { } start ? Math.Max(1, now.ToUnixTimeSeconds() - start) : null;
 
-    /// <summary>The error of a member without a vote that has stopped serving.</summary>
+    /// <summary>The status error of a suspended learner (one that has stopped serving), or null.</summary>
     public static string? SuspensionIn(StatusResponse? status) =>
         status?.Errors.FirstOrDefault(static error =>
             error.StartsWith(KvStoreErrors.SuspendedPrefix, StringComparison.Ordinal)

@@ -9,12 +9,12 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks one address everything at once, and later what has changed. Each step ends at about the call timeout, and keeps
-/// its failures in the reading. One caller at a time.
+/// Collects the doctor's reading of one address: first everything in parallel, later the changes. Each step ends at
+/// about the call timeout, and stores its failures in the reading. Not thread-safe.
 /// </summary>
 internal sealed class MemberVisit(string endpoint, KvClientOptions options, TimeProvider time) : IDisposable
 {
-    /// <summary>Lets a call reach its own time limit first, because that error names the cause.</summary>
+    /// <summary>Added to the timeout, so that a call's own timeout fires first: its error names the cause.</summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
     /// <summary>Enough to hash the largest store on a slow disk.</summary>
@@ -38,11 +38,11 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             ? HandshakeAsync(status, limit.Token)
             : Task.FromResult<SeenHandshake?>(null);
         var (page, metricsFailure) = await metrics;
-        // The client would dial a stopped member again until its time is over.
+        // Cancel the calls to a stopped member, which the client would redial until its timeout.
         var isStopped = Refusal(metricsFailure) is not null && !status.IsCompleted;
         if (isStopped)
             await limit.CancelAsync();
-        // It would repeat the calls that a suspended member refuses, too.
+        // Cancel them for a suspended member too, because the client would retry its refusals.
         var suspension = MemberReading.SuspensionIn((await status).Value);
         if (suspension is not null)
         {
@@ -80,8 +80,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     }
 
     /// <summary>
-    /// Reads the status in the middle of the interval, and the status and metrics at its end. What fails now stays as
-    /// it was.
+    /// Reads the status in the middle of the interval, and the status and metrics at its end. A failed call leaves the
+    /// earlier values.
     /// </summary>
     public async Task WatchAsync(TimeSpan interval, CancellationToken stopping)
     {
@@ -121,8 +121,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     }
 
     /// <summary>
-    /// The revision of a linearizable read, which must be at least those <paramref name="seen"/> at any member. Null if
-    /// it fails.
+    /// Returns the revision of a linearizable read, or null if it fails. Notes the members at which a higher revision
+    /// was <paramref name="seen"/>.
     /// </summary>
     public async Task<long?> ReadRevisionAsync(IReadOnlyDictionary<ulong, long> seen, CancellationToken stopping)
     {
@@ -134,7 +134,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         return answer?.Header?.Revision;
     }
 
-    /// <summary>Null without a password, or if the log-in fails.</summary>
+    /// <summary>Returns an auth token. Null without a password, or if the log-in fails.</summary>
     public async Task<string?> LogInAsync(CancellationToken stopping)
     {
         if (options is not { User: { } user, Password: { } password })
@@ -217,13 +217,17 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             ? page
             : throw new IOException("/metrics is not that of a member");
 
-    /// <summary>Only after an answer, which shows that the client has verified this server.</summary>
+    /// <summary>
+    /// Inspects the TLS handshake, but only after a status has proved that the client verified this server.
+    /// </summary>
     private async Task<SeenHandshake?> HandshakeAsync(
         Task<(StatusResponse? Value, Exception? Failure)> status,
         CancellationToken cancellation
     ) => (await status).Value is null ? null : await SeenHandshake.RunAsync(Reading.Name, options.Tls, cancellation);
 
-    /// <summary>The system's words if nothing listens at the address, or if its name is unknown.</summary>
+    /// <summary>
+    /// The operating system's error text if the connection was refused or the host is unknown, else null.
+    /// </summary>
     private static string? Refusal(Exception? failure) =>
         failure?.GetBaseException()
             is SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.HostNotFound } refused

@@ -73,7 +73,7 @@ internal sealed partial class MetricsPage(string text)
                     )
                 : null;
 
-        /// <summary>A label that holds a member's ID.</summary>
+        /// <summary>Parses a label as a member ID.</summary>
         public ulong? Id(string name) =>
             ulong.TryParse(Label(name), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id)
                 ? id
@@ -87,7 +87,7 @@ internal sealed record Timings((double Seconds, double Count)[] Buckets)
     public double Count => Buckets.Length > 0 ? Buckets[^1].Count : 0;
 
     /// <summary>
-    /// The samples that certainly took longer. Those in the bucket that contains the limit do not count.
+    /// Counts the samples that certainly took longer than `seconds`, without the bucket that contains this limit.
     /// </summary>
     public double Above(double seconds) =>
         Count - Buckets.FirstOrDefault(bucket => bucket.Seconds >= seconds, (Seconds: seconds, Count)).Count;

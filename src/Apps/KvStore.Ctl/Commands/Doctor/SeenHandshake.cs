@@ -9,16 +9,15 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Ctl;
 
-/// <summary>What a TLS handshake shows of a server, and neither its status nor etcd's metrics do.</summary>
-/// <param name="Expires">When the server's certificate expires.</param>
-/// <param name="RequiresCertificate">
-/// Whether it asks for the client's certificate. etcd and KvStore ask only if they require one.
-/// </param>
+/// <summary>
+/// What only a TLS handshake shows, not a status or etcd's metrics: when the server's certificate expires, and whether
+/// it asks for a client certificate. etcd and KvStore ask only if they require one.
+/// </summary>
 internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertificate)
 {
     /// <summary>
-    /// Null if no certificate arrived. Nothing is sent on the connection, so the certificate is not verified. The
-    /// handshake is finished, with the client's certificate, because members log those that fail.
+    /// Makes a handshake; null if no certificate arrived. No data is sent, so the certificate is not verified. The
+    /// client's certificate is presented, because members log failed handshakes.
     /// </summary>
     public static async Task<SeenHandshake?> RunAsync(
         EndpointName name,
@@ -68,7 +67,7 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
                         or OperationCanceledException
             )
         {
-            // What was seen before the failure still counts.
+            // A certificate that arrived before the failure still counts.
         }
 
         return expires is { } end ? new SeenHandshake(end, isAsked) : null;

@@ -1,7 +1,7 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Commands for the certificates in a cluster's folder. They change no member: `member install` does that.
+/// Commands for the certificates in a cluster's setup folder. They change no member: `member install` does that.
 /// </summary>
 internal static class CertCommands
 {

@@ -4,8 +4,8 @@ using KvStore.Grpc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Commands that keep a cluster's folder. `add` and `remove` change the cluster first, so a run after a kill only has
-/// to repeat the rest.
+/// Commands that maintain a cluster's setup folder. `add` and `remove` change the cluster before the folder, so an
+/// interrupted run can be repeated.
 /// </summary>
 internal static class ClusterCommands
 {
@@ -95,7 +95,8 @@ internal static class ClusterCommands
             record = null;
         }
 
-        // A correction gets a new token, so that a member that has started after all stays apart from the new ones.
+        // After --correct, the new record has a new cluster token, so a member that did start cannot mix with the new
+        // ones.
         var isNew = record is null;
         if (record is null)
         {
@@ -123,8 +124,8 @@ internal static class ClusterCommands
     }
 
     /// <summary>
-    /// A member that waits for a majority has opened only its peer port, and a firewall may leave only the client port
-    /// open to this machine.
+    /// Whether the member's peer or client port is open. Both are tried: without a majority only the peer port is open,
+    /// and a firewall may allow only the client port.
     /// </summary>
     private static bool IsListening(RecordedMember member) =>
         member
@@ -153,8 +154,8 @@ internal static class ClusterCommands
         known.Name == member.Name && known.IsAt([member.PeerUrl]);
 
     /// <summary>
-    /// Only a warning, because the members may run a newer release than this machine. `member install` refuses what
-    /// they do not know.
+    /// Warns of mistakes in settings.env. It does not fail, because the members may run a newer release; `member
+    /// install` refuses settings unknown there.
     /// </summary>
     private static void WarnOfSettings(Invocation call, ClusterFolder folder)
     {
@@ -208,7 +209,7 @@ internal static class ClusterCommands
         var record = RecordOf(call, folder);
         if (isOffline && replaced is not null)
             MakeRoom(folder, record, replaced, member);
-        // Whatever can be wrong with the folder must show before the cluster changes.
+        // Find any problem with the folder before changing the cluster.
         authority.EnsureMember(member);
         ClusterRecord.CheckFolder(folder, authority);
         WarnOfSettings(call, folder);
@@ -230,7 +231,8 @@ internal static class ClusterCommands
     }
 
     /// <summary>
-    /// Takes the replaced member out of the folder. Its name may be unknown only if an earlier run has done that.
+    /// Removes the replaced member from the folder. An unknown name is allowed only if an earlier run has already
+    /// replaced it.
     /// </summary>
     private static void MakeRoom(ClusterFolder folder, ClusterRecord record, string replaced, MemberAddress member)
     {
@@ -238,8 +240,8 @@ internal static class ClusterCommands
         var old = record.Members.Find(known => known.Name == replaced);
         if (old is null && added is null)
             throw Outcome.Refusal($"{replaced} is not a member; {folder.Shown} has {record.InitialCluster}");
-        // A member that replaces itself needs a file for an empty machine, which those that were added without the
-        // folder lack.
+        // A member that replaces itself stays if it has settings for an empty machine. Members that were added without
+        // this folder have none.
         if (old is null || (old == added && old.Settings.Count > 0))
             return;
         DropFiles(folder, replaced);

@@ -99,7 +99,10 @@ internal static class MemberMachineCommands
             : Outcome.Changed($"{string.Join(" and ", changed)} for {file.Name}{note}");
     }
 
-    /// <summary>A member with a DNS name listens on all addresses, so it passes everywhere.</summary>
+    /// <summary>
+    /// Refuses a member file whose listen address is not on this machine. A member with a DNS name listens on all
+    /// addresses, so it always passes.
+    /// </summary>
     private static void RefuseOtherMachine(MemberFile file, string path)
     {
         if (
@@ -121,11 +124,14 @@ internal static class MemberMachineCommands
         }
         catch (SocketException)
         {
-            // `kvstore check` names any other cause.
+            // `kvstore check` reports any other socket error.
         }
     }
 
-    /// <summary>The other members have the old certificates or the new ones, so both must trust each other.</summary>
+    /// <summary>
+    /// Checks that the file fits this member. Old and new certificates must trust each other, because the other members
+    /// may have either.
+    /// </summary>
     [SupportedOSPlatform("linux")]
     private static void CheckRenewal(MemberFile file, string path, MemberSettings present, ConfigDirectory directory)
     {
@@ -177,7 +183,7 @@ internal static class MemberMachineCommands
                 "member configure needs either settings, such as ETCD_QUOTA_BACKEND_BYTES=8GiB, or --undo"
             );
         using var directory = new ConfigDirectory(call);
-        // A forced start is for one time. Repeated, it would remove the members that were added since.
+        // --undo never restores ETCD_FORCE_NEW_CLUSTER: a second forced start would remove the members added since.
         var settings = undoes
             ? EnvironmentFile.Read(directory.KeptSettingsPath).With(MemberSettings.ForceVariable, null)
             : changes.Aggregate(directory.Settings, static (file, change) => file.With(change.Name, change.Value));
@@ -204,7 +210,7 @@ internal static class MemberMachineCommands
         }
 
         directory.OutdatedWarning = arms ? ForceMarker.Ignored : null;
-        // The way back must stay open even if the old settings have a fault that the member ran with.
+        // --undo skips the check, because the member may have run with old settings that fail it.
         if (!undoes)
             directory.Change(settings, new Dictionary<string, string>());
         else if (!Outcome.IsDryRun(call))
@@ -221,7 +227,7 @@ internal static class MemberMachineCommands
         if (Outcome.IsDryRun(call))
             return;
         marker.Arm();
-        // `kvstore check` refuses a file that the member cannot write.
+        // Give the marker to the member's user: `kvstore check` refuses a file that the member cannot write.
         if (Environment.IsPrivilegedProcess && marker.Armed is { } armed)
             FileOwner.Of(member.MemberDirectory).Give(armed);
     }
@@ -245,7 +251,7 @@ internal static class MemberMachineCommands
         ];
         foreach (var (name, value) in changes)
         {
-            // "quota=1" would be a valid variable without effect.
+            // Require a capital first letter: "quota=1" would be a valid variable without effect.
             if (
                 !EnvironmentFile.IsName(name)
                 || (value is not null && (!char.IsAsciiLetterUpper(name[0]) || value.Any(char.IsControl)))

@@ -100,7 +100,7 @@ internal static class MemberRecoverCommand
             : settings.Directories;
     }
 
-    /// <summary>Null if the time decides.</summary>
+    /// <summary>The value of --bump-revision. Null: derive the revision from the clock.</summary>
     private static long? GivenBump(ParseResult flags)
     {
         if (flags.GetRequiredValue(_bump) is not { Length: > 0 } text)
@@ -113,7 +113,10 @@ internal static class MemberRecoverCommand
             );
     }
 
-    /// <summary>Errors name the member's own files, because the copy is gone when they are read.</summary>
+    /// <summary>
+    /// Opens the working copy. Errors name the member's own files instead, because the copy is deleted before the user
+    /// reads them.
+    /// </summary>
     private static RecoveredData Open(OsFileSystem files, WorkingCopy copy, NodeOptions own)
     {
         try

@@ -6,8 +6,8 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks every member for its report: first the given endpoints, then the other members at the URLs that they advertise.
-/// It keeps its connections, and the previous report to measure growth. Any thread.
+/// Asks every member for its `top` report: first the given endpoints, then the other members' advertised URLs. It keeps
+/// its connections, and the previous report to measure growth. Thread-safe.
 /// </summary>
 internal sealed class TopGatherer(Invocation call) : IDisposable
 {
@@ -25,7 +25,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
         );
         cancellationToken.ThrowIfCancellationRequested();
         var answers = given.Select(static asked => asked.Answer).OfType<TopResponse>().ToList();
-        // A refusal says more than a member that is down.
+        // If no endpoint answered, throw a refusal rather than a timeout, because it says more.
         var newest = answers.MaxBy(static answer => answer.Header.Revision)
             ?? throw given
                 .Select(static asked => asked.Failure)

@@ -3,10 +3,10 @@ using KvStore.Protocol.Tops;
 
 namespace KvStore.Ctl;
 
-/// <summary>A prefix, user or client, summed over the members.</summary>
-/// <param name="newest">
-/// Its row from the member with the highest revision. Sizes are not summed, because every member has all keys.
-/// </param>
+/// <summary>
+/// The row of a prefix, user or client, summed over the members. Sizes come only from `newest`, the row with the
+/// highest revision, because every member has all keys.
+/// </summary>
 internal sealed class TopLine(TopRow newest)
 {
     public ByteString Name => newest.Name;
@@ -17,7 +17,7 @@ internal sealed class TopLine(TopRow newest)
 
     public long Bytes => newest.Bytes;
 
-    /// <summary>The change in a second; null if the earlier size is not known.</summary>
+    /// <summary>The growth per second; null if the earlier size is unknown.</summary>
     public (double Keys, double Bytes)? Growth { get; set; }
 
     public long Watchers { get; private set; }
@@ -54,7 +54,7 @@ internal sealed class TopLine(TopRow newest)
             new(figure.Count + count, figure.PerSecond + (count * 1e6 / Math.Max(1, windowMicros)));
     }
 
-    /// <summary>The figure for one of <see cref="TopQuery.Sorts"/>.</summary>
+    /// <summary>The value to sort by, for an order in <see cref="TopQuery.Sorts"/>.</summary>
     public double Rank(string sort) =>
         sort switch
         {

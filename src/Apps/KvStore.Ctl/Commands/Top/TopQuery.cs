@@ -33,9 +33,9 @@ internal sealed record TopQuery
     /// <summary>Maximum number of rows in each table. 0: all.</summary>
     public int Rows { get; init; } = 20;
 
-    /// <summary>One of <see cref="Sorts"/>.</summary>
     public string Sort { get; init; } = "busy";
 
+    /// <exception cref="CtlException">A value is invalid.</exception>
     /// <exception cref="CtlException">A value is invalid.</exception>
     public TopRequest ToRequest()
     {

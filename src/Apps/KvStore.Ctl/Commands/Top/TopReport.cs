@@ -10,10 +10,10 @@ internal sealed class TopReport
     private readonly Dictionary<ByteString, TopLine> _prefixes;
     private readonly TimeSpan _measured;
 
-    /// <param name="query">What was asked.</param>
-    /// <param name="time">The time of day.</param>
-    /// <param name="members">At least one has an answer.</param>
-    /// <param name="previous">An earlier report, from which growth is measured if it has the same kind of rows.</param>
+    /// <summary>
+    /// At least one member must have an answer. Growth is measured against `previous`, if that has the same kind of
+    /// rows.
+    /// </summary>
     public TopReport(TopQuery query, DateTimeOffset time, IReadOnlyList<TopMember> members, TopReport? previous)
     {
         Query = query;
@@ -36,7 +36,7 @@ internal sealed class TopReport
         Prefixes = Sorted(_prefixes);
         Users = Sorted(Sum(static answer => answer.Users));
         Clients = Sorted(Sum(static answer => answer.Clients));
-        // A member reports ten calls, so only the first ten of all members are certain.
+        // Each member reports its ten slowest calls, so only the overall top ten are certain.
         Slowest =
         [
             .. answered
@@ -59,8 +59,8 @@ internal sealed class TopReport
     public TopLine Total { get; }
 
     /// <summary>
-    /// Whether one row has most keys, and is the prefix of Kubernetes or of OpenShift. Their kinds of objects are one
-    /// part deeper.
+    /// Whether most keys are under the root prefix of Kubernetes or OpenShift. The object kinds are then one level
+    /// deeper.
     /// </summary>
     public bool IsOfKubernetes =>
         _prefixes.Values.Any(line =>
@@ -82,8 +82,8 @@ internal sealed class TopReport
         var lines = new Dictionary<ByteString, TopLine>();
         foreach (var answer in _answers)
         {
-            // If the newest answer is complete and lacks a row, that row's keys are deleted. A member that is behind
-            // still has them.
+            // If the newest answer is complete and lacks a row, its keys were deleted, so ignore sizes from members
+            // that lag.
             var hasSizes = ReferenceEquals(answer, _answers[0]) || _answers[0].Truncated;
             foreach (var row in table(answer))
             {
@@ -125,7 +125,6 @@ internal sealed class TopReport
         ];
 }
 
-/// <summary>A member with its answer, or with the reason why it gave none.</summary>
 internal sealed record TopMember(string Endpoint)
 {
     public ulong Id { get; init; }
@@ -142,7 +141,7 @@ internal sealed record TopMember(string Endpoint)
     public double WindowSeconds => (Answer?.WindowMicros ?? 0) / 1e6;
 }
 
-/// <summary>A slow call, with the name of the member that took it.</summary>
+/// <summary>A slow call, with the name of the member that served it.</summary>
 internal sealed record TopCall(string Member, SlowCall Call)
 {
     public static readonly string[] StageNames = ["receive", "disk", "consensus", "apply", "answer"];

@@ -62,7 +62,7 @@ internal static class TopText
         return [.. lines.Take(height).Select(line => Shortened(line, width))];
     }
 
-    /// <summary>Control characters and invalid UTF-8 become Go's escapes.</summary>
+    /// <summary>Escapes control characters and invalid UTF-8 as Go does.</summary>
     public static string Escaped(ByteString name) => GoText.ToShown(GoText.Quote(GoText.OfBytes(name))[1..^1]);
 
     public static string Escaped(string text) => Escaped(ByteString.CopyFromUtf8(text));

@@ -3,8 +3,7 @@ using KvStore.Grpc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The live view of `top`. It reacts to keys also while a member is slow to answer, and outlasts an outage of the
-/// cluster.
+/// The live view of `top`. It handles keystrokes while a member is slow, and survives an outage of the cluster.
 /// </summary>
 internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport first, TimeSpan interval)
 {
@@ -39,7 +38,7 @@ internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport f
         }
     }
 
-    /// <summary>The query after a key; null to quit.</summary>
+    /// <summary>The query after a keystroke; null to quit.</summary>
     private static TopQuery? After(char key, TopQuery query) =>
         key switch
         {

@@ -12,7 +12,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class AccessLists(KvClient client)
 {
-    /// <summary>For one role. It keeps a page of roles at a few megabytes.</summary>
+    /// <summary>Permissions shown per role. This keeps a page of roles at a few megabytes.</summary>
     private const int PermissionsMax = 100;
 
     /// <summary>
@@ -80,7 +80,7 @@ internal sealed class AccessLists(KvClient client)
         }
     }
 
-    /// <summary>Null for etcd 3.4, which does not have this call.</summary>
+    /// <summary>Whether authentication is on. Null for etcd 3.4, which lacks this call.</summary>
     private async Task<bool?> IsEnabledAsync(CancellationToken cancellation)
     {
         try

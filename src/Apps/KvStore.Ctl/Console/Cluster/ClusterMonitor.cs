@@ -13,7 +13,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ClusterMonitor(KvClient client) : IDisposable
 {
-    /// <summary>One hour.</summary>
+    /// <summary>Enough samples for one hour.</summary>
     private const int SamplesMax = 1800;
 
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(2);
@@ -82,7 +82,8 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
         try
         {
             _alarms = errors.Count == 0 ? [] : (await client.Maintenance.AlarmsAsync(stopping)).Alarms;
-            // An alarm that was disarmed between the two calls may be raised again before the next sample.
+            // If no alarm was found, list them again next time: one disarmed between the two calls may be raised again
+            // before the next sample.
             _errorsOfAlarms = _alarms.Count == 0 ? [] : errors;
             return null;
         }

@@ -5,7 +5,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>The cluster at one moment, and how the page gets it.</summary>
+/// <summary>The cluster's state at one moment, and its JSON for the console's page.</summary>
 internal sealed record ClusterSample(
     long Number,
     DateTimeOffset Time,
@@ -19,7 +19,7 @@ internal sealed record ClusterSample(
     private IEnumerable<StatusResponse> Statuses =>
         Members.Select(static state => state.Status).OfType<StatusResponse>();
 
-    /// <summary>A member that is cut off may still name the leader of an earlier term.</summary>
+    /// <summary>The leader of the highest term, because a partitioned member may still name an older one.</summary>
     private string? Leader =>
         Statuses.Where(static status => status.Leader != 0).MaxBy(static status => status.RaftTerm) is { } latest
             ? PageJson.Id(latest.Leader)

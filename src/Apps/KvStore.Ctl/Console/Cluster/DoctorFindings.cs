@@ -5,15 +5,15 @@ using System.Text.Json.Nodes;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Gives the console's page the JSON of `kvctl doctor`. Tabs that ask at the same time share one examination. Any
-/// thread.
+/// Gives the console's page the JSON of `kvctl doctor`. Tabs that ask at the same time share one examination.
+/// Thread-safe.
 /// </summary>
 internal sealed class DoctorFindings(Invocation call)
 {
     private readonly Lock _lock = new();
     private Task<Diagnosis>? _examination;
 
-    /// <summary>All callers must give the same token, because one of them starts the examination for all.</summary>
+    /// <summary>All callers must pass the same cancellation token, because they share one examination.</summary>
     public async Task<JsonObject> ReadAsync(CancellationToken stopping)
     {
         Task<Diagnosis> examination;

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace KvStore.Ctl;
 
-/// <summary>How long something took on a member between two readings of its metrics.</summary>
+/// <summary>The mean and 99th percentile of a member's latency histogram between two readings of its metrics.</summary>
 internal sealed record Durations(double MeanMillis, double P99Millis)
 {
     private const double Percentile = 0.99;

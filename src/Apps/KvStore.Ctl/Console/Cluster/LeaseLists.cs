@@ -5,10 +5,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads leases and their keys for the console.</summary>
 internal sealed class LeaseLists(KvClient client)
 {
-    /// <summary>Enough to recognize the owner of a lease.</summary>
+    /// <summary>Keys shown per lease: enough to recognize its owner.</summary>
     private const int KeysMax = 200;
 
     public static string Name(long lease) => lease.ToString("x16", CultureInfo.InvariantCulture);

@@ -5,7 +5,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Everything that the console can change. <see cref="ConsoleApi"/> creates it only with `--write`.</summary>
+/// <summary>The console's maintenance operations. <see cref="ConsoleApi"/> creates this only with `--write`.</summary>
 internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor)
 {
     /// <summary>etcd rewrites its whole file, which takes far longer than `--command-timeout`.</summary>

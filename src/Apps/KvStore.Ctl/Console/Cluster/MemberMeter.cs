@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads what a status does not have: a member's release, and how long its reads, calls and syncs take. It works
-/// between the samples, so a port that serves no metrics delays nothing. One caller at a time.
+/// Reads what a status lacks: a member's release, and the latency of its reads, calls and syncs. It runs in the
+/// background, so a port without metrics delays no sample. Not thread-safe.
 /// </summary>
 internal sealed class MemberMeter(KvClient client)
 {
@@ -18,7 +18,8 @@ internal sealed class MemberMeter(KvClient client)
     private MetricsPage? _metrics;
 
     /// <summary>
-    /// Returns the reading that the last call began, and begins the next. While it still runs, there are no durations.
+    /// Returns the reading that the last call started, and starts the next. If that is unfinished, returns the previous
+    /// one without durations.
     /// </summary>
     public async Task<MeterReading> TakeAsync(CancellationToken cancellation)
     {
@@ -48,7 +49,7 @@ internal sealed class MemberMeter(KvClient client)
     }
 
     /// <summary>
-    /// A linearizable list of members waits for a majority as a read of a key does, but needs no permission for one.
+    /// Times a linearizable member list. Like a read it waits for a majority, but needs no permission for a key.
     /// </summary>
     private async Task<double?> TimeReadAsync(CancellationToken cancellation)
     {
@@ -73,7 +74,7 @@ internal sealed class MemberMeter(KvClient client)
     }
 }
 
-/// <summary>What is null is unknown, or did not happen since the reading before.</summary>
+/// <summary>A member's release and latencies. Null means unknown, or no event since the previous reading.</summary>
 internal sealed record MeterReading
 {
     public string? Release { get; init; }

@@ -15,7 +15,7 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
     private readonly Dictionary<string, ulong> _memberAtGiven = new(StringComparer.Ordinal);
     private IReadOnlyList<Member> _members = [];
 
-    /// <summary>Why the list of members could not be read in the last round, which then used the list before.</summary>
+    /// <summary>Why the member list could not be read in the last round, which then used the previous list.</summary>
     public string? ListError { get; private set; }
 
     public async Task<IReadOnlyList<SurveyedMember>> AskAsync(CancellationToken cancellation)
@@ -96,7 +96,6 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
     }
 }
 
-/// <summary>A member with its status, or with the reason why there is none.</summary>
 internal sealed record SurveyedMember(
     Member Member,
     string? Endpoint,

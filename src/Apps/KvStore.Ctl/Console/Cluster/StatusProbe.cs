@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks one endpoint for its status, again and again. After a failure, it repeats that failure while the next call
-/// runs, so that a member that is down does not delay the news about the other members. One caller at a time.
+/// Polls one endpoint's status. After a failure, it returns that failure while the retry runs, so a member that is down
+/// does not delay the others' results. Not thread-safe.
 /// </summary>
 internal sealed class StatusProbe(string endpoint, KvClientOptions options) : IDisposable
 {
@@ -23,7 +23,7 @@ internal sealed class StatusProbe(string endpoint, KvClientOptions options) : ID
         if (reply?.Failure is null)
             reply = await CallAsync(cancellation);
         _outage = reply.Failure is null ? null : (reply, CallAsync(cancellation));
-        // The member may return with another release.
+        // Drop the meter after a failure, because the member may return with another release.
         _meter = reply.Failure is null ? _meter ?? new MemberMeter(_client!) : null;
         return _meter is null ? reply : reply with { Reading = await _meter.TakeAsync(cancellation) };
     }

@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 
 namespace KvStore.Ctl;
 
-/// <summary>Gives the console's page the JSON of `kvctl top`.</summary>
 internal static class TopFigures
 {
     public static async Task<JsonObject> ReadAsync(
@@ -33,7 +32,7 @@ internal static class TopFigures
         }
         catch (CtlException refused)
         {
-            // The page has fields where the command has flags.
+            // Strip the flag's dashes, because the page has fields instead of flags.
             throw new ConsoleException(HttpStatusCode.BadRequest, refused.Message.TrimStart('-'));
         }
     }

@@ -5,8 +5,8 @@ using System.Text;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Keeps out other pages in the browser and other users of the machine. The check of Host stops a foreign name that
-/// resolves to 127.0.0.1. The token is no cookie, because browsers send cookies to every port of a host.
+/// Protects the console from other web pages and other local users. The Host check stops DNS rebinding to 127.0.0.1.
+/// The token is not a cookie, because browsers send cookies to every port of a host.
 /// </summary>
 internal sealed class ConsoleGuard(Uri root)
 {

@@ -14,7 +14,7 @@ internal sealed class ConsoleRequest(Dictionary<string, string> fields)
     /// <summary>Enough for two keys of 1.5 MiB in base64.</summary>
     private const int BytesMax = 5 * 1024 * 1024;
 
-    /// <summary>Five pages of the tree. With the longest names, they still fit into a request.</summary>
+    /// <summary>Folders per request: five pages of the key tree. They fit even with the longest names.</summary>
     private const int FoldersMax = 500;
 
     public static async Task<ConsoleRequest> ReadAsync(HttpListenerRequest request, CancellationToken cancellation)

@@ -13,7 +13,7 @@ namespace KvStore.Ctl;
 internal sealed class ConsoleServer : IDisposable
 {
     /// <summary>
-    /// Calls and watches at one time. A browser opens six connections, but the calls that it gave up still run for a
+    /// Maximum of concurrent calls and watches. A browser opens six connections, but abandoned calls still run for a
     /// moment.
     /// </summary>
     private const int CallsMax = 32;
@@ -23,7 +23,7 @@ internal sealed class ConsoleServer : IDisposable
     private const int PortAttemptsMax = 10;
 
     /// <summary>
-    /// For one body or line on loopback. A tab that the browser has frozen loses its watch after this time.
+    /// Timeout for transferring one body or line. A tab that the browser has frozen loses its watch after it.
     /// </summary>
     private static readonly TimeSpan _transferTimeout = TimeSpan.FromMinutes(1);
 
@@ -42,7 +42,9 @@ internal sealed class ConsoleServer : IDisposable
         Address = $"{root}#token={_guard.Token}";
     }
 
-    /// <summary>The token is in the fragment, which browsers send neither to servers nor as a referrer.</summary>
+    /// <summary>
+    /// The URL to open. The token is in the fragment, which browsers send neither to servers nor as a referrer.
+    /// </summary>
     public string Address { get; }
 
     private TimeProvider Time => _api.Client.Options.Time;
@@ -62,7 +64,7 @@ internal sealed class ConsoleServer : IDisposable
         }
         catch (OperationCanceledException)
         {
-            // Closing the listener closes its responses, which are not thread-safe.
+            // Wait for the running requests: closing the listener closes their responses, which are not thread-safe.
             await Task.WhenAll(running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
@@ -71,7 +73,8 @@ internal sealed class ConsoleServer : IDisposable
     public void Dispose() => _listener.Close();
 
     /// <summary>
-    /// HttpListener cannot choose a port itself, and another program may take the one that was just free.
+    /// Starts a listener. For port 0 it picks a free port, which HttpListener cannot, and retries if another program
+    /// takes it first.
     /// </summary>
     private static HttpListener Listen(int port)
     {
@@ -211,7 +214,7 @@ internal sealed class ConsoleServer : IDisposable
         );
         if (response.SendChunked)
             return WriteAsync(response, error, CancellationToken.None);
-        // The body of the request may be unread.
+        // Close the connection, because the request's body may be unread.
         response.KeepAlive = false;
         response.StatusCode = (int)(
             failed switch
@@ -233,7 +236,9 @@ internal sealed class ConsoleServer : IDisposable
         return WriteAsync(response, content, stopping);
     }
 
-    /// <summary>HttpListener's streams ignore cancellation once a write has begun.</summary>
+    /// <summary>
+    /// Writes with a timeout, because HttpListener's streams ignore cancellation once a write has begun.
+    /// </summary>
     private Task WriteAsync(HttpListenerResponse response, byte[] content, CancellationToken stopping) =>
         response.OutputStream.WriteAsync(content, stopping).AsTask().WaitAsync(_transferTimeout, Time, stopping);
 

@@ -11,10 +11,10 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class PageJson
 {
-    /// <summary>A list shows one line of a value.</summary>
+    /// <summary>Bytes of a value that a list shows: about one line.</summary>
     public const int ValueExcerptBytes = 160;
 
-    /// <summary>A list links to a key only if it has all of it. Few keys are longer.</summary>
+    /// <summary>Bytes of a key that a list shows. The few longer keys get no link.</summary>
     public const int KeyExcerptBytes = 1024;
 
     /// <summary>The rows of one page of leases, users or roles. Each row costs a call.</summary>
@@ -44,7 +44,7 @@ internal static class PageJson
             _ => failure.Message,
         };
 
-    /// <summary>Describes the page of names that the request's `filter` and `skip` select.</summary>
+    /// <summary>Filters and pages the names by the request's `filter` and `skip`, and describes each row.</summary>
     public static async Task<JsonObject> PageAsync(
         IEnumerable<string> names,
         ConsoleRequest request,

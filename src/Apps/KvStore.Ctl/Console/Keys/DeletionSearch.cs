@@ -11,11 +11,12 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class DeletionSearch
 {
-    /// <summary>About as long as a person waits.</summary>
+    /// <summary>About as long as a user will wait.</summary>
     private static readonly TimeSpan _searchTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// etcd ignores a request for progress while the watcher is behind, and lets watchers catch up every 100 ms.
+    /// How often to request progress: etcd ignores the request while the watcher is behind, and lets watchers catch up
+    /// every 100 ms.
     /// </summary>
     private static readonly TimeSpan _progressInterval = TimeSpan.FromMilliseconds(250);
 

@@ -23,31 +23,33 @@ internal sealed class FolderScan(
     TimeProvider time
 )
 {
-    /// <summary>About three screens.</summary>
+    /// <summary>Entries per page: about three screens.</summary>
     public const int ChildrenMax = 100;
 
     /// <summary>Ends a page of very long keys early.</summary>
     private const int PathBytesMax = 2 * 1024 * 1024;
 
     /// <summary>
-    /// A later delimiter makes no subfolder: a request for a folder contains its name twice, and must stay below the
-    /// server's limit.
+    /// A delimiter beyond this many bytes makes no subfolder: a request contains the folder's name twice, and must stay
+    /// below the server's limit.
     /// </summary>
     private const int FolderBytesMax = 4096;
 
     /// <summary>
-    /// The batch after a large subfolder, because its neighbour is probably large too, and etcd reads the value of each
-    /// key that it returns.
+    /// The batch size after a large subfolder: the next is probably large too, and etcd reads the value of each
+    /// returned key.
     /// </summary>
     private const int BatchKeysMin = 8;
 
-    /// <summary>Visiting fewer keys takes etcd about as long as one more call.</summary>
+    /// <summary>
+    /// Guess short ranges only from this many keys on. Visiting fewer costs etcd about as much as one more call.
+    /// </summary>
     private const int GuessFromKeys = 10_000;
 
-    /// <summary>Enough for the carry from 0999 to 1000.</summary>
+    /// <summary>How many byte positions the guesses try: enough for the carry from 0999 to 1000.</summary>
     private const int GuessedPositionsMax = 4;
 
-    /// <summary>A distant or busy cluster gives shorter pages instead of late ones.</summary>
+    /// <summary>A page ends after this time, so a slow cluster gives shorter pages instead of late ones.</summary>
     private static readonly TimeSpan _pageTime = TimeSpan.FromSeconds(1);
 
     private readonly List<FolderChild> _children = [];
@@ -57,15 +59,17 @@ internal sealed class FolderScan(
 
     private bool IsFull => _children.Count >= ChildrenMax || _pathBytes >= PathBytesMax;
 
-    /// <summary>Call it once, with an empty start or the <see cref="FolderPage.Next"/> of the last page.</summary>
+    /// <summary>
+    /// Reads one page. Call it once, with an empty start or the previous <see cref="FolderPage.Next"/>.
+    /// </summary>
     public async Task<FolderPage> ReadAsync(ByteString from, CancellationToken cancellation)
     {
         var started = time.GetTimestamp();
         ByteString? cursor = from;
         while (cursor is not null && new ScanRange(cursor, null).Within(readable).FirstOrDefault() is { } rest)
         {
-            // Time does not end a page of one child: the tree opens an only child by itself, and must know that it is
-            // the only one.
+            // The time limit never ends a page at one child: the tree auto-expands an only child, and must know that
+            // there is no other.
             if (IsFull || (_children.Count > 1 && time.GetElapsedTime(started) > _pageTime))
                 return new(_children, cursor);
             var guess = GuessedEnds()
@@ -77,7 +81,8 @@ internal sealed class FolderScan(
     }
 
     /// <summary>
-    /// Ends of growing ranges behind the last name, beginning at the byte in which the last two names differ.
+    /// Guesses ever larger range ends after the last child's name, by raising the byte in which the last two names
+    /// differ, then earlier bytes.
     /// </summary>
     private IEnumerable<ByteString> GuessedEnds()
     {

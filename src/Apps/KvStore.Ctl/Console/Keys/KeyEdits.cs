@@ -92,7 +92,7 @@ internal sealed class KeyEdits(KvClient client)
         if (answer.Succeeded)
             return new() { ["revision"] = PageJson.Integer(answer.Header.Revision) };
         var current = answer.Responses[0].ResponseRange.Kvs.SingleOrDefault();
-        // An earlier attempt, whose answer was lost, may have written it.
+        // An earlier attempt, whose answer was lost, may have written this value.
         if (current is not null && current.Value.Equals(change.RequestPut?.Value))
             throw new ConsoleException(
                 HttpStatusCode.Conflict,

@@ -8,13 +8,12 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads the versions of a key, newest first: each is the key at the revision before the next one. This chain ends
-/// where the key did not exist. It continues there only if the request has `search`, because a
-/// <see cref="DeletionSearch"/> is expensive for the member.
+/// Reads a key's versions, newest first, each at the revision before its successor. It stops where the key did not
+/// exist, unless the request has `search`: a <see cref="DeletionSearch"/> is expensive for the member.
 /// </summary>
 internal sealed class KeyHistory(KeyReader read, KvClient client)
 {
-    /// <summary>Each version of a page costs a call that returns the whole value.</summary>
+    /// <summary>Versions per page. Each costs a call that returns the whole value.</summary>
     public const int VersionsMax = 20;
 
     public async Task<JsonObject> ValueAsync(ConsoleRequest request, CancellationToken cancellation)
@@ -34,7 +33,7 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
         var revision = request.Integer("revision");
         var versions = new List<JsonObject>();
         IReadOnlyCollection<long>? deletions = null;
-        // The value of the last row, while that row waits for the version before it to say what changed.
+        // The last row's value, kept until the next older version is read to compute its changes.
         ShownValue? newer = null;
         while (versions.Count < VersionsMax || newer is not null)
         {
@@ -98,8 +97,7 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
     }
 
     /// <summary>
-    /// A version may outlive the compaction of its own revision, so the page also gets a revision at which it can be
-    /// read.
+    /// Describes one version. `readAt` is a revision at which it can be read, because its own may be compacted.
     /// </summary>
     private static JsonObject Describe(KeyValue entry, ShownValue? shown, long readAt) =>
         new()

@@ -4,13 +4,15 @@ using KvStore.Client;
 
 namespace KvStore.Ctl;
 
-/// <summary>A watch as lines for the page. The first line confirms it.</summary>
+/// <summary>Streams a watch to the console's page as JSON lines. The first line confirms that it has started.</summary>
 internal static class LiveChanges
 {
-    /// <summary>The page shows no more than this, so earlier changes of a batch are only counted.</summary>
+    /// <summary>The page shows at most this many events, so earlier ones of a batch are only counted.</summary>
     private const int EventsMax = 200;
 
-    /// <summary>Only a failed write shows that the page is gone, so a quiet watch sends empty batches.</summary>
+    /// <summary>
+    /// An idle watch sends an empty batch at this interval, because only a failed write shows that the page is closed.
+    /// </summary>
     private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(1);
 
     /// <summary>Without <paramref name="decoder"/>, the rows have the first bytes of the stored values.</summary>

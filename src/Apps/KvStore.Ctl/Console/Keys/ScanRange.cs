@@ -20,7 +20,7 @@ internal sealed record ScanRange(ByteString First, ByteString? End)
 
     public static ScanRange Prefix(ByteString prefix) => Of(prefix, KeyRanges.PrefixEnd(prefix.Span));
 
-    /// <summary>Null comes after all keys.</summary>
+    /// <summary>Compares keys bytewise. Null sorts after all keys.</summary>
     public static int Compare(ByteString? left, ByteString? right) =>
         (left, right) switch
         {
@@ -30,7 +30,6 @@ internal sealed record ScanRange(ByteString First, ByteString? End)
             _ => left.Span.SequenceCompareTo(right.Span),
         };
 
-    /// <summary>Sorts intervals and joins those that overlap.</summary>
     public static List<ScanRange> Union(IEnumerable<ScanRange> intervals)
     {
         var joined = new List<ScanRange>();

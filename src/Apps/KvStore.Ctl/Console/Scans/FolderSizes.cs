@@ -14,15 +14,17 @@ namespace KvStore.Ctl;
 internal sealed class FolderSizes(KvClient client, ScanPace pace)
 {
     /// <summary>
-    /// Nothing stops a call when its page has left, so it asks about only this many folders that the parent's report
-    /// lacks.
+    /// Maximum of extra reports for folders that the parent's report lacks, because closing the page does not stop the
+    /// call.
     /// </summary>
     public const int OwnReportsMax = 10;
 
     public static JsonObject Describe(ByteString path, long bytes) =>
         new() { ["path"] = path.ToBase64(), ["bytes"] = bytes };
 
-    /// <summary>The `folders` are children of `prefix`, so one report on it usually has a row for each.</summary>
+    /// <summary>
+    /// Returns the sizes of `folders`. They are children of `prefix`, so one Top report on it usually covers all.
+    /// </summary>
     public async Task<JsonObject> ReadAsync(ConsoleRequest request, CancellationToken cancellation)
     {
         var folders = request.Folders();

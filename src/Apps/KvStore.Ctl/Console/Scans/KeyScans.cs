@@ -11,13 +11,15 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace, TimeProvider time)
 {
-    /// <summary>A search ends here, and says where the next one can continue.</summary>
+    /// <summary>A search stops after this many hits, and says where to continue.</summary>
     public const int HitsMax = 100;
 
-    /// <summary>The page shows no more of a key.</summary>
+    /// <summary>Maximum length of a search term: the page shows no more of a key.</summary>
     private const int PartBytesMax = PageJson.KeyExcerptBytes;
 
-    /// <summary>Often enough for a progress bar, and to stop soon when the page has gone.</summary>
+    /// <summary>
+    /// Time between progress lines: short enough for a progress bar, and to notice a closed page soon.
+    /// </summary>
     private static readonly TimeSpan _lineInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
@@ -148,7 +150,6 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
         return keys;
     }
 
-    /// <summary>What a scan reads, and the number of its keys at the start.</summary>
     private sealed record Scope(List<ScanRange> Ranges, long Keys, bool IsRestricted)
     {
         public JsonObject Progress(long scanned, bool isLast) =>

@@ -8,18 +8,16 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads all keys of some ranges in small batches. It is no snapshot, so a compaction cannot end it. One caller at a
-/// time.
+/// Reads all keys of some ranges in small batches. It pins no revision, so a compaction cannot end it. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// etcd visits every key of a range to count it, whatever the limit. Asking a thousand times for "the rest" of a
-/// million keys would visit 500 million. So a call asks only for the keys that share some first bytes with the cursor:
-/// more bytes after a range that proved large, and fewer after one that ran out. A wrong choice costs a call, never a
-/// key.
+/// million keys would visit 500 million. So a call asks only for keys that share a prefix with the cursor: a longer
+/// prefix after a large range, a shorter one after an exhausted range. A wrong choice costs a call, never a key.
 /// </remarks>
 internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
 {
-    /// <summary>The size of a page in the client, and twice that of Kubernetes.</summary>
+    /// <summary>The client library's page size, and twice that of Kubernetes.</summary>
     public const int BatchKeysMax = 1000;
 
     /// <summary>Eight values of the largest default size fit into one answer.</summary>
@@ -27,14 +25,19 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
 
     private const int BatchBytesMax = 4 * 1024 * 1024;
 
-    /// <summary>Visiting fewer keys takes etcd less time than returning a batch.</summary>
+    /// <summary>
+    /// Narrow a range only from this many keys on. etcd visits fewer in less time than it returns a batch.
+    /// </summary>
     private const int NarrowFromKeys = 20_000;
 
-    /// <summary>A request has the shared bytes twice, and must stay below the server's limit.</summary>
+    /// <summary>
+    /// Maximum length of the shared prefix. A request has it twice, and must stay below the server's limit.
+    /// </summary>
     private const int SharedBytesMax = 4096;
 
     /// <summary>
-    /// etcd reads each value even if it returns only keys. Then only the time of a call shows that values are large.
+    /// Slower batches are made smaller. etcd reads each value even for keys only, so just the time reveals large
+    /// values.
     /// </summary>
     private static readonly TimeSpan _batchTimeMax = TimeSpan.FromMilliseconds(400);
 
@@ -62,8 +65,8 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
                 }
                 else if (batch.Count >= NarrowFromKeys)
                 {
-                    // From the key before the batch: a batch that is one whole folder would give a range with nothing
-                    // left in it.
+                    // Compare with the key before the batch: if the batch is one whole folder, its own common prefix
+                    // would give an exhausted range.
                     var common = (lastKey ?? batch.Kvs[0].Key).Span.CommonPrefixLength(batch.Kvs[^1].Key.Span);
                     sharedBytes = Math.Clamp(common, sharedBytes, SharedBytesMax);
                 }
@@ -83,8 +86,8 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
         try
         {
             var (batch, took) = await pace.RunAsync(() => read(request, cancellation), cancellation);
-            // How often the batch would fit into the limits. The next one aims at them, and grows slowly because values
-            // differ.
+            // How many times the batch fits into the time and size limits. The next batch scales by that, but at most
+            // doubles, because values differ.
             var room = Math.Min(_batchTimeMax / took, (double)BatchBytesMax / batch.CalculateSize());
             if (batch.More || room < 1)
                 _batchKeys = (int)Math.Clamp(_batchKeys * Math.Min(room, 2), BatchKeysMin, BatchKeysMax);

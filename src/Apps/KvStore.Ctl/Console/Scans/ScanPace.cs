@@ -1,9 +1,8 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Bounds what searches and measurements cost the cluster, however many tabs run them: one call at a time, and after
-/// each call a rest as long as the call. So they take at most half of one processor, and slow down when the cluster
-/// does. Any thread.
+/// Throttles the console's scans across all tabs: one call at a time, each followed by an equally long delay. So they
+/// take at most half of one processor, and slow down when the cluster does. Thread-safe.
 /// </summary>
 internal sealed class ScanPace(TimeProvider time) : IDisposable
 {
@@ -17,7 +16,7 @@ internal sealed class ScanPace(TimeProvider time) : IDisposable
         await _permit.WaitAsync(cancellation);
         try
         {
-            // Task.Delay rounds down to milliseconds.
+            // Round up, because Task.Delay rounds down to milliseconds.
             if (_took - time.GetElapsedTime(_endedAt) is { Ticks: > 0 } rest)
                 await Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(rest.TotalMilliseconds)), time, cancellation);
             var startedAt = time.GetTimestamp();

@@ -6,18 +6,18 @@ using KvStore.Decoding;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// What the page gets of a value when it asks for `decode`. All such answers are made here, so that there is one place
-/// that withholds the data of Secrets: the stored bytes, their start in a list, and the changed fields.
+/// A decoded value for the console's page. All decoded answers are made here, so that one place hides the data of
+/// Kubernetes Secrets: in stored bytes, excerpts and changed fields.
 /// </summary>
 internal sealed class ShownValue(ByteString key, ByteString value, bool showsSecrets)
 {
     /// <summary>A row names this many changed fields, and counts the rest.</summary>
     private const int FieldsMax = 4;
 
-    /// <summary>For a path or a value in a row.</summary>
+    /// <summary>Bytes shown of a changed field's path or value.</summary>
     private const int FieldBytesMax = 120;
 
-    /// <summary>The characters before a difference that is far from the start.</summary>
+    /// <summary>Characters of context shown before a difference that is far from the start.</summary>
     private const int SameLengthShown = 20;
 
     private readonly DecodedValue _decoded = DecodedValue.Of(key.Span, value.Span, showsSecrets);
@@ -37,7 +37,7 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
             _ => _decoded.Problem is not null,
         };
 
-    /// <summary>The answer of the call `value`.</summary>
+    /// <summary>The full value, for the console's `value` call.</summary>
     public JsonObject Whole() =>
         new()
         {
@@ -55,7 +55,7 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
             ["json"] = Base64(_decoded.ToJson()),
         };
 
-    /// <summary>For a row of a history or a watch. A summary takes the place of the first bytes.</summary>
+    /// <summary>The value for a row of a history or watch: its summary if decoded, else its first bytes.</summary>
     public JsonObject Excerpt()
     {
         var excerpt = PageJson.Excerpt(value, IsDecoded ? 0 : PageJson.ValueExcerptBytes);
@@ -64,8 +64,8 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
     }
 
     /// <summary>
-    /// Null unless both values have fields. Those of `metadata` come last, because Kubernetes changes some with each
-    /// write.
+    /// The changed fields; null unless both values have fields. `metadata` comes last, because Kubernetes changes some
+    /// of it with each write.
     /// </summary>
     public JsonObject? ChangesSince(ShownValue before)
     {
@@ -78,7 +78,10 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
         return new() { ["total"] = changes.Count, ["fields"] = PageJson.List(first, Field) };
     }
 
-    /// <summary>Leaves out a long start that both sides share, or the row would not reach their difference.</summary>
+    /// <summary>
+    /// Describes a changed field. A long common start of both values is skipped, so that the row shows their
+    /// difference.
+    /// </summary>
     private static JsonObject Field(FieldChange change)
     {
         var same = change.Before.AsSpan().CommonPrefixLength(change.After);

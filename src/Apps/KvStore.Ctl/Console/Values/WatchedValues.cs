@@ -5,18 +5,21 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Decodes the values of one watch, and finds the fields that changed. One caller at a time.</summary>
+/// <summary>Decodes the values of one watch, and finds the changed fields. Not thread-safe.</summary>
 /// <remarks>
-/// It reads the previous value itself. A watch could bring it along, but then the deletion of a large folder would
-/// exceed any answer.
+/// It reads each previous value itself. With prev_kv, the deletion of a large folder would exceed the maximum response
+/// size.
 /// </remarks>
 internal sealed class WatchedValues(KeyReader read, TimeProvider time)
 {
-    /// <summary>More than a person can read. Further rows of the same second do not say what changed.</summary>
+    /// <summary>
+    /// Reads of previous values per second: more than a person can follow. Further rows show no changed fields.
+    /// </summary>
     public const int ReadsPerSecondMax = 20;
 
     /// <summary>
-    /// Rows wait for the reads, so a rest follows slow ones. Otherwise the page would fall behind without end.
+    /// After slow reads, back off for this multiple of their time. Rows wait for the reads, so the page would otherwise
+    /// fall ever further behind.
     /// </summary>
     private const int BackoffFactor = 4;
 
@@ -47,7 +50,7 @@ internal sealed class WatchedValues(KeyReader read, TimeProvider time)
         }
         catch (GrpcException)
         {
-            // The revision was compacted, or the cluster is in trouble. The watch must go on, and not wait for each
+            // The revision was compacted, or the cluster is failing. Back off, so that the watch does not wait at each
             // row.
             hasFailed = true;
         }

@@ -4,12 +4,15 @@ using static System.FormattableString;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Whether the servers are one cluster with one state. Each address counts by itself, because a copy of a member has
-/// that member's ID. Only one difference is reported, because it explains the others.
+/// Checks that the servers are one cluster with one state. Each address counts separately, because a cloned member has
+/// the same ID. Only one difference is reported, because it explains the rest.
 /// </summary>
 internal static class AgreementChecks
 {
-    /// <summary>Linux computes the start of a process from the time of the boot, which moves with the clock.</summary>
+    /// <summary>
+    /// Start times this close count as the same process. Linux derives them from the boot time, which moves with the
+    /// clock.
+    /// </summary>
     private const double StartSecondsApart = 2;
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster)
@@ -30,7 +33,7 @@ internal static class AgreementChecks
             ];
         }
 
-        // One that names a member says more.
+        // Prefer a symptom that names a member, because it says more.
         var difference = new[]
         {
             OfRevisions(cluster),
@@ -73,8 +76,8 @@ internal static class AgreementChecks
             : null;
 
     /// <summary>
-    /// A status reads the entry and the revision one after the other, so they belong together only while they stand
-    /// still.
+    /// Compares revisions at the same applied index. Only idle members count, because a status does not read these two
+    /// atomically.
     /// </summary>
     private static Symptom? OfRevisions(ExaminedCluster cluster) =>
         cluster
@@ -90,8 +93,8 @@ internal static class AgreementChecks
             .FirstOrDefault(static symptom => symptom is not null);
 
     /// <summary>
-    /// A member that is lower than only one other may be the sound one: under writes, the rest can catch up with that
-    /// other between two reads.
+    /// Reports members whose linearizable reads went back in revision. A member is blamed only if it was below a
+    /// majority: under writes, it may be healthy while the rest catch up with one other member between two reads.
     /// </summary>
     private static Symptom? OfReads(ExaminedCluster cluster, List<MemberReading> serving) =>
         Difference(
@@ -132,7 +135,10 @@ internal static class AgreementChecks
                 )
         );
 
-    /// <summary>A learner that is cut off never stands for election, so it goes on naming its last leader.</summary>
+    /// <summary>
+    /// Finds learners that name the leader of an old term. A learner that is cut off never campaigns, so it keeps
+    /// naming that leader.
+    /// </summary>
     private static IEnumerable<Symptom> OfLearners(ExaminedCluster cluster, List<MemberReading> serving) =>
         from current in serving.Take(1)
         from learner in cluster.Compared
@@ -145,7 +151,7 @@ internal static class AgreementChecks
             "Check the network between it and the leader."
         );
 
-    /// <summary>Null if all agree. The largest side first.</summary>
+    /// <summary>Groups the readings by a fact, largest group first. Null if all agree.</summary>
     private static List<IGrouping<string, MemberReading>>? Sides(
         IEnumerable<MemberReading> readings,
         Func<MemberReading, string> fact
@@ -212,7 +218,9 @@ internal static class AgreementChecks
     private static string Leadership(ExaminedCluster cluster, StatusResponse status) =>
         Invariant($"{cluster.NameOf(status.Leader)} in term {status.RaftTerm}");
 
-    /// <summary>Without names and client URLs, which a member publishes at each start.</summary>
+    /// <summary>
+    /// The member list as comparable text. It omits names and client URLs, which members publish again at each start.
+    /// </summary>
     private static string ListOf(IEnumerable<Member> members) =>
         string.Join(
             ' ',

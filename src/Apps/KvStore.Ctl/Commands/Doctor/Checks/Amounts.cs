@@ -2,7 +2,7 @@ using static System.FormattableString;
 
 namespace KvStore.Ctl;
 
-/// <summary>Figures as the findings give them.</summary>
+/// <summary>Formats numbers for the doctor's findings.</summary>
 internal static class Amounts
 {
     public static string Bytes(double bytes) => GoNumbers.Size(ulong.CreateSaturating(bytes));

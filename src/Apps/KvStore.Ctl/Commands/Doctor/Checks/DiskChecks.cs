@@ -2,23 +2,23 @@ using static KvStore.Ctl.Amounts;
 
 namespace KvStore.Ctl;
 
-/// <summary>
-/// How full the members' disks are. Other programs may share them, so the quota says nothing about that.
-/// </summary>
+/// <summary>Checks free disk space. The quota does not show it, because other programs may share the disk.</summary>
 internal static class DiskChecks
 {
     public const string FreeBytes = "kvstore_disk_free_bytes";
 
-    // As in the alert DiskLow. A large disk may be full to that part and still have room for weeks.
+    // The thresholds of the alert DiskLow. Both must be crossed, because 15 % of a large disk may last for weeks.
     private const double FreeRatioMin = 0.15;
     private const double FreeBytesMin = 10e9;
 
-    /// <summary>Room for two more files of the log.</summary>
+    /// <summary>Room for two more WAL files. Less is critical.</summary>
     private const double FreeBytesCritical = 128e6;
 
     private static readonly TimeSpan _horizon = TimeSpan.FromHours(4);
 
-    /// <summary>A shorter time shows only a merge, or a file that another program writes.</summary>
+    /// <summary>
+    /// Minimum interval for a forecast. A shorter one shows only a store compaction, or another program's file.
+    /// </summary>
     private static readonly TimeSpan _trendMin = TimeSpan.FromSeconds(30);
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>

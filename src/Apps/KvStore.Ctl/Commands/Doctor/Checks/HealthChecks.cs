@@ -7,7 +7,7 @@ using static KvStore.Ctl.Amounts;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Whether the members that answer can do their work. The limits are those of the alerts with the same names.
+/// Checks that the answering members can do their work. The thresholds are those of the alerts with the same names.
 /// </summary>
 internal static partial class HealthChecks
 {
@@ -16,17 +16,21 @@ internal static partial class HealthChecks
     private const string SlowWatchers = "etcd_debugging_mvcc_slow_watcher_total";
     private const string Gone = "That member is gone, so run `kvctl alarm disarm`.";
 
-    /// <summary>etcd keeps these for its own files, and accepts no connection that would need them.</summary>
+    /// <summary>
+    /// etcd reserves this many file descriptors for its own files, and never uses them for connections.
+    /// </summary>
     private const int EtcdDescriptorsReserved = 150;
 
     private const double MemoryRatioMax = 0.85;
     private const double DescriptorsRatioMax = 0.8;
     private const int ArchiveLagSecondsMax = 30;
 
-    /// <summary>An upload that failed once is repeated within this time, and then a follower takes over.</summary>
+    /// <summary>A failed archive upload is retried within this time, and then a follower takes over.</summary>
     private const int ArchiveRetrySeconds = 5;
 
-    /// <summary>Entries that were committed an interval ago. At 5,000, a member refuses writes.</summary>
+    /// <summary>
+    /// How many entries, committed an interval ago, may still be unapplied. At 5,000, a member refuses writes.
+    /// </summary>
     private const ulong EntriesBehindMax = 1000;
 
     private static readonly TimeSpan _recentGapAge = TimeSpan.FromHours(1);
@@ -74,7 +78,7 @@ internal static partial class HealthChecks
     private static string HowToEndCorruption(ExaminedCluster cluster, ulong id) =>
         cluster.Members.FirstOrDefault(member => member.Member.ID == id) switch
         {
-            // etcd's leader may name a sound follower when it is the odd one itself.
+            // Not for etcd: its leader may blame a healthy follower when its own data is wrong.
             { } named when !cluster.Advice.IsForEtcd =>
                 $"Keep a copy of its data, and {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
             null when id != 0 => Gone,
@@ -85,20 +89,26 @@ internal static partial class HealthChecks
     private static string FreeKeyMemory(ExaminedCluster cluster) =>
         $"Delete keys and run `kvctl compaction REVISION`, or {cluster.Advice.MoreMemory}";
 
-    /// <summary>NOSPACE is also raised when the keys do not fit into memory, which no quota mends.</summary>
+    /// <summary>
+    /// The advice for NOSPACE. That alarm is also raised when the keys exceed memory, where a larger quota does not
+    /// help.
+    /// </summary>
     private static string HowToMakeRoom(ExaminedCluster cluster) =>
         cluster.Readings.Any(static reading => KeyMemory(reading) >= 1)
             ? FreeKeyMemory(cluster)
             : cluster.Advice.MakeRoom;
 
     /// <summary>
-    /// The part of their memory that the keys use. Without metrics, the status tells only whether it is all.
+    /// The used fraction of the memory for keys. Without metrics it is 0 or 1: the status only tells whether it is
+    /// full.
     /// </summary>
     private static double KeyMemory(MemberReading reading) =>
         reading.Metrics?.Value(KeysRatio)
         ?? (reading.Status?.Errors.Contains(KvStoreErrors.KeysBeyondMemory) == true ? 1 : 0);
 
-    /// <summary>From the status if possible, because the call that lists alarms needs a quorum.</summary>
+    /// <summary>
+    /// The raised alarms, from the statuses if possible, because the call that lists alarms needs a quorum.
+    /// </summary>
     private static IEnumerable<(string Kind, ulong Member)> Alarms(ExaminedCluster cluster) =>
         cluster
             .Readings.SelectMany(static reading => reading.Status?.Errors ?? [])
@@ -116,7 +126,9 @@ internal static partial class HealthChecks
                     .Select(static alarm => (alarm.Alarm.ToString().ToUpperInvariant(), alarm.MemberID))
             );
 
-    /// <summary>Only the first cause counts, because it explains the later ones.</summary>
+    /// <summary>
+    /// Finds why a member makes no progress. Only the first cause is reported, because it explains the later ones.
+    /// </summary>
     private static Symptom? OfProgress(ExaminedCluster cluster, MemberReading reading)
     {
         var name = cluster.NameOf(reading);
@@ -156,7 +168,7 @@ internal static partial class HealthChecks
             );
         }
 
-        // The membership checks report this, and it explains late entries and failed reads.
+        // MembershipChecks reports a member that is catching up, which explains unapplied entries and failed reads.
         if (reading.Id is { } id && cluster.CatchUpOf(id) is not null)
             return null;
 
@@ -175,7 +187,8 @@ internal static partial class HealthChecks
             );
         }
 
-        // A learner serves no linearizable read, and without the list of members the cause is probably the log-in.
+        // A failed read counts only for a listed voter or read replica. Learners serve no linearizable reads, and a
+        // missing member list probably means a failed log-in.
         var serves = cluster.Members.Any(member =>
             member.Member.ID == reading.Id && member.Member is { IsLearner: false } or { IsReadReplica: true }
         );
@@ -252,7 +265,7 @@ internal static partial class HealthChecks
             );
         }
 
-        // A watcher that has just resumed is behind for a moment.
+        // Both readings must show slow watchers, because a watcher that has just resumed is briefly behind.
         if (
             Math.Min(Value(SlowWatchers) ?? 0, reading.Earlier?.Metrics?.Value(SlowWatchers) ?? 0)
             is > 0
@@ -281,7 +294,7 @@ internal static partial class HealthChecks
     private static IEnumerable<Symptom> OfArchive(ExaminedCluster cluster)
     {
         var archiving = cluster.Readings.Where(static reading => reading.Status?.Archive is not null).ToList();
-        // Only the member that writes knows the lag exactly, and why there is one.
+        // Prefer the member that writes the archive: only it knows the exact lag and its cause.
         if (
             archiving.MaxBy(static reading => (reading.Status!.Archive.IsWriter, reading.Status.Archive.LagMs))
                 is { } writer
@@ -300,7 +313,8 @@ internal static partial class HealthChecks
 
         foreach (var reading in archiving.Where(static reading => reading.Status!.Archive.Gaps > 0))
         {
-            // A member counts gaps until its next start, and does not say when they happened.
+            // A member counts gaps since its start, without their times. So only a short uptime proves that a gap is
+            // recent.
             yield return new(
                 Ailment.ArchiveHasGap,
                 reading.UptimeSeconds(cluster.Now) < _recentGapAge.TotalSeconds ? Severity.Warning : Severity.Notice,

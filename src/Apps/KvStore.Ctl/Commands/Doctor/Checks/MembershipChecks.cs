@@ -3,7 +3,6 @@ using KvStore.Protocol;
 
 namespace KvStore.Ctl;
 
-/// <summary>Which members answer, whether they make a majority, and what they run.</summary>
 internal static class MembershipChecks
 {
     private const string CheckAccess =
@@ -84,7 +83,8 @@ internal static class MembershipChecks
     }
 
     /// <summary>
-    /// Such a member opens its client ports only when it has caught up, and a new one has no name until then.
+    /// Reports a member that is catching up. Until it is done, its client ports are closed, and a new member has no
+    /// name.
     /// </summary>
     private static Symptom? OfCatchingUp(ExaminedCluster cluster, ExaminedMember member) =>
         cluster.CatchUpOf(member.Member.ID) switch
@@ -217,8 +217,8 @@ internal static class MembershipChecks
         Presences.OfVoters(cluster) is var voters && voters.Up >= voters.Majority;
 
     /// <summary>
-    /// A shared address may be a balancer's, but not if it is one of loopback. Members that do not answer there are
-    /// findings of their own.
+    /// Reports answering members that all advertise the same loopback URL. Any other shared URL may be a load balancer.
+    /// Members that do not answer are reported elsewhere.
     /// </summary>
     private static IEnumerable<Symptom> OfSharedUrls(ExaminedCluster cluster) =>
         from member in cluster.Members
@@ -244,8 +244,8 @@ internal static class MembershipChecks
         var (voters, up, majority) = Presences.OfVoters(cluster);
         if (up < voters && up <= majority)
         {
-            // A member that refuses connections is down. The others may have been cut off together, from this machine
-            // and from those that answer.
+            // Count the silent voters. One that refuses connections is down, but silent ones may be serving beyond a
+            // network partition.
             var silent = cluster.Members.Count(static member =>
                 member is { HasAnswered: false, Member.IsLearner: false, Reading: { IsRefused: false, Id: null } }
             );
@@ -275,7 +275,7 @@ internal static class MembershipChecks
             );
         }
 
-        // Without a majority, the members cannot be changed.
+        // Advise an odd size only with a majority, because membership changes need one.
         if (voters > 0 && up >= majority && voters % 2 == 0)
         {
             yield return new(
@@ -294,7 +294,8 @@ internal static class MembershipChecks
     }
 
     /// <summary>
-    /// A committed entry is the same on every member, so the member that knows of the most has the most.
+    /// A sentence that names the member with the highest commit index. It has the most data, because committed entries
+    /// are the same everywhere.
     /// </summary>
     private static string MostAdvanced(ExaminedCluster cluster)
     {
@@ -312,7 +313,8 @@ internal static class MembershipChecks
     }
 
     /// <summary>
-    /// Only the zones of voters count: read replicas at a second site are no attempt to survive without an operator.
+    /// Warns if losing one zone loses the majority. Only voters count: read replicas at a second site are not meant for
+    /// automatic failover.
     /// </summary>
     private static IEnumerable<Symptom> OfZones(ExaminedCluster cluster)
     {

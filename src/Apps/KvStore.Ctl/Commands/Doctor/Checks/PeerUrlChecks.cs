@@ -1,8 +1,8 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Members that cannot connect to each other, in one direction or in both. Only the members can tell: a firewall may
-/// keep out this machine alone.
+/// Finds members that cannot connect to each other, in one direction or both. It asks the members, because a firewall
+/// may block only this machine.
 /// </summary>
 internal static class PeerUrlChecks
 {
@@ -33,8 +33,8 @@ internal static class PeerUrlChecks
     }
 
     /// <summary>
-    /// Two followers serve without a link between them, until one of them is to lead. A member without a leader is a
-    /// finding of its own.
+    /// Finds pairs of followers without a connection, which matters only once one of them must lead. Leaderless members
+    /// are reported elsewhere.
     /// </summary>
     private static IEnumerable<Symptom> OfPairs(ExaminedCluster cluster)
     {
@@ -59,7 +59,8 @@ internal static class PeerUrlChecks
         Says(reading, ActivePeers, "Remote", peer) || Says(reading.Earlier!, ActivePeers, "Remote", peer);
 
     /// <summary>
-    /// A member that has just started is connected in one direction for a moment, so an earlier reading must agree.
+    /// Whether the caller cannot connect to the called member. A one-way connection must show in both readings, because
+    /// it is normal just after a start.
     /// </summary>
     private static bool CannotConnect(MemberReading caller, ExaminedMember called) =>
         Says(caller, "kvstore_peer_url_unreachable", "To", called.Member.ID)
@@ -69,7 +70,10 @@ internal static class PeerUrlChecks
             && IsActiveOneWay(caller.Earlier ?? caller, called.Reading!.Earlier ?? called.Reading)
         );
 
-    /// <summary>etcd and older releases count a peer as active only while they can connect to it.</summary>
+    /// <summary>
+    /// Whether only the called member counts the other as active. etcd and older releases count a peer as active only
+    /// while they can connect to it.
+    /// </summary>
     private static bool IsActiveOneWay(MemberReading caller, MemberReading called) =>
         caller.Metrics is not null
         && Says(called, ActivePeers, "Remote", caller.Id)

@@ -5,17 +5,18 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The parts of the advice that depend on the server, and on how it was installed. Each continues a sentence, and ends
-/// it.
+/// The pieces of the doctor's advice that depend on the kind of server and installation. Each completes a sentence.
 /// </summary>
 internal sealed partial class Prescriptions
 {
     private readonly Installation _installation;
 
-    /// <summary>Runs the script of the Helm chart and the manifests.</summary>
+    /// <summary>The command line for members.sh, the script of the Helm chart and the manifests.</summary>
     private readonly string _script;
 
-    /// <summary>Another namespace may have a cluster with the same name.</summary>
+    /// <summary>
+    /// The Kubernetes namespace. Commands name it, because another one may have a cluster of the same name.
+    /// </summary>
     private readonly string? _namespace;
 
     public Prescriptions(ExaminedCluster cluster)
@@ -39,7 +40,7 @@ internal sealed partial class Prescriptions
 
     private enum Installation
     {
-        /// <summary>Also a server that does not say what it is: KvStore has all commands of etcd.</summary>
+        /// <summary>etcd, or an unidentified server: advice for etcd works on KvStore too.</summary>
         Etcd,
         ByHand,
         Package,
@@ -104,7 +105,7 @@ internal sealed partial class Prescriptions
             ? "raise resources.limits.memory in the chart's values."
             : "give the member more memory.";
 
-    /// <summary>For a member whose data is lost. Its machine may be lost, too.</summary>
+    /// <summary>Advice for a member whose data, and perhaps machine, is lost.</summary>
     public string Replace(Member member) =>
         _installation switch
         {
@@ -114,7 +115,7 @@ internal sealed partial class Prescriptions
             _ => AddAgain(member),
         };
 
-    /// <summary>For a member that runs with wrong data.</summary>
+    /// <summary>Advice for a member that runs with wrong data.</summary>
     public string Rejoin(Member member) =>
         _installation switch
         {
@@ -138,7 +139,8 @@ internal sealed partial class Prescriptions
     }
 
     /// <summary>
-    /// People paste these commands, so a text from a server goes into one only if no shell reads anything into it.
+    /// Returns a server's text if it is safe in a shell, else the placeholder, because people paste the advised
+    /// commands.
     /// </summary>
     private static string Word(string text, string placeholder) => PlainWord().IsMatch(text) ? text : placeholder;
 

@@ -4,14 +4,14 @@ internal enum Presence
 {
     Up,
 
-    /// <summary>It does not answer here, and no other member can tell.</summary>
+    /// <summary>The member does not answer this machine, and no other member can tell whether it runs.</summary>
     Unknown,
     Down,
 }
 
 /// <summary>
-/// Whether a member runs. It may be out of reach only from here, as behind a tunnel, so what the other members show
-/// counts, too.
+/// Decides whether a member runs. It may be unreachable only from this machine, as behind a tunnel, so the other
+/// members' evidence counts too.
 /// </summary>
 internal static class Presences
 {
@@ -23,14 +23,15 @@ internal static class Presences
 
         if (member.HasAnswered || cluster.Readings.Any(ProvesUp))
             return Presence.Up;
-        // Only metrics tell whom a member hears.
+        // Only metrics show which peers a member hears from.
         if (cluster.Readings.All(static reading => reading.Metrics is null))
             return Presence.Unknown;
         if (!cluster.IsNamedBy("etcd_network_active_peers", "Remote", id))
             return Presence.Down;
         if (member.Reading is not { IsSilent: true })
             return Presence.Up;
-        // Connections to a frozen process stay open. Only the leader hears from every member all the time.
+        // Connections to a frozen process stay open. So silence proves it down only at the leader, which normally hears
+        // from all members constantly.
         var wasLeaderWatched = cluster.Readings.Any(static reading =>
             reading.Earlier?.Metrics is { } earlier
             && earlier != reading.Metrics
@@ -41,7 +42,8 @@ internal static class Presences
     }
 
     /// <summary>
-    /// A linearizable read proves that a majority is up. It then speaks for the members of which nothing is known, too.
+    /// Counts the voters. A successful linearizable read proves that a majority is up, and voters in an unknown state
+    /// then count as up.
     /// </summary>
     public static (int All, int Up, int Majority) OfVoters(ExaminedCluster cluster)
     {
@@ -62,7 +64,10 @@ internal static class Presences
     private static bool Leads(MemberReading reading) =>
         reading.Status is { } status && status.Leader == status.Header.MemberId;
 
-    /// <summary>etcd also counts a round trip while its probes fail.</summary>
+    /// <summary>
+    /// Whether the peer was heard from during the interval. etcd's round trips are ignored, because it also counts
+    /// failed probes.
+    /// </summary>
     private static bool HasHeard(MemberReading reading, ulong peer) =>
         HasGrown(reading, "etcd_network_peer_received_bytes_total", "From", peer)
         || (!reading.IsEtcd && HasGrown(reading, "etcd_network_peer_round_trip_time_seconds_count", "To", peer));

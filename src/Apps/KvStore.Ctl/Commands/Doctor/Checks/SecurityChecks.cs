@@ -4,7 +4,7 @@ using static KvStore.Ctl.Amounts;
 
 namespace KvStore.Ctl;
 
-/// <summary>Certificates that expire, connections without TLS, and clients that need not say who they are.</summary>
+/// <summary>Checks for expiring certificates, connections without TLS, and missing authentication.</summary>
 internal static class SecurityChecks
 {
     public const string Expirations = "kvstore_certificate_expiration_timestamp_seconds";
@@ -42,7 +42,8 @@ internal static class SecurityChecks
     }
 
     /// <summary>
-    /// KvStore's metrics have all its files. Of other servers, only the certificate of the client port is known.
+    /// A member's certificates and their expiry. KvStore's metrics list all; for other servers, only the client port's
+    /// is known.
     /// </summary>
     private static List<(string What, double End)> CertificatesOf(MemberReading reading)
     {
@@ -59,7 +60,7 @@ internal static class SecurityChecks
     {
         foreach (var examined in cluster.Members)
         {
-            // Nobody uses the peer URL of a single member, and its default is in clear text.
+            // Ignore the loopback peer URL of a single member: nobody uses it, and its default is in clear text.
             var peers = examined
                 .Member.PeerURLs.Select(EndpointName.OfMember)
                 .Where(url => IsClear(url) && (cluster.Members.Count > 1 || !IsLocal(url)))
@@ -92,7 +93,7 @@ internal static class SecurityChecks
 
     private static IEnumerable<Symptom> OfUsers(ExaminedCluster cluster)
     {
-        // A client certificate that the member requires is authentication, too: Kubernetes uses no other.
+        // A required client certificate also counts as authentication: Kubernetes uses no other.
         var open = cluster
             .Members.SelectMany(static member =>
                 ClientUrls(member)
@@ -129,8 +130,8 @@ internal static class SecurityChecks
         );
 
     /// <summary>
-    /// The address that has answered counts, too: a member that listens on all addresses may still advertise the
-    /// default, localhost.
+    /// The advertised client URLs plus the address that answered: a member may listen on all addresses, but advertise
+    /// the default, localhost.
     /// </summary>
     private static IEnumerable<EndpointName> ClientUrls(ExaminedMember member) =>
         member.Member.ClientURLs.Select(EndpointName.OfMember).Concat(member.HasAnswered ? [member.Reading!.Name] : []);

@@ -2,7 +2,6 @@ using static KvStore.Ctl.Amounts;
 
 namespace KvStore.Ctl;
 
-/// <summary>How full the quota is, when it will be full, and whether old versions are removed.</summary>
 internal static class SpaceChecks
 {
     /// <summary>As in the alert SpaceLow.</summary>
@@ -11,15 +10,18 @@ internal static class SpaceChecks
     /// <summary>As in the alert SpaceRunsOut.</summary>
     private static readonly TimeSpan _horizon = TimeSpan.FromHours(4);
 
-    /// <summary>Fewer old versions cost little, unless they fill half of the quota. A guess.</summary>
+    /// <summary>Fewer old versions than this (a guess) are not reported, unless they fill half of the quota.</summary>
     private const double OldVersionsMax = 10_000;
 
-    /// <summary>No server says whether it compacts by itself. Common settings do it at least daily.</summary>
+    /// <summary>
+    /// After this time, compaction is overdue. No server reports its auto-compaction, but common settings run at least
+    /// daily.
+    /// </summary>
     private static readonly TimeSpan _compactionPeriodMax = TimeSpan.FromHours(25);
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster)
     {
-        // The members store the same data, so one of them speaks for all.
+        // The members store the same data, so each symptom is reported for only one.
         Symptom?[] symptoms =
         [
             cluster
@@ -70,15 +72,15 @@ internal static class SpaceChecks
         );
     }
 
-    /// <summary>Null if the data does not grow.</summary>
+    /// <summary>Seconds until the quota is full. Null if the data does not grow.</summary>
     private static double? SecondsLeft(MemberReading reading, DateTimeOffset now)
     {
         if (reading.Growth <= 0 || reading.QuotaBytes - reading.UsedBytes is not ({ } free and > 0))
             return null;
         var uptime = reading.UptimeSeconds(now);
         var compactions = reading.Metrics?.Value("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count");
-        // If compactions come in time, only what survives them counts. That is at most what the member has gathered
-        // since its start.
+        // With frequent compactions, only the data that survives them fills the quota. That grows at most by the used
+        // bytes per uptime.
         var isCompactedInTime = compactions > 0 && uptime / compactions < free / reading.Growth;
         return free
             / (isCompactedInTime ? Math.Min(reading.Growth, reading.UsedBytes!.Value / uptime!.Value) : reading.Growth);

@@ -3,7 +3,8 @@ using static KvStore.Ctl.Amounts;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Slow disks and links, from the members' histograms: during the interval, and otherwise since their start.
+/// Finds slow disks and links in the members' histograms: first during the measured interval, otherwise since their
+/// start.
 /// </summary>
 internal static class SpeedChecks
 {
@@ -17,8 +18,8 @@ internal static class SpeedChecks
 
     private static readonly TimeSpan _leaderChangesTime = TimeSpan.FromMinutes(15);
 
-    // The first limit of each is the alert's, moved to the next bound of the buckets. A steadily slow disk never
-    // reaches it.
+    // The first limit in each list is the alert's, rounded to the next bucket bound. A second one catches steady
+    // slowness, which never reaches the first.
     private static readonly Limit[] _logSyncs =
     [
         new(0.512, Share: 0.01, CountMin: 3),
@@ -108,7 +109,7 @@ internal static class SpeedChecks
     }
 
     /// <summary>
-    /// Too slow if more than a share of the samples take longer. The minimum count keeps one slow moment from being a
+    /// Exceeded if more than `Share` of the samples take over `Seconds`. `CountMin` keeps one slow moment from being a
     /// finding.
     /// </summary>
     private readonly record struct Limit(double Seconds, double Share, int CountMin);
