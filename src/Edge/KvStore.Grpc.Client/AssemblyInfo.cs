@@ -2,5 +2,5 @@ using System.Runtime.CompilerServices;
 
 [assembly: InternalsVisibleTo("KvStore.Grpc.Tests")]
 
-// The gateway connects to members as a client does. That is of no use to the users of this package.
+// The gateway dials members with internals that users of this package do not need.
 [assembly: InternalsVisibleTo("KvStore.Proxy")]

@@ -8,10 +8,10 @@ public sealed record CallOptions
     /// <summary>Request metadata.</summary>
     public Metadata Headers { get; init; } = Metadata.Empty;
 
-    /// <summary>Time limit for the whole call, including repeats; null for no limit.</summary>
+    /// <summary>Timeout for the whole call, including retries; null for none.</summary>
     public TimeSpan? Timeout { get; init; }
 
-    /// <summary>When a unary call is repeated.</summary>
+    /// <summary>When a unary call is retried.</summary>
     public RepeatRule Repeat { get; init; }
 
     /// <summary>Called with the endpoint before each attempt of a unary call is sent.</summary>
@@ -19,13 +19,15 @@ public sealed record CallOptions
 }
 
 /// <summary>
-/// When a failed unary call may be repeated. Only the caller knows whether executing it twice does harm. If an endpoint
-/// cannot be reached, the next one is always tried, because nothing was sent.
+/// When a failed unary call may be retried. Only the caller knows whether executing it twice does harm. After an
+/// unreachable endpoint the next is always tried, because nothing was sent.
 /// </summary>
 public enum RepeatRule
 {
     Never,
 
-    /// <summary>After `Unavailable`, at all endpoints in turn. For reads and other idempotent calls.</summary>
+    /// <summary>
+    /// Retry after `Unavailable`, round-robin over all endpoints. For reads and other idempotent calls.
+    /// </summary>
     IfUnavailable,
 }

@@ -1,6 +1,6 @@
 namespace KvStore.Grpc.Client;
 
-/// <summary>A failed connection whose cause the dialer knows.</summary>
+/// <summary>A connection failure whose cause the dialer knows.</summary>
 internal sealed class DialException(ConnectionCause cause, string reason, Exception? inner = null)
     : IOException(reason, inner)
 {

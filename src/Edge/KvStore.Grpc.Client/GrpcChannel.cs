@@ -20,7 +20,7 @@ public sealed class GrpcChannel : IDisposable
     private readonly Marshaller<EncodedMessage> _messages;
     private volatile bool _isDisposed;
 
-    // The package remembers each method object, so each method has only one.
+    // One object per method, because Grpc.Net.Client caches each method object.
     private readonly ConcurrentDictionary<string, Method<EncodedMessage, EncodedMessage>> _methods = new(
         StringComparer.Ordinal
     );
@@ -158,8 +158,8 @@ public sealed class GrpcChannel : IDisposable
     ) => UpgradeAsync(path, protocol, options, static _ => { }, cancellationToken);
 
     /// <summary>
-    /// The same, and tells <paramref name="onStalled"/> the reason each time that connecting has made no progress for
-    /// <see cref="GrpcChannelOptions.RedialAfter"/>.
+    /// Upgrades a separate connection, and calls <paramref name="onStalled"/> with the reason whenever connecting makes
+    /// no progress for <see cref="GrpcChannelOptions.RedialAfter"/>.
     /// </summary>
     public Task<Stream> UpgradeAsync(
         string path,

@@ -29,8 +29,8 @@ public sealed record GrpcChannelOptions
     public TimeSpan ConnectTimeout { get; init; } = ConnectTimeoutDefault;
 
     /// <summary>
-    /// If one step of connecting takes this long, the endpoint is reported and avoided, and a further attempt starts
-    /// beside the slow one. The default allows one repeat of a lost SYN.
+    /// If one step of connecting takes this long, the endpoint is reported and avoided, and a parallel attempt starts.
+    /// The default allows one retransmission of a lost SYN.
     /// </summary>
     public TimeSpan RedialAfter { get; init; } = TimeSpan.FromSeconds(2);
 
@@ -49,16 +49,16 @@ public sealed record GrpcChannelOptions
     /// </summary>
     public TimeSpan? SilenceTimeout { get; init; }
 
-    /// <summary>Maximum number of repeats after `Unavailable`, as in etcd's client.</summary>
+    /// <summary>Maximum number of retries after `Unavailable`, as in etcd's client.</summary>
     public int RepeatsMax { get; init; } = 100;
 
-    /// <summary>Pause after each round over all endpoints, ±10 %, as in etcd's client.</summary>
+    /// <summary>Backoff after each round over all endpoints, ±10 %, as in etcd's client.</summary>
     public TimeSpan RepeatPause { get; init; } = TimeSpan.FromMilliseconds(25);
 
     /// <summary>
-    /// True: after a TLS failure, an endpoint is not dialled again before its back-off has passed, and calls get the
-    /// same failure meanwhile. A call that reaches no endpoint is not repeated, so that the caller chooses the pause.
-    /// A stream also fails while connecting stalls at all endpoints; the attempts go on for the next one.
+    /// True if the caller does its own backoff: a call that reaches no endpoint is not retried. After a TLS failure,
+    /// calls get the same failure until the endpoint's backoff has passed. A stream also fails while connecting stalls
+    /// at all endpoints; the attempts continue for the next stream.
     /// </summary>
     public bool BacksOff { get; init; }
 
@@ -87,9 +87,7 @@ public sealed record GrpcChannelOptions
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
-    /// <summary>
-    /// The user agent for upgraded connections and plain HTTP requests. gRPC calls have the package's user agent.
-    /// </summary>
+    /// <summary>The user agent for upgrades and plain HTTP requests. gRPC calls send Grpc.Net.Client's.</summary>
     public string UserAgent { get; init; } = "kvstore-grpc/0.1";
 
     internal NameLookup Names { get; init; } = NameLookup.Shared;

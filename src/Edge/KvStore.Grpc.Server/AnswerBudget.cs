@@ -3,16 +3,15 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Limits the memory of large answers that wait for their clients to read them. Otherwise, many clients that request
-/// much data and do not read it could use up all memory. Small answers are not counted, because they fit into the
-/// connection's own buffer. Any thread.
+/// Limits the memory of large answers that wait for their clients. Otherwise, clients that request much data and do not
+/// read it could use up all memory. Small answers are not counted, because they fit into the connection's buffer. Any
+/// thread.
 /// </summary>
 /// <remarks>
 /// An answer that does not fit waits. Three rules keep a slow client from making others fail (ADR 0063):
-/// 1. A connection gets no more while it holds as much as is free, so it waits for its own answers and leaves room for
-///    others.
-/// 2. A connection that holds nothing passes the queue if its answer fits.
-/// 3. If a call of another connection still has to wait for about a second, slow answers are ended until it fits.
+/// 1. A connection that holds as much memory as is free must wait for its own answers.
+/// 2. A connection that holds nothing skips the queue if its answer fits.
+/// 3. If a call of another connection waits for about a second, slow answers are evicted until that call fits.
 /// </remarks>
 public sealed class AnswerBudget
 {
@@ -25,8 +24,8 @@ public sealed class AnswerBudget
     private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// With the next look and the two seconds of <see cref="UnreadAnswer"/>, a call still has time within the five
-    /// seconds that etcdctl waits.
+    /// How long a call waits before slow answers are evicted for it. With the next check and the two seconds of
+    /// <see cref="UnreadAnswer"/>, this fits into etcdctl's timeout of five seconds.
     /// </summary>
     private static readonly TimeSpan _waitBeforeEviction = _checkInterval / 2;
 
@@ -53,24 +52,22 @@ public sealed class AnswerBudget
     /// </summary>
     public static TimeSpan StallMax { get; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>An answer that has waited so long for its client is slow.</summary>
+    /// <summary>An answer counts as slow once it has waited this long for its client.</summary>
     public static TimeSpan SlowAfter { get; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Called when a call has waited in vain. Must be quick.</summary>
+    /// <summary>Called when a call times out waiting for memory. Must be quick.</summary>
     public Action? OnRefused { get; init; }
 
     /// <summary>Called once for each call that is ended because its client is stalled or slow. Must be quick.</summary>
     public Action? OnEnded { get; init; }
 
-    /// <summary>Memory of all counted answers.</summary>
     public long HeldBytes => Volatile.Read(ref _heldBytes);
 
-    /// <summary>Whether the budget is used up, which answers that could not be refused may have caused.</summary>
+    /// <summary>Whether the budget is used up. Answers that cannot be refused may even exceed it.</summary>
     public bool IsUsedUp => Volatile.Read(ref _heldBytes) >= _bytesMax;
 
     /// <summary>
-    /// The memory that is left for answers of commands. They cannot wait for their turn, so they may exceed the budget,
-    /// up to twice its size.
+    /// The memory left for answers of commands. These cannot wait, so they may use up to twice the budget.
     /// </summary>
     internal long CommandBytesFree => Math.Max((2 * Math.Min(_bytesMax, long.MaxValue / 2)) - HeldBytes, 0);
 
@@ -184,7 +181,7 @@ public sealed class AnswerBudget
         }
     }
 
-    /// <summary>Stops waiting. Returns the memory if it was granted at the same moment.</summary>
+    /// <summary>Removes a waiter from the queue. Returns its memory if that was granted meanwhile.</summary>
     private HeldAnswer? Leave(Waiter waiter)
     {
         lock (_lock)
@@ -247,7 +244,7 @@ public sealed class AnswerBudget
                 continue;
             if (!MayEnter(waiter.Bytes, waiter.Holder, othersWait))
             {
-                // No reader gives way to the call of a slow connection, so nobody queues behind it either.
+                // No reader is evicted for a call of a slow connection, so other calls need not queue behind that call.
                 othersWait =
                     othersWait
                     || !SlowAnswers().Any(answer => Equals(answer.Holder.Connection, waiter.Holder.Connection));
@@ -259,7 +256,7 @@ public sealed class AnswerBudget
         }
     }
 
-    // Does nothing if the timer already runs. If each new answer restarted it, it would never fire under load.
+    // A running timer is not restarted, or it would never fire under load.
     private void ScheduleCheck()
     {
         if (_isCheckScheduled)
@@ -282,8 +279,8 @@ public sealed class AnswerBudget
             _isCheckScheduled = false;
             if (_waiting.Count == 0 && _heldBytes <= _bytesMax)
                 return;
-            // Under the lock, which every call takes before it ends, because the web server reuses a request's objects
-            // for the next one.
+            // Evict under the lock, which every call takes before it ends: Kestrel reuses the objects of an ended
+            // request.
             foreach (var answer in AnswersToEvict())
             {
                 ended += answer.IsGivenUp ? 0 : 1;
@@ -299,8 +296,8 @@ public sealed class AnswerBudget
     }
 
     /// <summary>
-    /// The stalled answers, and as many slow ones as the waiting calls need. Of equal ones, the youngest goes first, so
-    /// that under constant overload the older ones still get to their end.
+    /// All stalled answers, and enough slow ones to make room for the waiting calls. Among equals the youngest is
+    /// evicted first, so that older answers finish even under constant overload.
     /// </summary>
     private List<HeldAnswer> AnswersToEvict()
     {

@@ -4,13 +4,13 @@ using Grpc.Core;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// An encoded message in several pieces, which are written one after another. The pieces may change after sending.
+/// An encoded message in several pieces, which are written in order. Their memory may be reused after sending.
 /// </summary>
 public class EncodedAnswer
 {
     /// <summary>
-    /// Returned by a call that sets an error status in its context. Nothing is written. An exception would cost more
-    /// than the whole call.
+    /// The empty answer of a call that sets an error status in its context. An exception would cost more than the whole
+    /// call.
     /// </summary>
     public static EncodedAnswer None { get; } = new();
 
@@ -21,7 +21,6 @@ public class EncodedAnswer
     /// <summary>Written after the body: many pieces that several answers share.</summary>
     public ReadOnlyMemory<ReadOnlyMemory<byte>> Rest { get; set; }
 
-    /// <summary>Total length of <see cref="Rest"/>.</summary>
     public long RestBytes { get; set; }
 
     internal static Marshaller<EncodedAnswer> Marshaller { get; } =

@@ -4,9 +4,7 @@ using Grpc.Core;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>
-/// Methods for <see cref="ServerServiceDefinition"/> whose answers stay encoded, or messages in both directions.
-/// </summary>
+/// <summary>Defines gRPC methods whose answers, and optionally requests, stay encoded as bytes.</summary>
 public static class EncodedMethod
 {
     public static Method<EncodedRequest, EncodedAnswer> Of(RpcMethod method) => Of(method, EncodedRequest.Marshaller);

@@ -7,13 +7,11 @@ namespace KvStore.Grpc.Server;
 
 /// <summary>
 /// Runs in front of Grpc.AspNetCore to give the answers that etcd's clients expect. It finds the method by its path,
-/// refuses malformed calls with the errors of Go's server, passes valid calls to the package, and writes their status.
-/// Other requests go on to the rest of the pipeline: HTTP/1.1, and HTTP/2 with another content type and an unknown
-/// path.
+/// refuses malformed calls with the errors of Go's server, runs valid calls, and writes their status. Other requests go
+/// on down the pipeline: HTTP/1.1, and HTTP/2 with another content type and an unknown path.
 /// </summary>
 public sealed class GrpcMiddleware
 {
-    /// <summary>The status codes as header values, created once.</summary>
     private static readonly StringValues[] _codeTexts =
     [
         .. Enumerable
@@ -44,7 +42,8 @@ public sealed class GrpcMiddleware
     public long BytesSent => Interlocked.Read(ref _bytesSent);
 
     /// <summary>
-    /// Whether there are open streams that a stopping server completes (<see cref="GrpcServiceTable"/>).
+    /// Whether streams are open that end by themselves, which a stopping server waits for
+    /// (<see cref="GrpcServiceTable"/>).
     /// </summary>
     public bool HasFiniteStreams => Interlocked.Read(ref _finiteStreams) != 0;
 
@@ -119,7 +118,7 @@ public sealed class GrpcMiddleware
         }
     }
 
-    /// <summary>The path and the query, which can be as large as headers.</summary>
+    /// <summary>The length of the path and query, which can be as large as headers.</summary>
     private static int TargetBytes(IHttpRequestFeature request) => request.RawTarget?.Length ?? 0;
 
     internal void OnReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);
@@ -160,7 +159,7 @@ public sealed class GrpcMiddleware
 
     private GrpcStatus CheckCall(GrpcCall call)
     {
-        // As in Go's server. The caller has given up already, so its request must have no effect.
+        // A zero timeout means that the caller has given up, so the request must have no effect, as in Go's server.
         if (call.Timeout == TimeSpan.Zero)
             return new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
         if (call.Memory is { HasTooMuch: true } full)

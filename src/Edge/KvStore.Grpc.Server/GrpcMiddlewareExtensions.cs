@@ -2,7 +2,6 @@ using Microsoft.AspNetCore.Builder;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>Adds the middleware to a pipeline.</summary>
 public static class GrpcMiddlewareExtensions
 {
     /// <summary>

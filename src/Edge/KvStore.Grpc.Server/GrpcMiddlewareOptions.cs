@@ -23,7 +23,6 @@ public sealed record GrpcMiddlewareOptions
     /// </summary>
     public Action? OnConnectionFull { get; init; }
 
-    /// <summary>Clock and timers for deadlines.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>Ends the streams when the server stops. Unary calls are completed.</summary>

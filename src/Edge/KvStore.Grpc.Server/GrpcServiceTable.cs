@@ -47,7 +47,7 @@ public sealed class GrpcServiceTable
         bool hasFiniteStreams = false
     )
     {
-        // A failure, for example for lack of memory, is not kept: the next call binds again.
+        // A failure to bind, such as lack of memory, is not cached: the next call tries again.
         var bound = new Lazy<Dictionary<string, RequestDelegate>>(
             () => _mapped.Value.Map(bind()),
             LazyThreadSafetyMode.PublicationOnly

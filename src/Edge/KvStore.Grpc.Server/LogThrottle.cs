@@ -1,8 +1,8 @@
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Limits how often an event is logged that any client can cause. The first one is logged, then at most one per
-/// <see cref="Interval"/>, so that many events do not fill the log. All events are counted. Any thread.
+/// Rate-limits the logging of an event that any client can cause. The first event is logged, then at most one per
+/// <see cref="Interval"/>. All events are counted. Any thread.
 /// </summary>
 public sealed class LogThrottle(TimeProvider time)
 {
@@ -11,7 +11,7 @@ public sealed class LogThrottle(TimeProvider time)
     private long _count;
     private long _lastLogged = Never;
 
-    /// <summary>At most some 2 MB of log lines a day, and the first event is still logged at once.</summary>
+    /// <summary>The minimum time between log lines, which limits them to some 2 MB a day.</summary>
     public static TimeSpan Interval { get; } = TimeSpan.FromSeconds(10);
 
     /// <summary>Number of events, logged or not.</summary>

@@ -10,9 +10,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Receives the services that Grpc.AspNetCore maps. <see cref="GrpcMiddleware"/> calls the endpoints directly, not
-/// through the framework's routing. Routing would ignore the case of paths, and calls in memory do not pass through it.
-/// The middleware also does the limits and logs, so the package has none here.
+/// Collects the endpoints that Grpc.AspNetCore maps. <see cref="GrpcMiddleware"/> calls them directly, because routing
+/// ignores the case of paths and in-process calls bypass it. The middleware also does the limits and logs, so
+/// Grpc.AspNetCore's are off.
 /// </summary>
 internal sealed class MappedMethods : IEndpointRouteBuilder
 {

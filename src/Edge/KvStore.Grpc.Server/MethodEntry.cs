@@ -2,9 +2,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>A method with its handler and its counters.</summary>
+/// <summary>A method with its Grpc.AspNetCore handler and its counters.</summary>
 /// <param name="Method">The method.</param>
-/// <param name="Run">The package's endpoint.</param>
+/// <param name="Run">The handler.</param>
 /// <param name="OutlivesServer">Whether a stopping server completes the method's streams, if there is time.</param>
 internal sealed record MethodEntry(RpcMethod Method, RequestDelegate Run, bool OutlivesServer)
 {

@@ -1,11 +1,13 @@
 namespace KvStore.Grpc.Server;
 
-/// <summary>An answer whose <see cref="EncodedAnswer.RestBytes"/> after the body are made while it is sent.</summary>
+/// <summary>
+/// An answer whose last <see cref="EncodedAnswer.RestBytes"/> bytes are produced while it is being sent.
+/// </summary>
 /// <param name="pieceBytes">The usual size of a piece.</param>
 public abstract class PiecewiseAnswer(int pieceBytes) : EncodedAnswer
 {
     /// <summary>
-    /// A quick client gets a whole piece at once. Each turn waits for a thread, which takes milliseconds on a busy
+    /// A fast client gets a whole piece per chunk, because each chunk waits for a thread: milliseconds on a busy
     /// member.
     /// </summary>
     internal int ChunkBytesMax => pieceBytes;

@@ -3,14 +3,14 @@ using System.Diagnostics;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Reads something that may hang, such as a file on a dead mount, on a thread of its own. Callers wait without a
-/// thread, and only for a limited time. Those that come during one read share the next. While a read hangs, callers do
-/// not wait at all. Thread-safe.
+/// Runs a read that may hang, such as of a file on a dead mount, on its own thread. Callers wait asynchronously, with a
+/// timeout. Callers that arrive during a read share the next read. While a read hangs, callers do not wait at all.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
-/// A system call cannot be cancelled, and may go on hanging after the file was replaced. So a hanging thread is
-/// abandoned and another one tries, each time after twice as long. A day of hanging costs fewer than twenty threads.
-/// Abandoned reads may run beside the current one.
+/// A system call cannot be cancelled, and may keep hanging after the file was replaced. So a hanging thread is
+/// abandoned and a new one retries, with a doubling backoff: fewer than twenty threads for a day of hanging. Abandoned
+/// reads may run beside the current read.
 /// </remarks>
 /// <param name="read">Gets the last result, and returns the next.</param>
 /// <param name="patience">How long a caller waits before the read counts as hanging.</param>
@@ -29,7 +29,7 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
     private bool _hangs;
 
     /// <summary>
-    /// The result of the last read that has ended. While there is none, callers wait until they are cancelled.
+    /// The result of the last completed read. Until the first result, callers wait without a timeout.
     /// </summary>
     public T? Last
     {
@@ -65,12 +65,12 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
         return true;
     }
 
-    /// <summary>The next read, and how long to wait for it. Null while reading hangs.</summary>
+    /// <summary>Requests a read. Returns its task and the timeout, or null while reading hangs.</summary>
     private Task? Ask(out TimeSpan limit)
     {
         lock (_lock)
         {
-            // A new attempt will probably hang too, so it gets little of its caller's time.
+            // After a hang, a retry will probably hang too, so its timeout is short.
             limit =
                 _last is null ? Timeout.InfiniteTimeSpan
                 : _hangs ? patience / 10
@@ -144,7 +144,7 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
     {
         lock (_lock)
         {
-            // The result of an abandoned thread may be older than the last one.
+            // Ignore an abandoned thread's result, which may be outdated.
             if (_thread != Thread.CurrentThread)
                 return;
             _last = result ?? _last;

@@ -1,8 +1,8 @@
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Durations for .NET's timers, which refuse more than 49.7 days. People configure a year, or the largest possible
-/// number, when they mean "no limit".
+/// Fits durations to .NET's timers, which refuse more than 49.7 days. People configure a year, or the largest number,
+/// to mean "no limit".
 /// </summary>
 public static class LongTimes
 {
@@ -10,8 +10,8 @@ public static class LongTimes
     public static readonly TimeSpan TimerMax = TimeSpan.FromDays(49);
 
     /// <summary>
-    /// For a time limit: returns no limit if it is longer than a timer allows. A negative limit has already passed,
-    /// except <see cref="Timeout.InfiniteTimeSpan"/>.
+    /// Fits a timeout to a timer: too long becomes infinite. A negative value becomes zero, except
+    /// <see cref="Timeout.InfiniteTimeSpan"/>.
     /// </summary>
     public static TimeSpan Limit(TimeSpan limit)
     {
@@ -20,10 +20,7 @@ public static class LongTimes
         return limit < TimeSpan.Zero ? TimeSpan.Zero : limit;
     }
 
-    /// <summary>
-    /// For a pause or another time that must end: returns the longest possible time if it is longer than a timer
-    /// allows.
-    /// </summary>
+    /// <summary>Fits a delay that must end to a timer: too long or infinite becomes <see cref="TimerMax"/>.</summary>
     public static TimeSpan Pause(TimeSpan pause)
     {
         if (pause > TimerMax || pause == Timeout.InfiniteTimeSpan)

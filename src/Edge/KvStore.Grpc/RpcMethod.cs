@@ -9,7 +9,7 @@ public sealed record RpcMethod(string Service, string Name, RpcShape Shape)
 {
     public string Path { get; } = $"/{Service}/{Name}";
 
-    /// <summary>The table is built from descriptors, so that no method can be forgotten.</summary>
+    /// <summary>Creates a method from its protobuf descriptor, so that no method of a service is forgotten.</summary>
     public static RpcMethod From(MethodDescriptor descriptor) =>
         new(
             descriptor.Service.FullName,

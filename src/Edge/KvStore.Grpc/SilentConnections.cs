@@ -13,7 +13,7 @@ public static class SilentConnections
     /// <summary>Linux's TCP_USER_TIMEOUT: how long sent bytes may stay unacknowledged, in milliseconds.</summary>
     private const int UserTimeout = 18;
 
-    // Linux's maximum for a time in seconds and for the number of probes.
+    // Linux's maximums for keep-alive times, in seconds, and for the number of probes.
     private const int SecondsMax = 32767;
     private const int ProbesMax = 127;
 
@@ -58,8 +58,7 @@ public static class SilentConnections
     }
 
     /// <summary>
-    /// At least one second. A longer time than the system's maximum is cut to it, so that probes come earlier than
-    /// requested.
+    /// Whole seconds, from one to the system's maximum. Above the maximum, probes come earlier than requested.
     /// </summary>
     private static int Seconds(TimeSpan time) => (int)Math.Clamp(Math.Ceiling(time.TotalSeconds), 1, SecondsMax);
 }

@@ -30,7 +30,7 @@ public sealed record PeerEvents
     public Action<EndPoint?, MemberId, string>? OnRefused { get; init; }
 
     /// <summary>
-    /// A peer answers, but only over connections that it opens itself. With the reason why ours fail.
+    /// Called when a peer answers only over connections that it opens itself, with the reason why dialling it fails.
     /// </summary>
     public Action<MemberId, string>? OnOneWay { get; init; }
 

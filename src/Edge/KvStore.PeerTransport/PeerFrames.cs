@@ -14,15 +14,14 @@ namespace KvStore.PeerTransport;
 /// </remarks>
 internal sealed class PeerFrames(Stream stream, int lengthMax)
 {
-    /// <summary>Length of the prefix.</summary>
     public const int HeadBytes = 1 + sizeof(uint);
 
     /// <summary>Minimum size of the read buffer, enough for many small frames.</summary>
     private const int ReadBytesMin = 16 * 1024;
 
     /// <summary>
-    /// The buffer can grow to this size as soon as a frame's length is known. Above it, the buffer is at most four
-    /// times as large as the data that has arrived, so that a large length alone costs no memory.
+    /// The buffer grows to this size as soon as a frame announces it. Beyond that, it is at most four times the
+    /// received data, so that a large announced length alone costs no memory.
     /// </summary>
     private const int TrustedLengthMax = 1024 * 1024;
 

@@ -9,7 +9,7 @@ namespace KvStore.PeerTransport;
 /// </summary>
 internal static class PeerGoAway
 {
-    /// <summary>Enough for a code and a sentence.</summary>
+    /// <summary>Enough for a status code and a sentence.</summary>
     public const int BytesMax = 4096;
 
     /// <summary>The encoded message with its prefix.</summary>

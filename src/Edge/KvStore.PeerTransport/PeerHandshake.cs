@@ -27,11 +27,14 @@ public sealed record PeerHandshake(
     public const string RemovedText = "the member has been permanently removed from the cluster";
 
     /// <summary>
-    /// Part of the protocol: a refusal has only a code and a text, and all releases begin this one with these words.
+    /// How the refusal of another cluster begins, in all releases. Do not change it: a refusal has only a code and a
+    /// text.
     /// </summary>
     private const string OtherClusterText = "cluster ID mismatch";
 
-    /// <summary>Part of the protocol, as <see cref="OtherClusterText"/> is.</summary>
+    /// <summary>
+    /// How the refusal of a wrong member ID begins. Part of the protocol, like <see cref="OtherClusterText"/>.
+    /// </summary>
     private const string OtherMemberText = "member ID mismatch";
 
     internal const string ClusterHeader = "kv-cluster";
@@ -55,7 +58,7 @@ public sealed record PeerHandshake(
     /// <summary>What the sender understands. Older releases send no such header.</summary>
     public PeerFeatures Features { get; init; }
 
-    /// <summary>The sender's memory budget. Null if it has not told one, as older releases.</summary>
+    /// <summary>The sender's memory budget. Null if it sent none, as older releases do.</summary>
     public long? MemoryBytes { get; init; }
 
     /// <summary>The sender's <see cref="LeaderPriority"/>. The default needs no header.</summary>

@@ -23,8 +23,8 @@ internal sealed class PeerLink : IAsyncDisposable
     private Task _running = Task.CompletedTask;
 
     /// <summary>
-    /// True from a call-back until a probe reaches the peer's URL. The cause may have passed, so this alone is not
-    /// reported.
+    /// True from a call-back until a probe reaches the peer's URL. Not reported by itself, because the cause may be
+    /// transient.
     /// </summary>
     private volatile bool _hasCalledBack;
 
@@ -55,7 +55,6 @@ internal sealed class PeerLink : IAsyncDisposable
 
     public PeerTransportOptions Options => _transport.Options;
 
-    /// <summary>The maximum frame size that the peer accepts.</summary>
     public int FrameBytesMax => _transport.FrameBytesMax(Member);
 
     public PeerEvents Events => _transport.Events;
@@ -79,8 +78,8 @@ internal sealed class PeerLink : IAsyncDisposable
     public void OnUnreachable() => _transport.OnUnreachable(Member);
 
     /// <summary>
-    /// Stops the link if the peer was removed and another member answers at its address. Nobody is left there to tell
-    /// of the removal.
+    /// Stops the link if the peer was removed and another member answers at its address, so the peer cannot be told of
+    /// its removal.
     /// </summary>
     public bool StopsAfter(GrpcStatus refusal)
     {
@@ -107,21 +106,21 @@ internal sealed class PeerLink : IAsyncDisposable
     public Metadata Headers(string? introduction) =>
         (PeerHandshake.Ours(Options, Member) with { Introduction = introduction }).ToMetadata();
 
-    /// <summary>Opens a connection to one of the peer's URLs, tried in turn.</summary>
+    /// <summary>Opens a channel that tries the peer's URLs round-robin.</summary>
     public GrpcChannel OpenConnection() => PeerNetwork.OpenConnection(Urls, Options);
 
     /// <inheritdoc cref="CallBacks.RequestAsync"/>
     public Task<CalledBackConnection?> RequestCallBackAsync(string purpose, CancellationToken stop) =>
         _transport.CallBacks.RequestAsync(Member, purpose, Headers(Options.Gate?.Introduce()), stop);
 
-    /// <summary>A stream had to be called back, so calls would not get through either.</summary>
+    /// <summary>Called when a stream needed a call-back, which means that dialled calls would fail too.</summary>
     public void OnCalledBack()
     {
         _hasCalledBack = true;
         _probeDue.Writer.TryWrite(true);
     }
 
-    /// <summary>The peer cannot dial this member.</summary>
+    /// <summary>Called when the peer asks us to connect, because it cannot dial this member.</summary>
     public void OnCallBackRequest(string purpose) => _dialer.OnRequest(purpose);
 
     public async ValueTask DisposeAsync()
@@ -178,8 +177,8 @@ internal sealed class PeerLink : IAsyncDisposable
         );
 
     /// <summary>
-    /// The URL is tried second. Otherwise a peer that starts or wakes up between the two probes would seem to have a
-    /// closed port.
+    /// Probes over the call-back connection, then at the peer's URL. In the other order, a peer that starts or wakes
+    /// between the probes would seem to have a closed port.
     /// </summary>
     private async Task CompareWaysAsync(CancellationToken stop)
     {
@@ -204,21 +203,21 @@ internal sealed class PeerLink : IAsyncDisposable
             Events.OnOneWay?.Invoke(Member, ReasonOf(failure));
     }
 
-    /// <summary>If the probe's time ended while it was connecting, this is the step that took long.</summary>
+    /// <summary>The failure's message, or the slow step if the probe timed out while connecting.</summary>
     private static string ReasonOf(GrpcException failure) =>
         failure is { Code: StatusCode.DeadlineExceeded, InnerException: GrpcException stall }
             ? stall.Message
             : failure.Message;
 
-    /// <summary>Null if the peer has answered.</summary>
+    /// <summary>Sends one probe. Returns the failure, or null if the peer answered.</summary>
     private async Task<GrpcException?> TryProbeAsync(bool isCarried, CancellationToken stop)
     {
-        // Streams last long, so the probes keep the peer's gate up to date.
+        // Probes carry the full introduction to keep the peer's gate up to date, because streams rarely reconnect.
         var headers = Headers(Options.Gate?.Introduce());
         if (isCarried && Counters.IsOneWay)
             headers.Add(PeerHandshake.OneWayHeader, "true");
         var begun = Options.Time.GetTimestamp();
-        // An attempt to connect outlasts the probe, and serves the next one.
+        // This timeout ends only the probe. A pending attempt to connect continues, and serves the next probe.
         var limit = Options.ProbeInterval > Options.RedialAfter ? Options.ProbeInterval : Options.RedialAfter;
         try
         {

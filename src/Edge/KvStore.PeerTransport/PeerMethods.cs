@@ -17,7 +17,6 @@ internal static class PeerMethods
     /// </summary>
     public const string StreamPath = "/" + Service + "/Stream";
 
-    /// <summary>The name of the protocol in the upgrade.</summary>
     public const string StreamProtocol = "kvstore-peer";
 
     /// <summary>A call that the other member answers. A header names it.</summary>

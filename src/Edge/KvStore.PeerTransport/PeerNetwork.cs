@@ -48,10 +48,10 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
 
     public PeerTransportOptions Options { get; }
 
-    /// <summary>One per peer, including peers removed since the start.</summary>
+    /// <summary>Traffic counters for each peer, including peers removed since the start.</summary>
     public IEnumerable<PeerCounters> Counters => _counters.Values;
 
-    /// <summary>The memory budgets that peers have told when they last connected.</summary>
+    /// <summary>The memory budgets that peers reported when they last connected.</summary>
     public IEnumerable<(MemberId Member, long Bytes)> MemoryBudgets =>
         _handshakes
             .Where(static peer => peer.Value.MemoryBytes is not null)
@@ -80,8 +80,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     }
 
     /// <summary>
-    /// Refuses new streams of removed members that are still known here, so that one that restarts never reports a
-    /// connection. Their open streams and their calls go on until <see cref="RemovePeer"/>. Call this before
+    /// Refuses new streams from removed members that are still known here, so that a restarted one never reports a
+    /// connection. Their open streams and calls continue until <see cref="RemovePeer"/>. Call this before
     /// <see cref="Start"/>.
     /// </summary>
     public void RefuseStreamsOf(Func<MemberId, bool> isRemoved) => IsLeaving = isRemoved;
@@ -262,7 +262,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     }
 
     /// <summary>
-    /// The valid URLs. If there are none, an invalid one, so that connecting to the member fails with its problem.
+    /// The valid URLs. If there are none, the first invalid URL, so that connecting reports its problem.
     /// </summary>
     private static EndpointName[] Addresses(IReadOnlyList<string> urls)
     {

@@ -19,7 +19,7 @@ namespace KvStore.PeerTransport;
 /// </summary>
 internal sealed class PeerReceiver(PeerNetwork transport)
 {
-    // The pause before a frame is offered again to a full inbox. Short, because an append waits behind it; the lane
+    // The delay before a frame is offered to a full inbox again. Short, because an append waits behind it; the lane
     // handles thousands of messages in that time.
     private static readonly TimeSpan _inboxRetryDelay = TimeSpan.FromMilliseconds(1);
 
@@ -35,7 +35,6 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             throw new ArgumentException($"{method} already has a handler", nameof(method));
     }
 
-    /// <summary>The methods between members, whose messages have no .proto.</summary>
     public ServerServiceDefinition Bind() =>
         ServerServiceDefinition
             .CreateBuilder()
@@ -194,7 +193,10 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         }
     }
 
-    /// <summary>An older release would take a request for a call-back for the end of its stream.</summary>
+    /// <summary>
+    /// Delivers the frames of a stream that the peer dialled. Call-backs are requested on it only if the peer supports
+    /// them: an older release would end the stream.
+    /// </summary>
     private async Task ReceiveDialledAsync(
         Stream stream,
         PeerHandshake peer,
@@ -327,7 +329,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         return verdict.IsOK ? handshake : throw new GrpcException(verdict);
     }
 
-    /// <summary>The handshake is valid only if the verdict is OK.</summary>
+    /// <summary>Checks a peer's headers. The returned handshake is valid only if the verdict is OK.</summary>
     private async ValueTask<(GrpcStatus Verdict, PeerHandshake Handshake)> CheckAsync(
         Func<string, string?> header,
         EndPoint? remote,
@@ -345,7 +347,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
                 : await gate.AdmitAsync(read!.From, read.Introduction, cancellationToken).ConfigureAwait(false);
         }
 
-        // This comes after the gate, because a removal in this history says nothing about a member of another.
+        // Check removal after the gate, because a member from another history of the cluster may have a removed
+        // member's ID.
         if (verdict.IsOK && transport.WasRemoved(read!.From))
             verdict = new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText);
         if (!verdict.IsOK)

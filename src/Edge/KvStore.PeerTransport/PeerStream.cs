@@ -45,7 +45,6 @@ internal sealed class PeerStream
 
     public bool IsConnected => Volatile.Read(ref _isConnected);
 
-    /// <summary>How long the stream has been connected; null if it is not.</summary>
     public TimeSpan? ConnectedFor =>
         IsConnected ? _link.Options.Time.GetElapsedTime(Interlocked.Read(ref _acceptedAt)) : null;
 
@@ -57,7 +56,6 @@ internal sealed class PeerStream
         return false;
     }
 
-    /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         var failures = 0;
@@ -102,7 +100,7 @@ internal sealed class PeerStream
         {
             end = failure.Status;
         }
-#pragma warning disable CA1031 // After any failure there must be another attempt, or the member would stay disconnected.
+#pragma warning disable CA1031 // Any failure needs a retry, or the member would stay disconnected.
         catch (Exception failure) when (!stop.IsCancellationRequested)
         {
             end = new GrpcStatus(StatusCode.Internal, failure.Message);
@@ -115,7 +113,7 @@ internal sealed class PeerStream
     }
 
     /// <summary>
-    /// The first of the two kinds of connection. If the peer does not call back, the failure is that of dialling it.
+    /// Dials the peer or gets a call-back, whichever succeeds first. If both fail, throws the dial's failure.
     /// </summary>
     private async Task<(Stream? Dialled, CalledBackConnection? CalledBack)> ConnectAsync(CancellationToken stop)
     {
@@ -141,7 +139,9 @@ internal sealed class PeerStream
         }
     }
 
-    /// <summary>Returns the peer's connection if that comes first, or null when dialling has ended.</summary>
+    /// <summary>
+    /// Waits for the dial, and requests a call-back if it stalls. Returns the call-back if that comes first, else null.
+    /// </summary>
     private async Task<CalledBackConnection?> FollowAsync(
         Task dialling,
         ChannelReader<GrpcException> stalls,
@@ -166,7 +166,9 @@ internal sealed class PeerStream
         return null;
     }
 
-    /// <summary>Null if the peer does not call back soon. The request stays open while it is dialled again.</summary>
+    /// <summary>
+    /// Requests a call-back and waits briefly; null if none comes. The request stays open while the peer is redialled.
+    /// </summary>
     private async Task<CalledBackConnection?> AwaitCallBackAsync(CancellationToken stop)
     {
         if (!stop.IsCancellationRequested && _callBack.TryAsk())
@@ -190,8 +192,8 @@ internal sealed class PeerStream
     }
 
     /// <summary>
-    /// Returns a connection of our own, to go on with. Throws <see cref="GrpcException"/> if the called-back one is
-    /// lost before there is one.
+    /// Sends on the called-back connection until dialling succeeds, and returns the dialled stream. Throws
+    /// <see cref="GrpcException"/> if the called-back connection is lost first.
     /// </summary>
     private async Task<Stream> SendUntilDialledAsync(CalledBackConnection calledBack, CancellationToken stop)
     {
@@ -211,13 +213,13 @@ internal sealed class PeerStream
         }
 
         var dialled = await dialling.ConfigureAwait(false) ?? throw new GrpcException(end);
-        // The connection was lost just as the new one came, or the peer has not taken its frames in time.
+        // Frames may be lost: the old connection broke during the switch, or the peer did not read them in time.
         if (!_hasLeft)
             ReportLoss();
         return dialled;
     }
 
-    /// <summary>Null if cancelled. Cancels <paramref name="found"/> when it has a connection.</summary>
+    /// <summary>Redials until connected, and then cancels <paramref name="found"/>. Null if cancelled.</summary>
     private async Task<Stream?> DialAgainAsync(CancellationTokenSource found, CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
@@ -239,7 +241,7 @@ internal sealed class PeerStream
         return null;
     }
 
-    // Sends frames until the peer ends the stream, a write fails, or it is time to leave. Returns the reason.
+    // Sends frames until the peer ends the stream, a write fails, or `leave` is cancelled. Returns the reason.
     private async Task<GrpcStatus> SendAsync(
         Stream stream,
         Action close,
@@ -275,8 +277,8 @@ internal sealed class PeerStream
     }
 
     /// <summary>
-    /// The peer closes the connection when it has delivered all frames before the empty one, so later frames cannot
-    /// overtake them.
+    /// Sends an empty frame and waits for the peer to close, which it does after delivering all earlier frames. So
+    /// frames on the next connection cannot overtake them.
     /// </summary>
     private async Task LeaveAsync(Stream stream, Task ended, CancellationToken over)
     {
@@ -391,7 +393,8 @@ internal sealed class PeerStream
     }
 
     /// <summary>
-    /// Not for snapshots: their sender notices lost parts itself, and the peer may still be reachable for raft.
+    /// Reports the peer as unreachable, except for snapshots: their sender notices lost parts itself, and raft may
+    /// still reach the peer.
     /// </summary>
     private void ReportLoss()
     {
@@ -403,8 +406,7 @@ internal sealed class PeerStream
     {
         var options = _link.Options;
         var backoff = Math.Min(options.ReconnectFirst.Ticks << Math.Min(failures - 1, 16), options.ReconnectMax.Ticks);
-        // A random pause between half and full length, so that members that lost each other do not connect at the same
-        // moment.
+        // Jitter between half and full backoff, so that members that lost each other do not reconnect together.
         return Task.Delay(TimeSpan.FromTicks(_jitter.Between(backoff / 2, backoff)), options.Time, stop);
     }
 }

@@ -24,7 +24,7 @@ public sealed record PeerTransportOptions
     /// <summary>This member's <see cref="LeaderPriority"/>, which it tells its peers.</summary>
     public int Priority { get; init; } = LeaderPriority.Default;
 
-    /// <summary>Null accepts every peer with the right IDs.</summary>
+    /// <summary>Decides which peers to accept. Null accepts every peer with the right IDs.</summary>
     public IPeerGate? Gate { get; init; }
 
     /// <summary>The local address for connections; null lets the system choose.</summary>
@@ -91,11 +91,11 @@ public sealed record PeerTransportOptions
     /// </summary>
     public TimeSpan RedialAfter { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Pause after the first failure, as in etcd's dial rate.</summary>
+    /// <summary>Backoff after the first failure, as in etcd's dial rate.</summary>
     public TimeSpan ReconnectFirst { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Maximum pause, about an election timeout, so that a member that comes back is connected in time to vote.
+    /// Maximum backoff: about an election timeout, so that a returning member is connected in time to vote.
     /// </summary>
     public TimeSpan ReconnectMax { get; init; } = TimeSpan.FromSeconds(1);
 
@@ -111,12 +111,12 @@ public sealed record PeerTransportOptions
     public TimeSpan ProbeInterval { get; init; } = TimeSpan.FromSeconds(4);
 
     /// <summary>
-    /// Cancelled when the member begins to stop. It then calls no peer back, which would report its closed port as a
-    /// fault.
+    /// Cancelled when the member begins to stop. It then makes no call-backs, or peers would report its closed port as
+    /// a fault.
     /// </summary>
     public CancellationToken Stopping { get; init; }
 
-    /// <summary>Seed for random pauses; a random number in production.</summary>
+    /// <summary>Seed for the backoff's jitter; random in production.</summary>
     public ulong Seed { get; init; } = 1;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;

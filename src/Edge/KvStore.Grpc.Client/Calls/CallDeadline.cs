@@ -11,7 +11,7 @@ internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, Cancell
     private CancellationTokenSource? _either;
 
     /// <summary>
-    /// Ends the call and its waits. The timer is made at the first use, which must not be concurrent.
+    /// Cancelled by the caller or at the deadline. The first use creates the timer, and must not be concurrent.
     /// </summary>
     public CancellationToken Token
     {
@@ -33,8 +33,8 @@ internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, Cancell
         HasLimit && !IsCanceled && (_timer is { IsCancellationRequested: true } || Left <= TimeSpan.Zero);
 
     /// <summary>
-    /// The deadline as the package needs it for its header. Its timer is not enough: if the system's clock is set back
-    /// during the call, it waits that much longer (R18).
+    /// The deadline for Grpc.Net.Client's timeout header. That library's timer is not enough: if the system clock is
+    /// set back, it waits that much longer (R18).
     /// </summary>
     public DateTime? Utc => HasLimit ? DateTime.UtcNow + Left : null;
 

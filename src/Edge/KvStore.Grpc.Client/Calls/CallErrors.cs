@@ -5,21 +5,19 @@ using PackageCode = Grpc.Core.StatusCode;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Turns failures of calls into the errors of etcd's client. The package has other texts, but keeps the exception that
-/// caused the failure.
+/// Turns call failures into the errors of etcd's client. Grpc.Net.Client has other texts, but keeps the causing
+/// exception.
 /// </summary>
 internal static class CallErrors
 {
     private const string Unreadable =
         "grpc: failed to unmarshal the received message: proto: cannot parse invalid wire-format data";
 
-    /// <summary>
-    /// The package's text for an answer that ended before its status. It has the same code as a cancelled call.
-    /// </summary>
+    /// <summary>Grpc.Net.Client's text for an answer without a status. Its code is that of a cancelled call.</summary>
     private const string NoStatus = "No grpc-status found on response.";
 
     /// <summary>
-    /// The package's text for an answer far above the limit. It has the same code as a refusal of the server.
+    /// Grpc.Net.Client's text for an answer far above the size limit. Its code is that of a server's refusal.
     /// </summary>
     private const string Oversize = "Received message exceeds the maximum configured message size.";
 
@@ -74,7 +72,7 @@ internal static class CallErrors
                 new GrpcStatus(StatusCode.ResourceExhausted, Oversize),
                 inner: new InvalidDataException(Oversize)
             ),
-            // The package's timer ended the call.
+            // Grpc.Net.Client's own timer ended the call.
             { StatusCode: PackageCode.DeadlineExceeded, Detail: "" } => new GrpcException(
                 new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded),
                 inner: previous

@@ -16,7 +16,7 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
     private IMessage? _typed;
     private byte[]? _rented;
 
-    /// <summary>A request that is encoded only when it is sent, directly into the package's buffer.</summary>
+    /// <summary>A request that is encoded only when sent, directly into Grpc.Net.Client's buffer.</summary>
     public EncodedMessage(IMessage typed)
         : this(ReadOnlyMemory<byte>.Empty) => _typed = typed;
 
@@ -38,8 +38,8 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
     }
 
     /// <summary>
-    /// Encodes and decodes the messages of one channel. It checks the length itself, because the package's own error
-    /// does not contain the length, as that of etcd's client does.
+    /// Encodes and decodes a channel's messages. It checks the length itself, because Grpc.Net.Client's error omits the
+    /// length, unlike that of etcd's client.
     /// </summary>
     public static Marshaller<EncodedMessage> Marshaller(int receiveBytesMax) =>
         Marshallers.Create(

@@ -2,10 +2,7 @@ using System.Net;
 
 namespace KvStore.Grpc.Client;
 
-/// <summary>
-/// Checks the HTTP answer to a call before the package reads it, because the errors of etcd's client differ from the
-/// package's.
-/// </summary>
+/// <summary>Checks a call's HTTP answer before Grpc.Net.Client reads it, to give the errors of etcd's client.</summary>
 internal static class GrpcAnswer
 {
     /// <summary>

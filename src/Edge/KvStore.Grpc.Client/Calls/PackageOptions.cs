@@ -5,13 +5,13 @@ using PackageMetadata = Grpc.Core.Metadata;
 
 namespace KvStore.Grpc.Client;
 
-/// <summary>Converts our metadata and options to those of the package, and back.</summary>
+/// <summary>Converts our metadata and options to Grpc.Net.Client's, and back.</summary>
 internal static class PackageOptions
 {
     private const int OversizeBytesMax = 16 * 1024 * 1024;
 
     /// <summary>
-    /// Makes a channel of the package. It is never disposed, because that would end its calls, and it holds no other
+    /// Creates a Grpc.Net.Client channel. It is never disposed: that would end its calls, and it holds no other
     /// resources.
     /// </summary>
     public static CallInvoker Invoker(Uri address, HttpMessageHandler handler, GrpcChannelOptions options) =>

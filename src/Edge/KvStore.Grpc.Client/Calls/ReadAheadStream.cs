@@ -3,9 +3,8 @@ using System.Buffers;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// The body of a stream's answer. The package reads three times for each message, and each read of .NET's own body
-/// takes a lock and runs an asynchronous method. This stream reads all messages that have arrived at once. One reader
-/// at a time.
+/// Buffers a stream's response body, by reading all arrived messages at once. Grpc.Net.Client reads three times per
+/// message, and each read of .NET's own body takes a lock and runs an asynchronous method. One reader at a time.
 /// </summary>
 /// <remarks>
 /// Unlike <see cref="BufferedStream"/>, it holds memory only while it has unread bytes, because a client may have
@@ -13,7 +12,7 @@ namespace KvStore.Grpc.Client;
 /// </remarks>
 internal sealed class ReadAheadStream(Stream body, OpenCall? call = null) : Stream
 {
-    /// <summary>Dozens of small events. Longer reads go directly to the body.</summary>
+    /// <summary>The buffer size, enough for dozens of small events. Longer reads bypass the buffer.</summary>
     public const int AheadBytesMax = 8 * 1024;
 
     // Not returned to the pool when the stream is disposed, because another thread may still read.
@@ -48,7 +47,9 @@ internal sealed class ReadAheadStream(Stream body, OpenCall? call = null) : Stre
         return response;
     }
 
-    /// <summary>An empty read waits for bytes without memory. The package begins each message with one.</summary>
+    /// <summary>
+    /// A zero-length read, with which Grpc.Net.Client begins each message, waits for bytes without renting a buffer.
+    /// </summary>
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
         if (_ahead is not null)

@@ -3,8 +3,8 @@ using System.Net;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// A request body that can be sent twice. When a stopping server refuses a request, .NET sends it again, but the
-/// package writes its messages only once. So they are kept until the answer begins.
+/// A request body that can be resent. .NET retries a request that a stopping server refuses, but Grpc.Net.Client writes
+/// its messages only once. So they are kept until the answer begins.
 /// </summary>
 internal sealed class RepeatableBody : HttpContent
 {
@@ -15,7 +15,7 @@ internal sealed class RepeatableBody : HttpContent
 
     private readonly HttpContent _messages;
 
-    // Only one write at a time: the package may write new messages while the kept ones are sent again.
+    // Grpc.Net.Client may write new messages while the kept ones are being resent.
     private readonly SemaphoreSlim _writeLock = new(1, 1);
     private volatile MemoryStream? _kept = new();
     private Stream _connection = Stream.Null;
@@ -95,11 +95,11 @@ internal sealed class RepeatableBody : HttpContent
         }
         catch (Exception) when (_kept is not null && !cancellationToken.IsCancellationRequested)
         {
-            // Ignored: the answer says why. If an error were thrown here, .NET would not send the request again.
+            // Ignore the write error: the answer gives the reason, and throwing would stop .NET from retrying.
         }
     }
 
-    /// <summary>The stream that the package writes its messages to.</summary>
+    /// <summary>The stream that Grpc.Net.Client writes its messages to.</summary>
     private sealed class Messages(RepeatableBody body) : Stream
     {
         public override bool CanRead => false;

@@ -17,8 +17,7 @@ public sealed class StreamCall : IDisposable
     // If a caller stops waiting for a read, the next read continues it, so that no message is lost.
     private Task<bool>? _reading;
 
-    // The last write. The package accepts one message at a time, and a write may continue after its caller stopped
-    // waiting.
+    // The last write, which may outlast its caller's wait. Grpc.Net.Client accepts one message at a time.
     private Task _writing = Task.CompletedTask;
     private EncodedMessage? _current;
     private bool _ended;
@@ -127,7 +126,7 @@ public sealed class StreamCall : IDisposable
     {
         try
         {
-            // The call's own token ends the read anyway, without a further task for each message.
+            // The call's own token ends the read anyway, so passing it again would only cost a task per message.
             return EndRead(
                 await reading
                     .WaitAsync(cancellationToken == _ending ? CancellationToken.None : cancellationToken)

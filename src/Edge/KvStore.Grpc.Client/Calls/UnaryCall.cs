@@ -3,14 +3,14 @@ using Grpc.Core;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Sends one request and repeats it according to its <see cref="RepeatRule"/>. The package's own rules apply per
-/// method, but whether a transaction may be repeated depends on its content.
+/// Sends one request and retries it according to its <see cref="RepeatRule"/>. Grpc.Net.Client's retry policies are per
+/// method, but whether a transaction may be retried depends on its content.
 /// </summary>
 internal static class UnaryCall
 {
     /// <summary>
-    /// The whole call is one asynchronous method, because each further one allocates. <paramref name="read"/> gets
-    /// shared memory.
+    /// Runs the call in one asynchronous method, because each further one allocates. <paramref name="read"/> gets
+    /// pooled memory.
     /// </summary>
     public static async Task<T> RunAsync<TState, T>(
         GrpcChannel channel,
@@ -57,7 +57,7 @@ internal static class UnaryCall
                 )
             {
                 previous = NotConnected(failure, deadline, previous);
-                // every endpoint was tried
+                // Every endpoint was tried, so skip to the end of this round.
                 attempt = (attempt + channel.Pool.Count - 1) / channel.Pool.Count * channel.Pool.Count;
             }
 
@@ -117,8 +117,7 @@ internal static class UnaryCall
 
     private static async Task BackOffAsync(GrpcChannelOptions channel, CallDeadline deadline, GrpcException failure)
     {
-        // Up to a tenth shorter or longer, so that clients that failed together do not all come back at the same
-        // moment.
+        // Jitter of ±10 %, so that clients that failed together do not retry together.
         var backoff = channel.RepeatPause * (0.9 + 0.2 * Random.Shared.NextDouble());
         try
         {

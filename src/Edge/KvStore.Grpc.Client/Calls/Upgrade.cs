@@ -4,8 +4,8 @@ using System.Net;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Switches a connection to another protocol. The server's answer is the last step of connecting, so each attempt sends
-/// the request.
+/// Opens a connection with an HTTP/1.1 upgrade. The server's answer counts as the last step of connecting, so each
+/// attempt sends the request.
 /// </summary>
 internal static class Upgrade
 {
@@ -86,7 +86,7 @@ internal static class Upgrade
     }
 
     /// <summary>
-    /// The status in a member's refusal, which has gRPC's headers. The package reads them only from HTTP/2 answers.
+    /// Reads the gRPC status headers of a refused upgrade. Grpc.Net.Client reads them only from HTTP/2 answers.
     /// </summary>
     private static GrpcStatus? RefusalIn(HttpResponseMessage response)
     {

@@ -14,11 +14,11 @@ internal static class AddressRace
     /// </summary>
     public static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Throws the failure of the first address if none can be reached.</summary>
+    /// <summary>Connects to the target. If no address can be reached, throws the failure of the first.</summary>
     /// <param name="target">An address, or a name.</param>
     /// <param name="open">Makes a socket for one attempt.</param>
-    /// <param name="attempt">Is told the steps.</param>
-    /// <param name="options">Gives the clock and the name servers.</param>
+    /// <param name="attempt">Records the current step.</param>
+    /// <param name="options">Gives the clock and the resolver.</param>
     /// <param name="cancellationToken">Ends all attempts.</param>
     public static async Task<Socket> ConnectAsync(
         EndPoint target,

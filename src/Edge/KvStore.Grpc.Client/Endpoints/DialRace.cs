@@ -19,7 +19,7 @@ internal sealed class DialRace<T>(
     GrpcChannelOptions options
 )
 {
-    /// <summary>Attempts that run at once for one server. Without a time limit, there would be ever more.</summary>
+    /// <summary>The most concurrent attempts per server. Without a timeout, they would pile up.</summary>
     private const int AttemptsMax = 8;
 
     private readonly long _started = options.Time.GetTimestamp();
@@ -27,7 +27,7 @@ internal sealed class DialRace<T>(
         Math.Max(1, LongTimes.Pause(options.RedialAfter).TotalMilliseconds)
     );
 
-    /// <summary>The oldest first.</summary>
+    /// <summary>The running attempts, oldest first.</summary>
     private readonly List<Running> _running = [];
 
     /// <summary>For each server: when it was last dialled, failed or was reported as stalled.</summary>
@@ -36,7 +36,7 @@ internal sealed class DialRace<T>(
     private int _begun;
     private TimeSpan _nextTargetDue;
 
-    /// <summary>How long a server is dialled before the next one is, too. The default is from RFC 8305.</summary>
+    /// <summary>How long to dial a server before also dialling the next. The default is from RFC 8305.</summary>
     public TimeSpan HeadStart { get; init; } = AddressRace.HeadStart;
 
     /// <summary>Closes the result of an attempt that has succeeded too late.</summary>
@@ -72,7 +72,9 @@ internal sealed class DialRace<T>(
         }
     }
 
-    /// <summary>Returns the time until the next one is due. Afterwards at least one attempt is running.</summary>
+    /// <summary>
+    /// Starts the due attempts, and returns the time until the next is due. Afterwards at least one is running.
+    /// </summary>
     private TimeSpan StartDueAttempts()
     {
         if (_begun < targets && Now >= _nextTargetDue)
@@ -114,7 +116,7 @@ internal sealed class DialRace<T>(
                 return;
         }
 
-        // The oldest attempt stays, so that one of them has the whole time.
+        // At the limit, drop the second-oldest attempt, so that the oldest gets the full timeout.
         var others = _running.FindAll(running => running.Attempt.Target == target);
         if (others.Count >= AttemptsMax)
             Abandon(running => running == others[1]);
@@ -144,7 +146,7 @@ internal sealed class DialRace<T>(
             ended.Ending.Dispose();
             if (ended.Result.IsCompletedSuccessfully)
                 return ended.Result;
-            _ = ended.Result.Exception; // observes it
+            _ = ended.Result.Exception; // observes the exception
             OnFailed(ended.Attempt);
             if (_failed.Count == targets)
                 return ended.Result;
@@ -153,7 +155,7 @@ internal sealed class DialRace<T>(
         return null;
     }
 
-    /// <summary>A failure speaks for its server, unless another attempt has got further there.</summary>
+    /// <summary>Marks the attempt's server as failed, unless another attempt to that server has got further.</summary>
     private void OnFailed(DialAttempt failed)
     {
         if (_running.Exists(other => other.Attempt.Target == failed.Target && other.Attempt.Step > failed.Step))

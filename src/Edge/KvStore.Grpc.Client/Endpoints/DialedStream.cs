@@ -3,8 +3,8 @@ using System.Net.Sockets;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// The raw bytes of a connection, with the state whether it is still open. Without TLS it also waits for the server's
-/// first bytes (<see cref="SentPreface"/>). One reader and one writer at a time; <see cref="IsOpen"/> from any thread.
+/// The raw byte stream of a connection, which knows whether it is still open. Without TLS it also exchanges the preface
+/// (<see cref="SentPreface"/>). One reader and one writer at a time; <see cref="IsOpen"/> from any thread.
 /// </summary>
 internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSocket: true)
 {
@@ -20,8 +20,7 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
     public bool IsOpen => !_isClosed;
 
     /// <summary>
-    /// Changes when bytes have arrived: the HTTP handler always has one read pending, and begins the next when that
-    /// ends.
+    /// The number of reads begun. It changes when bytes arrive, because the HTTP handler always keeps one read pending.
     /// </summary>
     public int Reads => _reads;
 
@@ -42,8 +41,8 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
     }
 
     /// <summary>
-    /// After <see cref="ExchangePrefaceAsync"/>: whether the answer is HTTP/2. Its first byte is then the highest of a
-    /// frame's length, which is 0.
+    /// After <see cref="ExchangePrefaceAsync"/>: whether the answer is HTTP/2, whose first byte (the top of a frame's
+    /// length) is 0.
     /// </summary>
     public bool BeginsWithFrame()
     {

@@ -10,7 +10,9 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
 {
-    /// <summary>The failure is known already, so the search for its cause must not delay it for long.</summary>
+    /// <summary>
+    /// Timeout for probing the other scheme. The probe only explains a known failure, so it must not delay it long.
+    /// </summary>
     private static readonly TimeSpan _probeTimeMax = TimeSpan.FromSeconds(5);
 
     private readonly TlsClientHandshake? _tls = name.IsTls
@@ -42,7 +44,7 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         }
         catch (SocketException ended) when (ended.SocketErrorCode == SocketError.TimedOut)
         {
-            // The kernel has given up first.
+            // The kernel's connect timeout fired before ours.
             throw attempt.TooSlow();
         }
     }
@@ -51,7 +53,7 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
     {
         if (name.Problem is { } problem)
             throw new IOException(problem);
-        // First, so that a missing file is reported even while the server is down.
+        // Read the certificates first, so that a missing file is reported even while the server is down.
         var material = _tls is null ? null : await _tls.ReadFilesAsync(cancellationToken).ConfigureAwait(false);
         options.OnTrace?.Invoke($"{name.Address}: connecting");
         var socket = await ConnectSocketAsync(attempt, cancellationToken).ConfigureAwait(false);

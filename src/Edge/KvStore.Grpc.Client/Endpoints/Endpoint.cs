@@ -9,8 +9,8 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal sealed class Endpoint : IDisposable
 {
-    // After a failed attempt, other endpoints are preferred for this long. The first pause is short, because most
-    // failures are restarts.
+    // After a failed attempt, other endpoints are preferred for a backoff. It starts short, because most failures are
+    // restarts.
     private const int BackoffMillisFirst = 50;
     private const int BackoffMillisMax = 5_000;
 
@@ -19,7 +19,7 @@ internal sealed class Endpoint : IDisposable
     /// </summary>
     private const int TlsBackoffMillisFirst = 250;
 
-    /// <summary>The longest back-off after a TLS failure that may be only an outage.</summary>
+    /// <summary>The longest backoff after a TLS failure that may be transient.</summary>
     private const int HandshakeBackoffMillisMax = 1_000;
 
     /// <summary>
@@ -67,10 +67,8 @@ internal sealed class Endpoint : IDisposable
 
     public EndpointName Name { get; }
 
-    /// <summary>The endpoint's name in errors.</summary>
     public string Label => Name.Problem is null ? Name.SocketPath ?? $"{Name.Host}:{Name.Port}" : Name.Text;
 
-    /// <summary>Null if the channel has no <see cref="GrpcChannelOptions.SilenceTimeout"/>.</summary>
     public SilenceMonitor? Silence { get; }
 
     /// <summary>The connection that new calls use. It may be closed.</summary>
@@ -79,7 +77,7 @@ internal sealed class Endpoint : IDisposable
     /// <summary>True if the connection is open, but the server seems not to answer on it.</summary>
     public bool IsSilent => Silence is { IsSuspect: true };
 
-    /// <summary>The step that takes long while a connection is being made; otherwise null.</summary>
+    /// <summary>An error that names the slow step while connecting stalls; otherwise null.</summary>
     public GrpcException? Stall => _stall is { } slow ? TransportErrors.Unreachable(slow, this) : null;
 
     /// <summary>True from a failed or stalled attempt to connect until the server answers.</summary>
@@ -165,7 +163,7 @@ internal sealed class Endpoint : IDisposable
         return await SendAsync(handler, request, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>An attempt to connect goes on, but other endpoints are preferred meanwhile.</summary>
+    /// <summary>Called when connecting stalls. The attempt continues, but other endpoints are preferred.</summary>
     public void OnStalled(SlowDialException slow)
     {
         _options.OnTrace?.Invoke($"{Name.Address}: still connecting: {slow.Message}");
@@ -201,7 +199,7 @@ internal sealed class Endpoint : IDisposable
     }
 
     /// <summary>
-    /// The handler accepts at least one second, and at most as many milliseconds as fit into 31 bits.
+    /// Clamps a keep-alive time to what the HTTP handler accepts: from one second to 31 bits of milliseconds.
     /// </summary>
     public static TimeSpan PingTime(TimeSpan time) =>
         TimeSpan.FromMilliseconds(Math.Clamp(LongTimes.Pause(time).TotalMilliseconds, 1_000, int.MaxValue));
@@ -239,7 +237,7 @@ internal sealed class Endpoint : IDisposable
             AllowAutoRedirect = false,
             AutomaticDecompression = System.Net.DecompressionMethods.None,
             ActivityHeadersPropagator = null,
-            // Only one connection: the caller decides how many there are, not the pool.
+            // One connection only: the caller decides how many there are, not .NET's pool.
             EnableMultipleHttp2Connections = false,
             PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
             PooledConnectionLifetime = Timeout.InfiniteTimeSpan,
@@ -294,7 +292,7 @@ internal sealed class Endpoint : IDisposable
         {
             throw new ObjectDisposedException(nameof(GrpcChannel));
         }
-#pragma warning disable CA1031 // An unusual name or certificate can make .NET throw any exception. Treat it as a failed attempt, so that the next one can follow.
+#pragma warning disable CA1031 // An unusual name or certificate can cause any exception; it fails only this attempt.
         catch (Exception failure)
 #pragma warning restore CA1031
         {

@@ -104,7 +104,7 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
         return new IPEndPoint(address.Equals(IPAddress.IPv6Any) ? IPAddress.IPv6Loopback : address, Port);
     }
 
-    /// <summary>As in etcd's client, an empty host means this machine.</summary>
+    /// <summary>Reads the host and port. As in etcd's client, an empty host means this machine.</summary>
     private static bool TryReadHost(string rest, out string host, out int port)
     {
         var authority = rest.Split(['/', '?', '#'], 2)[0];
@@ -131,7 +131,8 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
     }
 
     /// <summary>
-    /// A URL may be invalid because its password contains a slash, so then everything before the last `@` is hidden.
+    /// Hides the user and password of a URL. An invalid URL may have a slash in its password, so everything before its
+    /// last `@` is hidden.
     /// </summary>
     private static string Redacted(string text, bool isValid)
     {

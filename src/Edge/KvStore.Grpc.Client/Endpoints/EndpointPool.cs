@@ -1,6 +1,6 @@
 namespace KvStore.Grpc.Client;
 
-/// <summary>The endpoints of a channel, used in turn. Thread-safe.</summary>
+/// <summary>The endpoints of a channel, used round-robin. Thread-safe.</summary>
 internal sealed class EndpointPool : IDisposable
 {
     private readonly Endpoint[] _endpoints;
@@ -17,7 +17,7 @@ internal sealed class EndpointPool : IDisposable
         for (var i = 0; i < _endpoints.Length; i++)
             _endpoints[i] = new Endpoint(endpoints[i], options, _endpoints);
         Names = [.. endpoints.Select(name => name.Text)];
-        // Each endpoint has its own time limit.
+        // The pool's race needs no timeout, because each endpoint has its own.
         _waiting = options with { ConnectTimeout = Timeout.InfiniteTimeSpan };
     }
 
@@ -27,10 +27,7 @@ internal sealed class EndpointPool : IDisposable
 
     public bool IsAnyReady => Array.Exists(_endpoints, static endpoint => endpoint.IsReady);
 
-    /// <summary>
-    /// The next endpoint that is not silent, and not paused after a failed connection. If all are paused, simply the
-    /// next one.
-    /// </summary>
+    /// <summary>The next endpoint that is neither silent nor backing off; if there is none, simply the next.</summary>
     public Endpoint Next()
     {
         var start = Interlocked.Increment(ref _roundRobin);
@@ -45,9 +42,8 @@ internal sealed class EndpointPool : IDisposable
     }
 
     /// <summary>
-    /// The next endpoint that is connected. Endpoints without a connection start connecting, to be ready for their next
-    /// turn. Only if none is connected does the caller wait, for the first to connect. Throws
-    /// <see cref="GrpcException"/> if no endpoint can be reached; nothing was sent then.
+    /// The next connected endpoint. Unconnected endpoints start connecting for later calls. If none is connected, waits
+    /// for the first to connect. Throws <see cref="GrpcException"/> if none can be reached; nothing was sent then.
     /// </summary>
     public ValueTask<Endpoint> NextAsync(CancellationToken cancellationToken)
     {
@@ -117,7 +113,7 @@ internal sealed class EndpointPool : IDisposable
             _waiting
         )
         {
-            // An endpoint keeps its connection for its next turn.
+            // An endpoint that loses the race keeps its connection for later calls.
             Discard = static _ => { },
         };
         try
@@ -126,7 +122,7 @@ internal sealed class EndpointPool : IDisposable
         }
         catch (OperationCanceledException ended) when (StallOf(ordered) is { } stall)
         {
-            // So the error of a call whose time is over can say which step took long.
+            // Attach the stall, so that a timed-out call can say which step was slow.
             throw new OperationCanceledException(ended.Message, stall, ended.CancellationToken);
         }
     }

@@ -1,8 +1,8 @@
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Sends the package's streams to the endpoints in turn. Failures are thrown as <see cref="GrpcException"/> with the
-/// texts of etcd's client; the package passes them on as the cause of its own exception.
+/// Sends Grpc.Net.Client's streams to the endpoints, round-robin. Failures are thrown as <see cref="GrpcException"/>
+/// with the texts of etcd's client, and become the cause of that library's exception.
 /// </summary>
 internal sealed class EndpointsHandler(EndpointPool pool) : HttpMessageHandler
 {

@@ -4,8 +4,8 @@ namespace KvStore.Grpc.Client;
 
 /// <summary>
 /// Closes a connection on which nothing at all arrives after a keep-alive ping, as Go's client does. The HTTP handler
-/// would insist on the ping's own answer, which on a slow link waits behind a large request or response. Like the
-/// handler's pings, it runs in real time.
+/// would require the ping's own answer, which on a slow link queues behind a large message. Runs in real time, like the
+/// handler's pings.
 /// </summary>
 internal sealed class PingTimer(DialedStream connection, TimeSpan timeout)
 {

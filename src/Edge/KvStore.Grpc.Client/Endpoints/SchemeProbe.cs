@@ -11,7 +11,7 @@ namespace KvStore.Grpc.Client;
 internal static class SchemeProbe
 {
     /// <summary>
-    /// The failure if the server answers to the scheme that the endpoint does not have; otherwise null.
+    /// Returns a failure if the server answers with the other scheme (TLS or clear text); otherwise null.
     /// </summary>
     public static async Task<DialException?> RunAsync(
         DialedStream connection,

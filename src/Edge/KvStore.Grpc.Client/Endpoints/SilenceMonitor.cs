@@ -1,11 +1,12 @@
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Finds out whether a quiet connection still works, while calls wait on it (ADR 0042). Thread-safe.
+/// Checks whether a quiet connection still works, while calls wait on it (ADR 0042). Thread-safe. The times are parts
+/// of the limit:
 /// <code>
-/// quiet ──half of the limit──► probe sent ──a sixth──► suspect: new calls avoid it, all endpoints are probed ──a third──► closed
+/// quiet ──1/2──► probe sent ──1/6──► suspect: avoided, all endpoints probed ──1/3──► closed
 /// </code>
-/// Any byte from the server ends this. The connection is closed only if its server answers on a second connection, or
+/// Any byte from the server resets this. The connection is closed only if its server answers on a second connection, or
 /// accepts none while another server answers. Otherwise the calls have nowhere to go, or the cause is a busy server or
 /// this process.
 /// </summary>
@@ -44,7 +45,7 @@ internal sealed class SilenceMonitor(
     public void EndCall()
     {
         Interlocked.Decrement(ref _calls);
-        // The caller gave up without an answer. Its next attempt should go elsewhere.
+        // A call ended during the silence, so its caller gave up. Its retry should use another endpoint.
         if (_quiet is { Steps: > 0, Lasts: true } quiet)
             quiet.IsSuspect = true;
     }
@@ -70,7 +71,7 @@ internal sealed class SilenceMonitor(
         }
     }
 
-    /// <summary>Returns when bytes have arrived, or the connection is closed.</summary>
+    /// <summary>Monitors one period of silence. Returns when bytes arrive or the connection is closed.</summary>
     private async Task FollowAsync(Quiet quiet)
     {
         if (!await LastsAsync(quiet, StepsToProbe).ConfigureAwait(false))
@@ -101,7 +102,8 @@ internal sealed class SilenceMonitor(
                 (first.IsSent && probes[0].IsAnswered)
                 || (!probes[0].IsSent && probes.Exists(static probe => probe.IsAnswered));
 
-            // Twice, because a server that has just woken up answers on both connections, in any order.
+            // Require the proof twice, because a server that has just woken up answers on both connections, in any
+            // order.
             for (var wasProven = false; await LastsAsync(quiet, 1).ConfigureAwait(false); wasProven = IsProven())
             {
                 if (wasProven && IsProven())
@@ -112,7 +114,7 @@ internal sealed class SilenceMonitor(
                     RetryFailedProbes(probes, probed);
             }
 
-            // A server that answers needs no new connection for each step.
+            // If the server answered, wait before probing again, to avoid a new connection per step.
             await LastsAsync(quiet, probes[0].IsAnswered ? Steps : 0).ConfigureAwait(false);
             return false;
         }
@@ -122,7 +124,9 @@ internal sealed class SilenceMonitor(
         }
     }
 
-    /// <summary>The second connection may take long to fail, and another server may return meanwhile.</summary>
+    /// <summary>
+    /// Probes failed servers again, because one may recover while the second connection takes long to fail.
+    /// </summary>
     private static void RetryFailedProbes(List<SilenceProbe> probes, Endpoint[] probed)
     {
         for (var i = 1; i < probes.Count; i++)

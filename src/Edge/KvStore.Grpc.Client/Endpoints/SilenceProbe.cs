@@ -60,14 +60,14 @@ internal sealed class SilenceProbe : IDisposable
                         or ObjectDisposedException
             )
         {
-            // An answer that is not gRPC is an answer, too.
+            // A non-gRPC answer also shows that the server is alive.
             _isAnswered |= failed is GrpcException;
         }
     }
 
     private sealed class EmptyMessage(SilenceProbe probe) : HttpContent
     {
-        /// <summary>Not compressed, and the length zero.</summary>
+        /// <summary>An empty gRPC message: uncompressed, with length zero.</summary>
         private static readonly byte[] _frame = new byte[5];
 
         protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context)

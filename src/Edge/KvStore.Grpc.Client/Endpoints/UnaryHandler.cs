@@ -2,15 +2,15 @@ using System.Diagnostics;
 
 namespace KvStore.Grpc.Client;
 
-/// <summary>Sends the package's unary requests to one endpoint, which the call has chosen.</summary>
+/// <summary>Sends Grpc.Net.Client's unary requests to the endpoint that the call has chosen.</summary>
 /// <param name="endpoint">The endpoint.</param>
 /// <param name="isShort">True if no request is longer than <see cref="ShortBytesMax"/>.</param>
 internal sealed class UnaryHandler(Endpoint endpoint, bool isShort) : HttpMessageHandler
 {
     /// <summary>
-    /// One HTTP/2 frame. A short request is copied to an array, which .NET sends in one write with the headers, instead
-    /// of up to three. .NET reads the answer only after the whole array is sent, so a long request is streamed: the
-    /// server may refuse it early.
+    /// The longest short request: one HTTP/2 frame. It is copied to an array, which .NET sends with the headers in one
+    /// write instead of up to three. Longer requests are streamed, because the server may refuse them early, and .NET
+    /// reads no answer before an array is sent.
     /// </summary>
     public const int ShortBytesMax = 16_000;
 

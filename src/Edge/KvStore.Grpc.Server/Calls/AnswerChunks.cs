@@ -2,35 +2,32 @@ using System.IO.Pipelines;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>Sends a finished body in pieces, so that the connection does not hold a second copy of it.</summary>
+/// <summary>Sends a finished body in chunks, so that the connection does not hold a second copy of it.</summary>
 internal static class AnswerChunks
 {
     /// <summary>
-    /// Half of the web server's buffer for an answer. A large answer is written in pieces of this size, so that other
-    /// streams of the connection (a watch) can send in between (W9).
+    /// The smallest chunk: half of Kestrel's response buffer. Between the chunks of a large answer, other streams of
+    /// the connection, such as watches, can send (W9).
     /// </summary>
     public const int Bytes = 32 * 1024;
 
     /// <summary>
-    /// A turn costs several thread switches and a system call. Turns of this size take 2 ms on a network of 1 Gbit/s.
+    /// The largest chunk, which takes 2 ms at 1 Gbit/s. Each chunk costs several thread switches and a system call.
     /// </summary>
     private const int BytesMax = 256 * 1024;
 
     /// <summary>
-    /// A turn is at most this part of its answer, so that the copies on their way add little to the memory of the
-    /// answer.
+    /// A chunk grows to at most its answer's size divided by this, so that chunks in flight add little memory.
     /// </summary>
     private const int ChunksMin = 8;
 
     /// <summary>
-    /// A client that takes a turn within this time gets larger ones. Slow clients keep small turns, so that their
-    /// progress is seen.
+    /// A client that reads a chunk within this time gets larger chunks. Slow clients keep small chunks, so that their
+    /// progress is visible.
     /// </summary>
     private static readonly TimeSpan _quickChunkTime = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>
-    /// The size of the next turn of <paramref name="answer"/>, after one of <paramref name="bytes"/> took so long.
-    /// </summary>
+    /// <summary>The size of the next chunk, given the size of the last chunk and how long it took.</summary>
     public static int Next(int bytes, TimeSpan took, EncodedAnswer? answer)
     {
         var bytesMax = answer is PiecewiseAnswer pieces

@@ -42,9 +42,6 @@ internal sealed class CallClock : IDisposable
             );
     }
 
-    /// <summary>
-    /// Whether the deadline's timer has fired.
-    /// </summary>
     public bool IsTimeOver => Volatile.Read(ref _isTimeOver);
 
     public CancellationToken Token { get; }

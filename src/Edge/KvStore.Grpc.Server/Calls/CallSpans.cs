@@ -14,7 +14,6 @@ namespace KvStore.Grpc.Server;
 /// </remarks>
 public static class CallSpans
 {
-    /// <summary>The name under which listeners subscribe.</summary>
     public const string SourceName = "KvStore.Grpc.Server";
 
     private static readonly ActivitySource _source = new(SourceName);
@@ -49,7 +48,6 @@ public static class CallSpans
         span.Dispose();
     }
 
-    /// <summary>Turns an IPv4 address inside an IPv6 address into the IPv4 address.</summary>
     private static string TextOf(IPAddress address) =>
         (address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address).ToString();
 
@@ -77,9 +75,7 @@ public static class CallSpans
             _ => $"CODE({(int)code})",
         };
 
-    /// <summary>
-    /// By the conventions, an error that the caller caused does not mark the server's span as failed.
-    /// </summary>
+    /// <summary>In OpenTelemetry's conventions, the caller's errors do not mark the server's span as failed.</summary>
     private static bool IsServersFault(StatusCode code) =>
         code
             is StatusCode.Unknown

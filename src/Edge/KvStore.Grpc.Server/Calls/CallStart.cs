@@ -24,6 +24,6 @@ public readonly struct CallStart
 
     internal ConnectionMemory? Memory { get; init; }
 
-    /// <summary>The lengths of all names and values of the headers.</summary>
+    /// <summary>The total length of all header names and values.</summary>
     internal int HeaderBytes { get; init; }
 }

@@ -11,14 +11,13 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Data that this server keeps for each call besides the package's <see cref="ServerCallContext"/>: its deadline, its
-/// caller, and the memory of its answer. Valid until the handler's task completes. Expensive parts (token, timer,
-/// certificate) are created on first use, so a unary call that is answered at once does not pay for them.
+/// Per-call state beyond Grpc.AspNetCore's <see cref="ServerCallContext"/>: the deadline, the caller, and the memory of
+/// the answer. Valid until the handler's task completes. Expensive parts (token, timer, certificate) are created on
+/// first use, so a quick unary call does not pay for them.
 /// </summary>
 /// <remarks>
-/// It replaces the request's lifetime feature. So the package's token is also cancelled at the deadline and, for
-/// streams, when the server stops. An application adds its own data in a derived class
-/// (<see cref="GrpcServiceTable.NewCall"/>).
+/// It replaces the request's lifetime feature, so the context's token is also cancelled at the deadline and, for
+/// streams, when the server stops. Applications add data in a derived class (<see cref="GrpcServiceTable.NewCall"/>).
 /// </remarks>
 public class GrpcCall : IHttpRequestLifetimeFeature
 {
@@ -121,13 +120,13 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     public long Arrived => _arrived;
 
     /// <summary>
-    /// Set this before the request is passed on to change something. From then on, an unexpected failure ends the call
-    /// with <see cref="OutcomeUnknown"/>, because clients take any other code for a refusal.
+    /// Set this before passing on a request that changes data. An unexpected failure then ends the call with
+    /// <see cref="OutcomeUnknown"/>, because clients treat any other code as a refusal.
     /// </summary>
     public bool MayHaveEffect { get; set; }
 
     /// <summary>
-    /// The largest answer to a command that there is memory for now. Any thread, while the handler waits.
+    /// The size of the largest answer to a command that fits into memory now. Any thread, while the handler waits.
     /// </summary>
     public long CommandAnswerBytesFree => _middleware.Options.Answers.CommandBytesFree / MemoryOf(1);
 
@@ -151,7 +150,6 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>The caller's verified certificate, or null. The connection owns it.</summary>
     public X509Certificate2? PeerCertificate => _http.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
 
-    /// <summary>The underlying HTTP request, for everything that this type does not offer.</summary>
     public HttpContext Http => _http;
 
     /// <summary>
@@ -173,7 +171,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 
     internal ConnectionMemory? Memory { get; }
 
-    /// <summary>For a stream in memory, the connection of the client that caused it; otherwise null.</summary>
+    /// <summary>
+    /// For an in-process stream, the client connection that is charged for its messages; otherwise null.
+    /// </summary>
     internal ConnectionMemory? CollectingConnection =>
         Memory is null && Method.Shape != RpcShape.Unary ? ConnectionMemory.Of(Origin) : null;
 
@@ -191,7 +191,6 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>Null if there is no listener for <see cref="CallSpans"/>.</summary>
     internal System.Diagnostics.Activity? Span { get; set; }
 
-    /// <summary>The status for an exception that ended the handler.</summary>
     internal GrpcStatus StatusOf(Exception exception)
     {
         if (exception is GrpcException grpc)
@@ -213,22 +212,21 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         _middleware.Options.OnUnhandledException?.Invoke(this, exception);
         if (MayHaveEffect)
             return OutcomeUnknown;
-        // The heap is limited, by the container or the process's options. Only this call fails; its client can ask for
-        // less data.
+        // The container or the process's options limit the heap. Only this call fails; its client can ask for less
+        // data.
         return exception is OutOfMemoryException
             ? new GrpcStatus(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory)
             : new GrpcStatus(StatusCode.Internal, GrpcTexts.InternalError);
     }
 
     /// <summary>
-    /// The status that the client is sent for the outcome of this call. etcd's Go client sends a write again after
-    /// DeadlineExceeded or Canceled unless its own timer has fired, and that timer can be late by any amount. So a call
-    /// that may have had an effect ends with Unavailable instead, after which the client retries no write.
+    /// The status to send to the client. etcd's Go client retries a write after DeadlineExceeded or Canceled unless its
+    /// own timer has fired, which can be late by any amount. So a call that may have had an effect ends with
+    /// Unavailable instead, after which the client retries no write.
     /// </summary>
     /// <remarks>
-    /// DeadlineExceeded before the caller's deadline stays. A service answers so only for a request that waited for a
-    /// leader in vain and is in no log; as with etcd, the client may retry it. Calls in memory keep their status,
-    /// because their callers do not retry.
+    /// DeadlineExceeded before the caller's deadline is kept: the request got no leader and is in no log, so the client
+    /// may retry, as with etcd. In-process calls keep their status, because their callers do not retry.
     /// </remarks>
     internal GrpcStatus StatusForClient(in GrpcStatus outcome)
     {
@@ -272,14 +270,16 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         return Answer is not null;
     }
 
-    /// <summary>Gives back the memory that an answer of this size does not need.</summary>
+    /// <summary>Reduces the memory reserved for the answer to this size.</summary>
     public void ShrinkAnswer(long bytes)
     {
         if (Answer is not null)
             _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
     }
 
-    /// <summary>Gives back the memory of an answer that turned out too small, before the call waits for more.</summary>
+    /// <summary>
+    /// Releases a reservation that is too small for the answer, before the call waits for a larger one.
+    /// </summary>
     public void DropAnswer()
     {
         if (Answer is not null)
@@ -288,8 +288,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>
-    /// Await this before a command whose answer may be large. After the command its answer must be sent, so it counts
-    /// even if it exceeds the budget. False if the budget stays used up for <paramref name="limit"/>.
+    /// Await this before a command whose answer may be large, because afterwards the answer must be sent even if it
+    /// exceeds the budget. False if the budget stays used up for <paramref name="limit"/>.
     /// </summary>
     public ValueTask<bool> UntilCommandFitsAsync(TimeSpan limit) =>
         _middleware.Options.Answers.IsUsedUp
@@ -297,7 +297,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             : ValueTask.FromResult(true);
 
     /// <summary>
-    /// Counts the answer to a command as soon as it exists, if it is large. Any thread, while the handler waits.
+    /// Charges a command's large answer to the budget as soon as it exists. Any thread, while the handler waits.
     /// </summary>
     public void HoldCommandAnswer(long bytes)
     {
@@ -306,26 +306,25 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>
-    /// Returns an action that ends the call in any case, even while the handler waits for the client. Do not run it
-    /// after the handler has returned, because the web server reuses a request's objects for the next one.
+    /// Returns an action that aborts the call, even while the handler waits for the client. Do not run it after the
+    /// handler has returned, because Kestrel reuses the request's objects.
     /// </summary>
     public Action GiveUp() => LocalExchange is { } local ? local.GiveUp : _http.Abort;
 
     /// <summary>
-    /// Waits on purpose, as the last step of a unary call. The request no longer fills the connection's flow-control
-    /// window. <see cref="Request"/> stays valid, but the handler's <see cref="EncodedRequest"/> does not.
+    /// Delays the answer of a unary call, as its last step, and frees the request's part of the flow-control window.
+    /// <see cref="Request"/> stays valid, but the handler's <see cref="EncodedRequest"/> does not.
     /// </summary>
     public async Task DelayAnswerAsync(TimeSpan delay, TimeProvider time)
     {
         _request!.Detach();
         var begun = _middleware.Options.Time.GetTimestamp();
         await Task.Delay(delay, time, CancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        // A field for the delay would make every call larger. The deadline does not move, because its timer already
-        // runs.
+        // Shift the arrival time, because a field for the delay would enlarge every call. The deadline's timer already
+        // runs, and is not affected.
         _arrived += _middleware.Options.Time.GetTimestamp() - begun;
     }
 
-    /// <summary>The call of the package's context.</summary>
     public static GrpcCall Of(ServerCallContext context) =>
         (GrpcCall)context.GetHttpContext().Features.Find<IHttpRequestLifetimeFeature>()!;
 
@@ -359,7 +358,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public ValueTask<FlushResult> FlushAsync() => _response!.FlushAsync(CancellationToken.None);
 
-    /// <summary>The answer has the content type of the request. The package sets only the plain one.</summary>
+    /// <summary>
+    /// Gives the answer the request's content type. Grpc.AspNetCore always sets plain `application/grpc`.
+    /// </summary>
     internal void KeepContentType()
     {
         if (!_hasPlainType)
@@ -367,7 +368,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>
-    /// Without a message, the status is sent in the headers ("Trailers-Only"). Otherwise it follows the messages.
+    /// Where to write the status: the trailers, or the headers if no message was sent ("Trailers-Only").
     /// </summary>
     internal IHeaderDictionary StatusHeaders()
     {
@@ -382,8 +383,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     internal HeldAnswer? Answer { get; private set; }
 
     /// <summary>
-    /// Counts a large answer that was not counted before it was written. That is the answer to a command, which must be
-    /// sent because the command is already executed.
+    /// Charges a large answer to the budget without waiting. The answer of an executed command must be sent.
     /// </summary>
     internal void OnLargeAnswer(long bytes)
     {
@@ -393,9 +393,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
     }
 
-    /// <summary>
-    /// Lets Grpc.AspNetCore run the method. From here on, this type provides the request's lifetime and its bodies.
-    /// </summary>
+    /// <summary>Lets Grpc.AspNetCore run the method, with this call's lifetime feature and bodies.</summary>
     internal Task RunMethodAsync()
     {
         var features = _http.Features;
@@ -405,7 +403,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         features.Replace<IHttpRequestLifetimeFeature>(this);
         features.Replace<IRequestBodyPipeFeature>(_request);
         features.Replace<IHttpResponseBodyFeature>(_response);
-        // The call has its own timer. The package would create one for each call, even if it is answered at once.
+        // Hide the timeout, or Grpc.AspNetCore would create a timer even for quick calls. The call has its own timer.
         if (Timeout is not null)
             Headers.GrpcTimeout = default;
         return Entry.Run(_http);
@@ -413,13 +411,12 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 
     internal ValueTask EndAnswerAsync() => _response!.EndAsync();
 
-    /// <summary>The status with which the method has ended.</summary>
     internal GrpcStatus MethodStatus =>
         StatusOf(_http.Features.Find<IServerCallContextFeature>()!.ServerCallContext.Status);
 
     internal void ReleaseRequest() => _request?.Release();
 
-    /// <summary>For an exception of a service, the package keeps both the exception and its own status.</summary>
+    /// <summary>Converts Grpc.AspNetCore's status. If the service threw, the exception decides instead.</summary>
     private GrpcStatus StatusOf(Status status) =>
         status.DebugException switch
         {
@@ -428,7 +425,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
                 StatusCode.Internal,
                 GrpcTexts.UnparsableRequest
             ),
-            // The package throws this when a handler writes after the end of the call.
+            // Grpc.AspNetCore throws this when a handler writes after the call has ended.
             InvalidOperationException when _clock is { Token.IsCancellationRequested: true } => StatusOf(
                 new OperationCanceledException(_clock.Token)
             ),

@@ -13,26 +13,23 @@ internal sealed class HeldAnswer(Holder holder, TimeProvider time)
 
     public Holder Holder => holder;
 
-    /// <summary>
-    /// Its share of the budget. Read and changed under the budget's lock, as is <see cref="IsGivenUp"/>.
-    /// </summary>
+    /// <summary>The bytes charged to the budget. Guarded by the budget's lock, as is <see cref="IsGivenUp"/>.</summary>
     public long Bytes { get; set; }
 
     public bool IsGivenUp { get; private set; }
 
-    /// <summary>How long the client has not taken what it was last offered.</summary>
+    /// <summary>How long the current write has been waiting for the client.</summary>
     public TimeSpan Stall =>
         Volatile.Read(ref _waitsSince) is var since && since != NotWaiting ? time.GetElapsedTime(since) : TimeSpan.Zero;
 
-    /// <summary>How long the answer has waited for its client in all, less the time that was allowed for it.</summary>
+    /// <summary>The total time that the answer has waited for its client, minus the allowed time.</summary>
     public TimeSpan Lag => TimeSpan.FromTicks(Volatile.Read(ref _lagTicks)) + Stall;
 
     /// <summary>Called when the answer starts to wait for the client.</summary>
     public void OnOffered() => Volatile.Write(ref _waitsSince, time.GetTimestamp());
 
     /// <summary>
-    /// Called when the client has read what was sent. It may take <paramref name="allowed"/> for that without being
-    /// slow.
+    /// Called when the client has read a write. A wait of up to <paramref name="allowed"/> does not count as lag.
     /// </summary>
     public void OnTaken(TimeSpan allowed = default)
     {

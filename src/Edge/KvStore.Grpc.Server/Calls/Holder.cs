@@ -5,7 +5,7 @@ namespace KvStore.Grpc.Server;
 /// <summary>The call that holds a part of an <see cref="AnswerBudget"/>.</summary>
 /// <param name="GiveUp">Ends the call. Must be quick, and may be called more than once.</param>
 /// <param name="Connection">
-/// Calls with the same text have one share. Null: the call keeps its place in the queue, and only a stall ends it.
+/// Calls with the same value share one quota. Null: the call never skips the queue, and is evicted only if it stalls.
 /// </param>
 internal readonly record struct Holder(Action GiveUp, string? Connection)
 {

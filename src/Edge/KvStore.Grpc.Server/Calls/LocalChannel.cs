@@ -8,21 +8,19 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Calls this process's own services in memory, with Grpc.Net.Client. The call passes the same middleware as any other,
-/// with its checks, but no socket and no TLS. It has a certificate only if that of another caller is passed on.
-/// Disposing the channel ends the call and waits until the handler has returned.
+/// Calls this process's own services in memory, with Grpc.Net.Client. The call passes the usual middleware and checks,
+/// but no socket or TLS. It has a certificate only if an outer caller's is passed on. Disposing the channel ends the
+/// call and waits for the handler.
 /// </summary>
 public sealed class LocalChannel : IAsyncDisposable
 {
     /// <summary>
-    /// Shared by all calls, because creating a channel of the package costs more than a call. The address is not used;
-    /// the handler takes all requests.
+    /// Shared by all calls, because creating a Grpc.Net.Client channel costs more than a call. The address is a dummy.
     /// </summary>
     private static readonly CallInvoker _invoker = GrpcChannel
         .ForAddress("http://local", new GrpcChannelOptions { HttpHandler = new Switch(), MaxReceiveMessageSize = null })
         .CreateCallInvoker();
 
-    /// <summary>The handler of the current call.</summary>
     private static readonly AsyncLocal<Handler?> _current = new();
 
     private readonly Handler _handler;
@@ -47,8 +45,7 @@ public sealed class LocalChannel : IAsyncDisposable
     }
 
     /// <summary>
-    /// For a generated client, or for a call without one. Get it right before the call, in the same asynchronous
-    /// method.
+    /// The invoker for this channel's call. Get it right before the call, in the same asynchronous method.
     /// </summary>
     public CallInvoker Invoker
     {
@@ -102,7 +99,7 @@ public sealed class LocalChannel : IAsyncDisposable
     /// <summary>As <see cref="GrpcCall.MayHaveEffect"/>, for a failure on the caller's side of the channel.</summary>
     public bool MayHaveEffect => _handler.Call is { MayHaveEffect: true };
 
-    /// <summary>Writes the converted answer to the client. It still counts as the answer of the call.</summary>
+    /// <summary>Writes the converted answer to the client, while its memory is still charged to the call.</summary>
     public async ValueTask PassOnAsync(
         PipeWriter reader,
         ReadOnlyMemory<byte> body,

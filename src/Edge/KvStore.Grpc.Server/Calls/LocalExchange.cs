@@ -6,7 +6,7 @@ namespace KvStore.Grpc.Server;
 
 /// <summary>
 /// The in-memory HTTP/2 stream of a <see cref="LocalChannel"/>: two pipes for the bodies, and the request features that
-/// the middleware needs. The pipes are as small as a connection's window, so a slow side also slows down the other.
+/// the middleware needs. The pipes are as small as a connection's window, which gives backpressure.
 /// </summary>
 internal sealed class LocalExchange
     : HttpResponseFeature,
@@ -55,7 +55,7 @@ internal sealed class LocalExchange
 
     public CancellationToken RequestAborted { get; set; }
 
-    // The middleware writes to the pipe instead.
+    // Unused: the middleware writes to the pipe.
     Stream IHttpResponseBodyFeature.Stream => Body;
 
     public Task StartAsync(CancellationToken cancellationToken = default)

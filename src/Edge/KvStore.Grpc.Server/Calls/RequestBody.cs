@@ -15,7 +15,7 @@ namespace KvStore.Grpc.Server;
 /// </summary>
 internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, IRequestBodyPipeFeature
 {
-    /// <summary>The part that the package reads before a message: a flag for compression, and the length.</summary>
+    /// <summary>The length of a gRPC message's prefix: a compression flag and the message length.</summary>
     private const int HeadBytes = 1 + sizeof(uint);
 
     private readonly PipeReader _body = body;
@@ -46,7 +46,7 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         }
     }
 
-    // Not asynchronous itself, because most requests arrive together with their headers.
+    // Not an async method, because most requests arrive together with their headers.
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         ReturnRented();
@@ -92,7 +92,7 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         {
             if (_waitingBytes > 0)
             {
-                // The buffer is not given back meanwhile, so the client can send no more than its window.
+                // The pipe's buffer stays held while waiting, so flow control stops the client.
                 _held = await call
                     .Middleware.Options.Requests!.TakeAsync(call.Http, _waitingBytes, call.CancellationToken)
                     .ConfigureAwait(false);
@@ -117,8 +117,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         return End();
     }
 
-    // The bare end of the requests has no memory to give back. Go's client resets a stream right after its end, and
-    // giving back would throw.
+    // An empty final read is not held. Go's client resets a stream right after ending it, and advancing the pipe would
+    // then throw.
     private void Hold(in ReadResult read)
     {
         _rest = read.Buffer;
@@ -143,7 +143,7 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         }
     }
 
-    // Same order as in Go's server: first the length, and the flag only when the message is complete.
+    // Checks in the order of Go's server: the length at once, the compression flag when the message is complete.
     private bool TryTake(out ReadOnlySequence<byte> message)
     {
         message = default;
@@ -180,7 +180,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     }
 
     /// <summary>
-    /// False if the message must wait for memory. A call in memory was counted where its request arrived.
+    /// Reserves memory for a large message; false if it must wait. In-process calls were charged where their request
+    /// arrived.
     /// </summary>
     private bool TryHold(uint bytes)
     {
@@ -200,8 +201,7 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         _held = null;
     }
 
-    // The client may end the requests between messages. An end within a message is an error, and so is a missing
-    // message where one is required.
+    // Handles the end of the request stream. It is an error within a message, or before a required message.
     private ReadResult End()
     {
         // For a unary call, Go's server passes on the error of its reader, which has no code.
@@ -225,7 +225,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     }
 
     /// <summary>
-    /// Empty if the message must wait for memory. It waits compressed, and is then decompressed again.
+    /// Returns an empty sequence if the message must wait for memory. It waits compressed, and is decompressed again
+    /// later.
     /// </summary>
     private ReadOnlySequence<byte> Decompress(in ReadOnlySequence<byte> message, int max)
     {

@@ -4,8 +4,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Reads and replaces features that every call needs. <see cref="IFeatureCollection.Get"/> and its Set are generic
-/// virtual methods, which a native program looks up in a table each time. The indexer is a plain call.
+/// Fast access to the request features that every call needs. It uses the indexer, because
+/// <see cref="IFeatureCollection.Get"/> and Set are generic virtual methods, which Native AOT looks up in a table each
+/// time.
 /// </summary>
 public static class RequestFeatures
 {

@@ -7,8 +7,8 @@ namespace KvStore.Grpc.Server;
 
 /// <summary>
 /// The response body that Grpc.AspNetCore writes. A large message is kept outside the connection's buffers and written
-/// in pieces, so that other streams of the connection (a watch) can send in between (W9). The headers are sent with the
-/// first flush. If there is no message, they contain the status.
+/// in chunks, so that other streams, such as watches, can send in between (W9). The first flush sends the headers. If
+/// there is no message, they contain the status.
 /// </summary>
 internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature connection)
     : PipeWriter,
@@ -21,13 +21,12 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
     private readonly IHttpResponseBodyFeature _connection = connection;
 
-    // The memory last rented from the pipe, and how much of it is written but not reported to the pipe. Renting and
-    // reporting each take a lock. For a hundred small events, that would cost more than the events themselves. Empty
-    // while a part waits outside the pipe.
+    // The memory last rented from the pipe, and the bytes written to it but not yet committed. Renting and committing
+    // each take a lock, which costs more than writing a small event. Empty while data waits outside the pipe.
     private Memory<byte> _lent;
     private int _filled;
 
-    // The part that follows: of a generated message, or the pieces of an encoded one.
+    // Data that waits outside the pipe: the rest of a generated message, or a large encoded answer.
     private ByteWriter? _overflow;
     private EncodedAnswer? _largeAnswer;
     private bool _hasBegun;
@@ -128,9 +127,9 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     }
 
     /// <summary>
-    /// Waits until the previous message is in an HTTP/2 frame, which is usually already true. So the next message
-    /// begins a new frame, as always in Go's server. Without this call, the web server joins small messages, which
-    /// saves much work. Call it before the first message, too, because from then on the frames are counted.
+    /// Waits until the previous message is in an HTTP/2 frame, which it usually is, so that the next message begins a
+    /// new frame, as in Go's server. Otherwise Kestrel joins small messages, which is much cheaper. Call it before the
+    /// first message too, to start counting frames.
     /// </summary>
     public async ValueTask BeginFrameAsync(CancellationToken cancellationToken)
     {
@@ -163,7 +162,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
     public override void Complete(Exception? exception = null) { }
 
-    /// <summary>Does nothing yet, because a started answer may still have no message.</summary>
+    /// <summary>Does not send the headers yet: if no message follows, they must carry the status.</summary>
     public Task StartAsync(CancellationToken cancellationToken = default) => Task.CompletedTask;
 
     public Task CompleteAsync() => _connection.CompleteAsync();
@@ -225,8 +224,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     }
 
     /// <summary>
-    /// The caller of a stream in memory collects each message and converts it, so each such stream has copies of its
-    /// own.
+    /// Writes a large message of an in-process stream, and charges the client's connection for the copies that the
+    /// caller makes to convert it.
     /// </summary>
     private async ValueTask<FlushResult> WriteCollectedAsync(ConnectionMemory origin)
     {
@@ -271,7 +270,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         return await FlushChunkAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Returns how many bytes are written but not flushed.</summary>
+    /// <summary>Writes a piece in chunks. Returns how many bytes are not flushed yet.</summary>
     private async ValueTask<int> WritePieceAsync(ReadOnlyMemory<byte> piece, int unflushed)
     {
         while (!piece.IsEmpty)
@@ -293,7 +292,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     }
 
     /// <summary>
-    /// A whole turn goes into one pooled array. Each of the pipe's own blocks of 4 KiB would take its locks.
+    /// Writes a whole chunk into one pooled array, because the pipe would lock for each of its own 4 KiB blocks.
     /// </summary>
     private void Offer(ReadOnlySpan<byte> bytes)
     {

@@ -10,8 +10,7 @@ namespace KvStore.Grpc.Server;
 internal sealed class CallBacklog(int max, TimeProvider time)
 {
     /// <summary>
-    /// Calls that the web server itself refuses never start. After this time, the waiting calls are assumed to be such
-    /// calls.
+    /// Calls that Kestrel itself refuses never start. After this time, all waiting calls are assumed to be refused.
     /// </summary>
     private static readonly TimeSpan _startTimeout = TimeSpan.FromSeconds(5);
 
@@ -20,7 +19,7 @@ internal sealed class CallBacklog(int max, TimeProvider time)
     private int _unended;
     private TaskCompletionSource? _waiting;
 
-    /// <summary>While the memory of all connections is used up, hardly any calls may wait.</summary>
+    /// <summary>The connection's memory. While all client memory is used up, only a few calls may wait.</summary>
     public ConnectionMemory? Memory { get; init; }
 
     public bool IsFull =>
@@ -33,7 +32,7 @@ internal sealed class CallBacklog(int max, TimeProvider time)
         Memory?.OnOpened(_unended++);
     }
 
-    /// <summary>The client has ended or reset a stream. It may do both, so this is only an estimate.</summary>
+    /// <summary>Called when the client ends or resets a stream. It may do both, so the count is an estimate.</summary>
     public void OnEnded() => _unended = Math.Max(_unended - 1, 0);
 
     public void OnBegun()

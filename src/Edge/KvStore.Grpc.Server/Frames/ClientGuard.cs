@@ -49,6 +49,6 @@ internal sealed class ClientGuard : IDuplexPipe
         );
     }
 
-    /// <summary>Called when a request has got its thread.</summary>
+    /// <summary>Called when a request starts to run on a thread.</summary>
     public static void OnBegun(IFeatureCollection request) => request.Find<CallBacklog>()?.OnBegun();
 }

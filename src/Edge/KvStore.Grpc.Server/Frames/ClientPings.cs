@@ -14,7 +14,9 @@ internal sealed class ClientPings(TimeSpan timeMin, TimeProvider time)
 {
     private const int StrikesMax = 2;
 
-    /// <summary>For a connection without calls: the default keep-alive time of Go's server.</summary>
+    /// <summary>
+    /// The minimum time between pings on a connection without calls: the default keep-alive time of Go's server.
+    /// </summary>
     private static readonly TimeSpan _idleTimeMin = TimeSpan.FromHours(2);
 
     private int _callsOpened;

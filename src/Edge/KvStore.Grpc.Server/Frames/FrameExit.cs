@@ -1,8 +1,6 @@
 namespace KvStore.Grpc.Server;
 
-/// <summary>
-/// Shared by both directions of a connection: the reader requests its end, and the writer sends it. Any thread.
-/// </summary>
+/// <summary>Lets a connection's reader ask its writer to send GOAWAY. Any thread.</summary>
 internal sealed class FrameExit
 {
     private volatile bool _isAskedFor;

@@ -21,7 +21,7 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
 
     private ReadOnlySequence<byte> _given;
 
-    /// <summary>Is told how many bytes arrive.</summary>
+    /// <summary>The connection's output, which needs to know how many bytes arrive.</summary>
     public UploadPings? Output { get; init; }
 
     public override bool TryRead(out ReadResult result)
@@ -97,7 +97,7 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
         return read;
     }
 
-    /// <summary>Returns only the first bytes. The next read returns the others, when fewer calls wait.</summary>
+    /// <summary>Returns only the first <paramref name="bytes"/>. The rest is read when fewer calls wait.</summary>
     private ReadResult UpTo(in ReadResult read, long bytes)
     {
         _seen = bytes;
@@ -107,7 +107,7 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
         return new ReadResult(_given, read.IsCanceled, isCompleted: false);
     }
 
-    /// <summary>Returns only the checked bytes and ends the input. The others are never read.</summary>
+    /// <summary>Returns the bytes checked so far as the end of the input.</summary>
     private ReadResult Ended(in ReadResult read)
     {
         _given = read.Buffer.Slice(0, Math.Min(_seen, read.Buffer.Length));

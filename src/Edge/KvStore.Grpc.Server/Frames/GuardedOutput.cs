@@ -5,9 +5,9 @@ using System.Runtime.CompilerServices;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// What an HTTP/2 client is sent. After <see cref="FrameExit.AskFor"/>, the web server's next frame is replaced by
-/// GOAWAY with ENHANCE_YOUR_CALM and "too_many_pings", upon which gRPC clients ping less often. Nothing is sent after
-/// it. The web server always writes a frame then, because its input has ended. One writer at a time, as for any pipe.
+/// The output to an HTTP/2 client. After <see cref="FrameExit.AskFor"/>, Kestrel's next frame is replaced by a final
+/// GOAWAY with ENHANCE_YOUR_CALM and "too_many_pings", which makes gRPC clients ping less often. Kestrel always writes
+/// such a frame, because its input has ended. One writer at a time.
 /// </summary>
 internal sealed class GuardedOutput(PipeWriter output, ClientPings pings, FramedAnswers answers, FrameExit exit)
     : PipeWriter

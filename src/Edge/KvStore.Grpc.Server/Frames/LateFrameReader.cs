@@ -6,8 +6,8 @@ namespace KvStore.Grpc.Server;
 
 /// <summary>
 /// Passes the frames of an HTTP/2 client through <see cref="LateFrames"/>. A frame is held back until it is complete,
-/// because its call may end while the rest is on the way. Frames that need no change are not copied. One reader at a
-/// time, as for any pipe. It must consume all bytes that it has examined before it can get more, as Kestrel does.
+/// because its call may end meanwhile. Unchanged frames are not copied. One reader at a time, which must consume all
+/// examined bytes before it gets more, as Kestrel does.
 /// </summary>
 internal sealed class LateFrameReader(PipeReader input, LateFrames frames) : PipeReader
 {
@@ -17,7 +17,8 @@ internal sealed class LateFrameReader(PipeReader input, LateFrames frames) : Pip
     private const int PayloadBytesMax = 16 * 1024;
 
     /// <summary>
-    /// As much as Kestrel takes at once. A frame that is judged earlier could become late while it waits for Kestrel.
+    /// The most bytes checked ahead: what Kestrel reads at once. A frame checked earlier could become late while it
+    /// waits.
     /// </summary>
     private const int BatchBytes = 4096;
 
@@ -29,7 +30,7 @@ internal sealed class LateFrameReader(PipeReader input, LateFrames frames) : Pip
     /// <summary>The end of the input, if only an incomplete frame follows <see cref="_given"/>.</summary>
     private SequencePosition? _incompleteEnd;
 
-    /// <summary>Replaces frames that were taken from the input. Kestrel reads it before all other bytes.</summary>
+    /// <summary>Rewritten frames, which Kestrel reads before any further input.</summary>
     private ReadOnlySequence<byte> _rewritten;
 
     public override bool TryRead(out ReadResult result)
@@ -88,7 +89,7 @@ internal sealed class LateFrameReader(PipeReader input, LateFrames frames) : Pip
         return result;
     }
 
-    /// <summary>False if more bytes must arrive first.</summary>
+    /// <summary>Produces Kestrel's next read. False if more bytes must arrive first.</summary>
     private bool TryGive(in ReadResult read, out ReadResult result)
     {
         var buffer = read.Buffer;
@@ -111,7 +112,7 @@ internal sealed class LateFrameReader(PipeReader input, LateFrames frames) : Pip
     }
 
     /// <summary>
-    /// Passes frames until the batch is full or one must be rewritten. True if the input ends before.
+    /// Accepts unchanged frames until the batch is full or a frame needs rewriting. True if the input runs out first.
     /// </summary>
     private bool PassFrames(in ReadOnlySequence<byte> buffer)
     {

@@ -5,9 +5,9 @@ using System.IO.Pipelines;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Tells <see cref="LateFrames"/> which streams Kestrel resets, and keeps Kestrel's answers to the frames that it has
-/// made up from the client. Usually Kestrel writes into the connection's buffer. Only while frames may have to change,
-/// it writes into a buffer of this class, from which they are copied. One writer at a time, as for any pipe.
+/// Tells <see cref="LateFrames"/> which streams Kestrel resets, and drops Kestrel's replies to injected frames. Kestrel
+/// usually writes straight into the connection's buffer. While frames may need changes, it writes into this class's
+/// buffer, from which they are copied. One writer at a time.
 /// </summary>
 internal sealed class LateFrameWriter(PipeWriter output, LateFrames frames) : PipeWriter
 {
@@ -19,7 +19,7 @@ internal sealed class LateFrameWriter(PipeWriter output, LateFrames frames) : Pi
     /// <summary>Null while Kestrel writes into the connection's buffer.</summary>
     private byte[]? _ownBuffer;
 
-    /// <summary>The part of the current frame header that went out before the copying began.</summary>
+    /// <summary>The bytes of the current frame header that were sent before copying began.</summary>
     private int _sentHeadBytes;
 
     private bool _dropsPayload;
@@ -40,7 +40,7 @@ internal sealed class LateFrameWriter(PipeWriter output, LateFrames frames) : Pi
 
         if (_ownBuffer is null)
         {
-            // A frame that has begun is older than the reason to copy, so it needs no change.
+            // A partly written frame predates the need to copy, so it is passed on unchanged.
             _sentHeadBytes = _walker.HeadBytesSeen;
             _dropsPayload = false;
         }

@@ -6,33 +6,31 @@ using System.IO.Pipelines;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Keeps the late frames of ended calls from costing an HTTP/2 connection. Kestrel forgets a stream five seconds after
-/// it has reset it, and takes DATA or trailers for a forgotten stream for an error of the connection. So this class
-/// knows on which streams the client may still send, and replaces such frames on all others.
+/// Keeps late frames of ended calls from closing an HTTP/2 connection. Kestrel forgets a stream five seconds after
+/// resetting it, and then treats its DATA or trailers as a connection error. So this class tracks the streams on which
+/// the client may still send, and replaces such frames on other streams.
 /// </summary>
 /// <remarks>
-/// <para>
-/// Late DATA is dropped, but the client must get its flow-control window back. Only Kestrel may start a write, so it is
-/// given an empty SETTINGS frame instead, and <see cref="LateFrameWriter"/> sends WINDOW_UPDATE in place of the
-/// acknowledgement.
-/// </para>
-/// <para>
-/// Late trailers cannot be dropped, because they may change the table of header compression. Kestrel gets them as a
-/// request on a stream that <see cref="StreamNumbers"/> inserts. It decodes and refuses that request.
-/// </para>
+/// <para>Late DATA is dropped, but the client must get its flow-control window back. Only Kestrel may start a write, so
+/// it gets an empty SETTINGS frame, and <see cref="LateFrameWriter"/> replaces the acknowledgement by
+/// WINDOW_UPDATE.</para>
+/// <para>Late trailers cannot be dropped, because they may change the HPACK table. Kestrel gets them as a request on a
+/// stream that <see cref="StreamNumbers"/> inserts, and decodes and refuses it.</para>
 /// <para>One thread at a time reports the client's frames, and one the server's.</para>
 /// </remarks>
 internal sealed class LateFrames
 {
-    /// <summary>Kestrel frees a reset stream that is no longer among these after five seconds, not at once.</summary>
+    /// <summary>
+    /// How many reset streams are remembered. Kestrel frees a forgotten one after five seconds, not at once.
+    /// </summary>
     private const int RecentResetsMax = 1024;
 
     private const int StreamClosedError = 0x5;
 
     private readonly ConcurrentQueue<int> _newResets = new();
 
-    // Only for the reader, and in the client's numbers: the streams on which it may still send, and those on which it
-    // would if the server had not reset them.
+    // The streams on which the client may still send, and those that the server reset before the client ended them.
+    // Used only by the reader, with the client's stream numbers.
     private readonly HashSet<int> _open = [];
     private readonly HashSet<int> _recentResets = [];
     private int _lastStream;
@@ -82,7 +80,7 @@ internal sealed class LateFrames
         return true;
     }
 
-    /// <summary>Writes what Kestrel gets for a frame of the client. That is at least one frame in all.</summary>
+    /// <summary>Writes the replacement for a client's frame: always at least one frame.</summary>
     public void Rewrite(in FrameHead frame, in ReadOnlySequence<byte> payload, ArrayBufferWriter<byte> output)
     {
         var isLate = IsLate(frame);
@@ -107,11 +105,12 @@ internal sealed class LateFrames
         }
     }
 
-    /// <summary>The server resets a stream, given in the client's number.</summary>
+    /// <summary>Called when the server resets a stream, with the client's number for it.</summary>
     public void OnReset(int stream) => _newResets.Enqueue(stream);
 
     /// <summary>
-    /// True if an acknowledgement of settings must not be sent. They all look the same, so only their number matters.
+    /// True if the next SETTINGS acknowledgement answers an injected frame and must be dropped. Acknowledgements are
+    /// identical, so counting them is enough.
     /// </summary>
     public bool TryTakeOwnSettings()
     {
@@ -121,7 +120,7 @@ internal sealed class LateFrames
         return true;
     }
 
-    /// <summary>The part of the connection's window that has not been given back yet.</summary>
+    /// <summary>Returns and resets the number of dropped DATA bytes, which the client's window must get back.</summary>
     public int TakeDroppedBytes() => Interlocked.Exchange(ref _droppedBytes, 0);
 
     private bool IsLate(in FrameHead frame) =>

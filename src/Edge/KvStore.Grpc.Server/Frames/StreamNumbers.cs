@@ -1,20 +1,22 @@
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Translates between the client's and Kestrel's numbers of streams. They are the same until <see cref="LateFrames"/>
-/// inserts a stream. That takes the number which the client will use next, so Kestrel's numbers of all later streams
-/// are higher. One thread inserts; any thread translates.
+/// Translates between the client's and Kestrel's stream numbers. They are equal until <see cref="LateFrames"/> inserts
+/// a stream. The inserted stream takes the client's next number, so Kestrel's numbers of later streams are higher. One
+/// thread inserts; any thread translates.
 /// </summary>
 /// <remarks>
-/// The last stream in a GOAWAY frame is not translated. It is then too high, which is safe: the client does not take a
-/// call for unprocessed that was processed.
+/// The last stream in a GOAWAY frame is not translated. Too high a number is safe: the client never treats a processed
+/// call as unprocessed.
 /// </remarks>
 internal sealed class StreamNumbers
 {
-    /// <summary>Bounds the memory of a connection to 32 KiB. No gRPC client sends trailers at all.</summary>
+    /// <summary>
+    /// Limits the gaps to 32 KiB per connection. Only late trailers cause gaps, and no gRPC client sends trailers.
+    /// </summary>
     private const int GapsMax = 4096;
 
-    /// <summary>Clients use only odd numbers.</summary>
+    /// <summary>Clients use only odd stream numbers.</summary>
     private const int Step = 2;
 
     // In ascending order. Replaced as a whole, so that readers need no lock.
@@ -22,7 +24,9 @@ internal sealed class StreamNumbers
 
     public bool AreSame => _gaps.Length == 0;
 
-    /// <summary>Takes a number of Kestrel's after the client's last stream. False if there were too many.</summary>
+    /// <summary>
+    /// Reserves a Kestrel stream number after the client's last stream. False if too many were inserted.
+    /// </summary>
     public bool TryInsertAfter(int lastStream, out int inserted)
     {
         inserted = 0;
@@ -49,7 +53,7 @@ internal sealed class StreamNumbers
         return stream;
     }
 
-    /// <summary>Null for an inserted stream.</summary>
+    /// <summary>The client's number for Kestrel's stream; null for an inserted stream.</summary>
     public int? ToClient(int stream)
     {
         var gaps = _gaps;

@@ -4,25 +4,29 @@ using System.IO.Pipelines;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// The output of an HTTP/2 connection, with a ping now and then while a request arrives slowly. Kestrel says nothing
-/// until half of a window has arrived, and the client's own pings wait behind its request. So the client would take
-/// this server for dead. etcd needs no such pings, because its windows are small.
+/// The output of an HTTP/2 connection, which adds pings while a request arrives slowly. Kestrel sends nothing until
+/// half a window has arrived, and the client's pings queue behind its request, so the client would consider this server
+/// dead. etcd needs no such pings, because its windows are small.
 /// </summary>
 /// <remarks>
-/// Kestrel has the output from its first write until its flush has completed. It flushes only whole frames and header
+/// Kestrel owns the output from its first write until its flush completes. It flushes only whole frames and header
 /// blocks, so at any other time the connection's reader may add a frame.
 /// </remarks>
 internal sealed class UploadPings(PipeWriter output, TimeProvider time) : PipeWriter
 {
-    /// <summary>Fewer bytes are a small request that waits for something else, such as a lock.</summary>
+    /// <summary>
+    /// Pings begin after this many unanswered bytes. A smaller request is waiting for something else, such as a lock.
+    /// </summary>
     private const int UnansweredBytesMin = 4096;
 
-    /// <summary>A third of the time after which this project's client probes a quiet connection.</summary>
+    /// <summary>
+    /// The silence before a ping: a third of the time after which KvStore's client probes a quiet connection.
+    /// </summary>
     private static readonly TimeSpan _silenceMax = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _lock = new();
 
-    // True at first, because the server's settings must be the first frame.
+    // Whether Kestrel owns the output. True at first, because the server's SETTINGS must be the first frame.
     private volatile bool _isTaken = true;
     private long _flushedAt;
     private Task _pinging = Task.CompletedTask;
@@ -30,7 +34,7 @@ internal sealed class UploadPings(PipeWriter output, TimeProvider time) : PipeWr
     /// <summary>What Kestrel writes while a ping is still being flushed; null at other times.</summary>
     private ArrayBufferWriter<byte>? _held;
 
-    // Only the reader uses these two: the bytes that have arrived since the flush at that time.
+    // The bytes received since the last flush, and the time of that flush. Used only by the reader.
     private long _unansweredBytes;
     private long _unansweredSince;
 

@@ -19,15 +19,14 @@ public sealed class HalfClose
         (_gone, _time, _inputEnded) = (gone, time, inputEnded);
 
     /// <summary>
-    /// Until the result is disposed, the request is aborted when its client has closed its sending side, as in Go's
-    /// server. Null for HTTP/2, where that always ends the connection.
+    /// Until the result is disposed, a half-close by the client aborts the request, as in Go's server. Null for HTTP/2,
+    /// where a half-close always ends the connection.
     /// </summary>
     /// <param name="http">The request that came over the network.</param>
-    /// <param name="grace">How long the request may still send what it has at hand.</param>
+    /// <param name="grace">How long the handler may still send after the half-close.</param>
     public static IDisposable? EndsWait(HttpContext http, TimeSpan grace = default) =>
         http.Features.Get<HalfClose>() is { } connection ? new Wait(connection, grace) : null;
 
-    /// <summary>Runs an HTTP/1 connection.</summary>
     internal static async Task RunAsync(ConnectionContext connection, TimeProvider time, ConnectionDelegate next)
     {
         // The transport cancels this token when its input ends, for whatever reason.

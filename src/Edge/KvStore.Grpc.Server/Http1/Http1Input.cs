@@ -54,7 +54,7 @@ internal sealed class Http1Input(IDuplexPipe transport) : PipeReader, IDuplexPip
     {
         if (!_corrected.IsEmpty)
         {
-            // They end with a whole line of a head, so Kestrel never needs more bytes to consume them.
+            // The corrected bytes end with a whole line, so Kestrel needs no more input to consume them.
             _corrected = _corrected.Slice(consumed);
             return;
         }

@@ -24,7 +24,7 @@ internal sealed class RequestHeads
     private Part _next = Part.RequestLine;
     private long _bodyBytes;
 
-    // What is known of the current head.
+    // What is known of the current request line and headers.
     private bool _needsLength;
     private bool _hasLength;
     private bool _hasHostInTarget;
@@ -123,7 +123,7 @@ internal sealed class RequestHeads
         return _hasHostInTarget && Ascii.EqualsIgnoreCase(name, "Host"u8) ? Renamed(line) : null;
     }
 
-    /// <summary>True if the head had the same length before.</summary>
+    /// <summary>Records a Content-Length. True if it repeats an earlier one with the same value.</summary>
     private bool OnLength(ReadOnlySpan<byte> value)
     {
         if (!long.TryParse(value, NumberStyles.None, null, out var length) || (_hasLength && length != _bodyBytes))
@@ -147,7 +147,7 @@ internal sealed class RequestHeads
         return isHttp ? end + "://".Length : 0;
     }
 
-    /// <summary>A header that is renamed has no effect, but still counts for Kestrel's limits.</summary>
+    /// <summary>Renames a header, so that it has no effect but still counts for Kestrel's limits.</summary>
     private static byte[] Renamed(ReadOnlySpan<byte> line) => [.. "Ignored-"u8, .. line, .. "\r\n"u8];
 
     private static byte[] PercentEncoded(ReadOnlySpan<byte> text)

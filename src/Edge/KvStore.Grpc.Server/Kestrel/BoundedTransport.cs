@@ -45,8 +45,7 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
         public ValueTask DisposeAsync() => inner.DisposeAsync();
 
         /// <summary>
-        /// A socket of both families gives an IPv4 address in the form of IPv6. Logs should show it as its owner knows
-        /// it.
+        /// Unmaps the IPv4-mapped address of a dual-stack socket, so that logs show the familiar form.
         /// </summary>
         private static EndPoint? Plain(EndPoint? address) =>
             address is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped
@@ -100,8 +99,8 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
         public override void Abort() => inner.Abort();
 
         /// <summary>
-        /// If the client has already closed its side normally, close normally, too. With open calls, the web server
-        /// treats that as a failure and gives a reason, which would reset the connection.
+        /// Closes normally if the client has already closed its side. With open calls, Kestrel would pass an abort
+        /// reason, which resets the connection.
         /// </summary>
         public override void Abort(ConnectionAbortedException abortReason) =>
             inner.Abort(inner.ConnectionClosed.IsCancellationRequested ? null! : abortReason);

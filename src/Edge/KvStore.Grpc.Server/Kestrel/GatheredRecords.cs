@@ -16,10 +16,12 @@ internal sealed class GatheredRecords(PipeWriter output) : PipeWriter
 
     private const int LargeBlockBytes = 64 * 1024;
 
-    /// <summary>The unused rest of the block that the pipe lent last. Valid until the next flush.</summary>
+    /// <summary>The unused part of the block last rented from the pipe. Valid until the next flush.</summary>
     private Memory<byte> _room;
 
-    /// <summary>False during the handshake, whose alerts are not flushed.</summary>
+    /// <summary>
+    /// Whether records wait for a flush. False during the handshake, because SslStream does not flush alerts.
+    /// </summary>
     public bool Gathers { get; set; }
 
     public override ValueTask<FlushResult> WriteAsync(

@@ -57,7 +57,7 @@ public static class GrpcKestrel
     public static void UseTls(this ListenOptions listen, TlsServerOptions tls, GrpcKestrelOptions options) =>
         KestrelTls.Use(listen, tls, options, takesClearText: false);
 
-    /// <summary>Accepts both on one port, for URLs that differ only in their schemes.</summary>
+    /// <summary>Accepts TLS and clear text on one port, for URLs that differ only in their schemes.</summary>
     public static void UseTlsOrClearText(this ListenOptions listen, TlsServerOptions tls, GrpcKestrelOptions options) =>
         KestrelTls.Use(listen, tls, options, takesClearText: true);
 

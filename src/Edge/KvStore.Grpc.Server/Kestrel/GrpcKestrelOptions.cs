@@ -56,8 +56,8 @@ public sealed record GrpcKestrelOptions
 
     /// <summary>
     /// How long a connection without calls stays open: for ever, as in etcd. Pings and the kernel detect dead clients,
-    /// and <see cref="ConnectionLimit"/> bounds the number of connections. Given in years, because the web server adds
-    /// it to the current time.
+    /// and <see cref="ConnectionLimit"/> bounds the connections. The value is finite, because Kestrel adds it to the
+    /// current time.
     /// </summary>
     public TimeSpan IdleTimeout { get; init; } = TimeSpan.FromDays(3650);
 
@@ -90,8 +90,8 @@ public sealed record GrpcKestrelOptions
     public ClientMemory? Memory { get; init; }
 
     /// <summary>
-    /// A fixed receive buffer in the kernel, for connections that <see cref="Memory"/> counts. Null: it grows with
-    /// need.
+    /// A fixed size for the kernel's receive buffer, on connections that <see cref="Memory"/> counts. Null: the kernel
+    /// tunes it.
     /// </summary>
     public int? ReceiveBufferBytes { get; init; }
 

@@ -27,13 +27,13 @@ internal static class KestrelTls
         );
     }
 
-    /// <summary>Null if the connection ended or stayed silent before its first byte.</summary>
+    /// <summary>Whether the first byte begins a TLS handshake. Null if the connection ends or stays silent.</summary>
     public static ValueTask<bool?> BeginsWithHandshakeAsync(ConnectionContext connection, CancellationToken limit) =>
         KestrelPreface.BeginsWithAsync(connection.Transport.Input, _handshake, limit);
 
     /// <summary>
-    /// Uses TLS if the first byte is that of a handshake, else HTTP without TLS. That code also closes connections that
-    /// send nothing.
+    /// Uses TLS if the first byte begins a handshake. Otherwise uses the clear-text path, which also closes silent
+    /// connections.
     /// </summary>
     private static async Task ChooseAsync(
         ConnectionContext connection,

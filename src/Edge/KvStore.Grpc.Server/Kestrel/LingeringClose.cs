@@ -13,7 +13,7 @@ namespace KvStore.Grpc.Server;
 public static class LingeringClose
 {
     /// <summary>
-    /// Applies <see cref="GrpcKestrelOptions.CloseTime"/>. Call it after the endpoint got its TLS or clear text.
+    /// Applies <see cref="GrpcKestrelOptions.CloseTime"/>. Call it after adding TLS or clear text to the endpoint.
     /// </summary>
     public static void UseLingeringClose(this ListenOptions listen, GrpcKestrelOptions options)
     {
@@ -65,7 +65,7 @@ public static class LingeringClose
 
         public override void Complete(Exception? exception = null)
         {
-            // With a completed input, the client's next bytes would end the connection.
+            // Keep the input open, or the client's next bytes would end the connection.
         }
     }
 }

@@ -10,13 +10,15 @@ namespace KvStore.Grpc.Server;
 /// </summary>
 public sealed class RefusalLog : ILoggerProvider, ILogger
 {
-    /// <summary>Further causes share one throttle. A cause can contain text that the client has chosen.</summary>
+    /// <summary>
+    /// Causes beyond this number share one throttle, because a cause can contain text chosen by the client.
+    /// </summary>
     private const int ThrottlesMax = 16;
 
     private const int CauseCharsMax = 200;
 
     /// <summary>
-    /// Causes that begin with the same letters count as one. Digits are left out: they number streams.
+    /// Causes share a throttle if this many letters match. Digits are ignored, because they are stream numbers.
     /// </summary>
     private const int KeyLettersMax = 60;
 
@@ -80,7 +82,7 @@ public sealed class RefusalLog : ILoggerProvider, ILogger
 
     public void Dispose()
     {
-        // It holds only memory.
+        // Nothing to release.
     }
 
     private LogThrottle ThrottleOf(string cause)

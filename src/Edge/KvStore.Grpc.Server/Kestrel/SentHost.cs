@@ -21,7 +21,7 @@ public static class SentHost
     private const int EscapedByteChars = 3;
     private const string HexDigits = "0123456789ABCDEF";
 
-    /// <summary>Kestrel refuses a shorter text between brackets.</summary>
+    /// <summary>Kestrel refuses a shorter IPv6 address.</summary>
     private const int Ipv6CharsMin = 3;
 
     private static readonly SearchValues<byte> _nameBytes = SearchValues.Create(
@@ -30,7 +30,7 @@ public static class SentHost
     private static readonly SearchValues<byte> _ipv6Bytes = SearchValues.Create(".:0123456789ABCDEFabcdef"u8);
     private static readonly EscapingEncoding _encoding = new();
 
-    /// <summary>The value as the client sent it, one character per byte. Empty if it sent none.</summary>
+    /// <summary>The Host header as the client sent it, one character per byte; empty if missing.</summary>
     public static string Of(HttpRequest request)
     {
         var value = request.Headers.Host.ToString();
@@ -57,7 +57,7 @@ public static class SentHost
         return sent.ToString();
     }
 
-    /// <summary>Null for all other headers.</summary>
+    /// <summary>The escaping encoding for `Host` and `:authority`; null for other headers.</summary>
     internal static Encoding? EncodingFor(string header) =>
         header == ":authority" || header.Equals(HeaderNames.Host, StringComparison.OrdinalIgnoreCase)
             ? _encoding

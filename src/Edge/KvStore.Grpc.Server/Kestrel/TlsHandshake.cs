@@ -22,8 +22,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     private static readonly TimeSpan _alertWaitMax = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// For the lookups of the names in a peer's certificate, as long as the peer waits. Only a client with a trusted
-    /// certificate gets this far, so strangers cannot hold connections for longer than a handshake.
+    /// Timeout for looking up the names in a peer's certificate: as long as the peer waits. Only clients with a trusted
+    /// certificate get this far, so strangers cannot hold connections beyond a handshake.
     /// </summary>
     private static readonly TimeSpan _lookupTimeMax = TimeSpan.FromSeconds(30);
 
@@ -94,7 +94,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         var timedOut = "tls: handshake timed out";
         try
         {
-            // The first part is Go's text. SslStream would only report an invalid frame.
+            // The message begins with Go's text. SslStream would only report an invalid frame.
             if (await KestrelTls.BeginsWithHandshakeAsync(connection, limit.Token).ConfigureAwait(false) is false)
                 return "tls: first record does not look like a TLS handshake; the client sent clear text to a TLS port and must use https://";
             var material = await _source.CurrentAsync(limit.Token).ConfigureAwait(false);
@@ -219,7 +219,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     /// <summary>How one handshake failed.</summary>
     private sealed class Attempt
     {
-        /// <summary>The result of the validation callback.</summary>
+        /// <summary>Why the validation callback refused the certificate, or null.</summary>
         public string? Refusal { get; set; }
 
         /// <summary>

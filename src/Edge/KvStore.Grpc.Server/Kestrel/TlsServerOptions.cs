@@ -44,7 +44,7 @@ public sealed record TlsServerOptions
 
     public SslProtocols Protocols { get; init; } = SslProtocols.Tls12 | SslProtocols.Tls13;
 
-    /// <summary>Null: the system chooses, which offers no weak ones.</summary>
+    /// <summary>The allowed cipher suites. Null: the system's, which include no weak ones.</summary>
     public IReadOnlyList<TlsCipherSuite>? CipherSuites { get; init; }
 
     /// <summary>Called for every refused connection, with the reason. Any thread; must not throw.</summary>

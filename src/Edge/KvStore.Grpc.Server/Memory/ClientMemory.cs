@@ -7,13 +7,13 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Limits the memory of all connections of clients, with their calls and buffers (ADR 0045). When it is used up,
-/// connections that hold more than the average get no new calls. An eighth above it, the connection that holds most is
-/// closed. Any thread.
+/// Limits the memory of all client connections, with their calls and buffers (ADR 0045). At the limit, connections that
+/// hold more than the average get no new calls. At an eighth above the limit, the largest connection is closed. Any
+/// thread.
 /// </summary>
 public sealed class ClientMemory
 {
-    /// <summary>An idle HTTP/2 connection, measured. TLS doubles it, mostly inside OpenSSL.</summary>
+    /// <summary>The measured memory of an idle HTTP/2 connection. TLS doubles it, mostly inside OpenSSL.</summary>
     private const int ConnectionBytes = 32 << 10;
 
     /// <summary>Free blocks that are kept: 8 MiB, which two thousand small calls use at once.</summary>
@@ -30,7 +30,7 @@ public sealed class ClientMemory
     private long _heldBytes;
     private long _idleBytes;
 
-    // What closed connections still held at the last look.
+    // The memory that closed connections still held at the last check.
     private long _closingBytes;
     private int _freeBlocks;
 
@@ -53,7 +53,8 @@ public sealed class ClientMemory
     public static TimeSpan SpareCallTime { get; } = TimeSpan.FromSeconds(6);
 
     /// <summary>
-    /// Large requests and responses, which have budgets of their own. They take up to half of this memory, too.
+    /// The memory of large requests and responses. They have their own budgets, but also reduce this limit, by up to
+    /// half.
     /// </summary>
     public Func<long> LargeBytes { get; init; } = static () => 0;
 
@@ -61,8 +62,7 @@ public sealed class ClientMemory
     public Action OnGrown { get; init; } = static () => { };
 
     /// <summary>
-    /// The limit that was set, less what <see cref="LargeBytes"/> take. They never take what connections were admitted
-    /// with.
+    /// The configured limit minus <see cref="LargeBytes"/>, but never less than the admitted connections need.
     /// </summary>
     public long BytesMax
     {
@@ -78,7 +78,8 @@ public sealed class ClientMemory
     public void SetLimit(long bytes) => Volatile.Write(ref _bytesMax, bytes);
 
     /// <summary>
-    /// Counts the connections of an endpoint. <paramref name="addProtocols"/> adds TLS or clear text to it.
+    /// Counts the memory of an endpoint's connections. <paramref name="addProtocols"/> adds TLS or clear text to the
+    /// endpoint.
     /// </summary>
     public void Count(ListenOptions listen, bool isTls, Action addProtocols)
     {
@@ -102,7 +103,7 @@ public sealed class ClientMemory
         );
     }
 
-    /// <summary>Stops counting the streams that were not used since the last call.</summary>
+    /// <summary>Stops counting Kestrel's pooled streams that were not reused since this method last ran.</summary>
     public void ForgetSpareCalls()
     {
         ConnectionMemory[] connections;
@@ -113,8 +114,7 @@ public sealed class ClientMemory
     }
 
     /// <summary>
-    /// Closes the connections that hold most, until they held <paramref name="bytes"/> together, or only small ones are
-    /// left.
+    /// Closes the largest connections until <paramref name="bytes"/> are freed, or only small connections are left.
     /// </summary>
     /// <returns>False if none was closed.</returns>
     public bool Close(long bytes, long smallBytes)
@@ -125,7 +125,7 @@ public sealed class ClientMemory
         return freed > 0;
     }
 
-    /// <summary>What closed connections hold until they have ended.</summary>
+    /// <summary>The memory of connections that were closed but have not ended yet.</summary>
     public long ClosingBytes()
     {
         lock (_lock)
@@ -203,7 +203,9 @@ public sealed class ClientMemory
         }
     }
 
-    /// <summary>A third of the memory stays for the calls of the connections that exist.</summary>
+    /// <summary>
+    /// Admits a connection if it fits. A third of the memory is reserved for the calls of existing connections.
+    /// </summary>
     private bool TryEnter(ConnectionMemory memory, int bytes)
     {
         lock (_lock)
@@ -216,7 +218,8 @@ public sealed class ClientMemory
     }
 
     /// <summary>
-    /// On the thread that needs the memory, because a flood also delays the thread pool. Returns what it held.
+    /// Closes the largest connection and returns its size. Runs on the allocating thread, because a flood also delays
+    /// the thread pool.
     /// </summary>
     private long CloseLargest(long above, long smallBytes)
     {

@@ -16,19 +16,21 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     /// <summary>Headers up to this size are part of <see cref="CallBytes"/>.</summary>
     internal const int UsualHeaderBytes = 1024;
 
-    /// <summary>The objects of a stream and its call, measured with watches.</summary>
+    /// <summary>The memory of a stream's and its call's objects, measured with watches.</summary>
     private const int CallBytes = 10 << 10;
 
     /// <summary>The web server keeps up to this many ended streams of a connection for later calls.</summary>
     private const int SpareCallsMax = 100;
 
-    /// <summary>About what the kernel holds for a client that reads nothing, with a small budget.</summary>
+    /// <summary>
+    /// About how much the kernel buffers for a client that reads nothing, if the memory budget is small.
+    /// </summary>
     private const int FullSocketBytes = 64 << 10;
 
-    /// <summary>A header is held as it arrived, and as UTF-16.</summary>
+    /// <summary>A header is in memory twice: as received bytes, and as UTF-16.</summary>
     private const int BytesPerHeaderByte = 3;
 
-    /// <summary>So far below zero that no later change makes it positive.</summary>
+    /// <summary>The byte count after disposal: so negative that no later change makes it positive.</summary>
     private const long NotCounted = long.MinValue / 2;
 
     private readonly ClientMemory _all;
@@ -47,8 +49,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     private int _unsentCalls;
     private bool _outputWaits;
 
-    // Streams whose calls have ended, but not their requests: those that count now, those that counted at the last
-    // look, and all earlier ones.
+    // Lingering streams, whose calls have ended but whose requests have not: counted now, counted at the last check,
+    // and no longer counted.
     private int _lingering;
     private int _olderLingering;
     private int _forgottenLingering;
@@ -62,7 +64,7 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
 
     internal long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>True if the memory of all connections is used up, and this one has at least its share.</summary>
+    /// <summary>True if all client memory is used up, and this connection holds at least its share.</summary>
     internal bool HasTooMuch => IsClosed || _all.IsTooMuch(Bytes);
 
     /// <summary>
@@ -72,10 +74,12 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
 
     internal bool IsAllUsedUp => _all.HeldBytes >= _all.BytesMax;
 
-    /// <summary>Null if the request's connection is not counted, or if it is a call in memory.</summary>
+    /// <summary>
+    /// The memory of the request's connection. Null if that is not counted, or for an in-process call.
+    /// </summary>
     public static ConnectionMemory? Of(HttpContext http) => http.Features.Find<ConnectionMemory>();
 
-    /// <summary>Counts more memory, or less. This may close the connection, or another one.</summary>
+    /// <summary>Adjusts the counted memory. An increase may close this or another connection.</summary>
     public void Add(long bytes)
     {
         if (Interlocked.Add(ref _bytes, bytes) > NotCounted / 2)
@@ -83,8 +87,7 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// For much memory at once, which other connections cannot free in time. False if it does not fit; nothing is
-    /// counted then.
+    /// Counts a large allocation only if it fits now, because closing other connections would free memory too late.
     /// </summary>
     internal bool TryAdd(long bytes)
     {
@@ -137,7 +140,7 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// If its client has not ended a refused stream, the web server keeps it for five seconds. So a client that goes on
+    /// Charges a refused stream, which Kestrel keeps for five seconds unless the client ends it. So a client that keeps
     /// opening streams soon loses its connection.
     /// </summary>
     internal void OnRefused()
@@ -155,7 +158,7 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
         Add(BytesPerHeaderByte * bytes);
     }
 
-    /// <summary>Pass the same number to <see cref="EndCall"/>.</summary>
+    /// <summary>Counts a call and its headers. Pass the same size to <see cref="EndCall"/>.</summary>
     internal void BeginCall(int headerBytes)
     {
         long bytes;
@@ -174,7 +177,7 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
 
     internal void EndCall(IHeaderDictionary headers, int headerBytes)
     {
-        // A spare stream would keep them.
+        // Clear large headers, or Kestrel's pooled stream would keep them alive.
         if (headerBytes > UsualHeaderBytes)
             headers.Clear();
         long bytes = BytesPerHeaderByte * Large(headerBytes);
@@ -192,7 +195,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// While the socket takes nothing, the streams of ended calls stay, even if their responses have only headers.
+    /// Called when the socket blocks or unblocks. While it blocks, the streams of ended calls stay in memory, even if
+    /// their responses have only headers.
     /// </summary>
     internal void OnOutput(bool waits)
     {
@@ -207,7 +211,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// Also forgets half of the streams whose calls have not begun: they may have been refused by the web server.
+    /// Stops counting unused pooled streams, and half of the streams whose calls have not begun, which Kestrel may have
+    /// refused.
     /// </summary>
     internal void ForgetSpareCalls()
     {
@@ -235,7 +240,9 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     /// </summary>
     internal long AddWaiting(long bytes) => Interlocked.Add(ref _waitingBytes, bytes);
 
-    /// <summary>Its memory counts until the connection has ended, which takes a while on a busy member.</summary>
+    /// <summary>
+    /// Marks the connection as closed. Its memory counts until it has ended, which takes a while on a busy member.
+    /// </summary>
     internal void MarkClosed() => _isClosed = true;
 
     private void StopCounting()
@@ -248,7 +255,9 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
 
     protected override void Dispose(bool disposing) => StopCounting();
 
-    /// <summary>The further memory for one more stream. Under the lock.</summary>
+    /// <summary>
+    /// Takes a pooled stream if there is one, and returns the additional memory needed. Call under the lock.
+    /// </summary>
     private int TakeStream()
     {
         if (_spareCalls == 0)
@@ -258,7 +267,9 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
         return 0;
     }
 
-    /// <summary>The memory that is freed by the end of these streams. Under the lock.</summary>
+    /// <summary>
+    /// Pools ended streams up to the limit, and returns the memory freed by the rest. Call under the lock.
+    /// </summary>
     private long ReturnStreams(int count)
     {
         var kept = Math.Min(count, SpareCallsMax - _spareCalls);

@@ -14,7 +14,7 @@ public sealed class HeldRequest : IDisposable
         held.OnOffered();
     }
 
-    /// <summary>This many bytes have arrived. Single bytes do not count as progress.</summary>
+    /// <summary>Reports the bytes received so far. A trickle of bytes does not count as progress.</summary>
     public void OnArriving(long bytes)
     {
         if (bytes < _progress + RequestBudget.SmallBytes)
@@ -23,7 +23,7 @@ public sealed class HeldRequest : IDisposable
         _held.OnOffered();
     }
 
-    /// <summary>The request no longer waits for its client.</summary>
+    /// <summary>Called when the whole request has arrived.</summary>
     public void OnArrived() => _held.OnTaken();
 
     public void Dispose() => _budget.GiveBack(_held);

@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>A buffer of a stream.</summary>
+/// <summary>A pooled buffer of an HTTP/2 stream.</summary>
 internal sealed class MemoryBlock(byte[] array) : IMemoryOwner<byte>
 {
     /// <summary>The size that the web server asks for.</summary>
@@ -14,7 +14,9 @@ internal sealed class MemoryBlock(byte[] array) : IMemoryOwner<byte>
 
     public Memory<byte> Memory => array;
 
-    /// <summary>With a part for its stream, which outlives its call until the client has read the response.</summary>
+    /// <summary>
+    /// The array's size plus an allowance for its stream, which lives until the client has read the response.
+    /// </summary>
     public int CountedBytes => array.Length + (Bytes / 2);
 
     public void LendTo(ConnectionMemory owner) => _owner = owner;

@@ -27,10 +27,15 @@ public sealed class RequestBudget(
     /// <summary>Smaller requests are only counted as buffers of their connections.</summary>
     public const int SmallBytes = 32 << 10;
 
-    /// <summary>A write is held in one piece, as a command, as an event, and in a frame for other members.</summary>
+    /// <summary>
+    /// A write request is in memory four times: as received, as a command, as an event, and in a frame for other
+    /// members.
+    /// </summary>
     private const int Copies = 4;
 
-    /// <summary>etcd's time limit for a request, and enough to end the calls of stalled clients.</summary>
+    /// <summary>
+    /// How long a request waits for memory: etcd's request timeout, which is enough to evict stalled clients.
+    /// </summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(7);
 
     private readonly AnswerBudget _budget = new(bytesMax, time) { OnEnded = onEnded };
@@ -42,7 +47,7 @@ public sealed class RequestBudget(
 
     public long HeldBytes => _budget.HeldBytes;
 
-    /// <summary>Null if the request does not fit now.</summary>
+    /// <summary>Reserves memory for a request; null if it does not fit now.</summary>
     /// <exception cref="GrpcException">The request never fits.</exception>
     public HeldRequest? TryTake(HttpContext http, long bytes)
     {
@@ -63,7 +68,7 @@ public sealed class RequestBudget(
         var unread = Math.Min(bytes, windows.StreamWindowBytes);
         try
         {
-            // If waiting requests filled the window of their connection, those that have their turn could not arrive.
+            // Waiting requests must not fill their connection's window, or admitted requests could not arrive.
             var mayWait =
                 connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
             if (mayWait)

@@ -10,7 +10,7 @@ public sealed class StreamSlot : IDisposable
     internal StreamSlot(AnswerBudget slots, HeldAnswer held, int bytesPerSecondMin) =>
         (_slots, _held, _bytesPerSecondMin) = (slots, held, bytesPerSecondMin);
 
-    /// <summary>Waits for a write of so many bytes, and notes how long the client took.</summary>
+    /// <summary>Awaits a write of this many bytes, and records how long the client took.</summary>
     public async ValueTask WaitForAsync(Task writing, int bytes)
     {
         _held.OnOffered();

@@ -5,12 +5,12 @@ using System.Net.Sockets;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Checks whether it is possible to connect to a host: it must be an IP address or a name that a resolver accepts. For
-/// other texts .NET's address types throw different exceptions at different times.
+/// Checks that a host is an IP address or a name that resolvers accept. For other texts, .NET's address types throw
+/// various exceptions at various times.
 /// </summary>
 internal static class HostName
 {
-    /// <summary>Maximum length of a name, without a dot at its end, and of a label (RFC 1035 section 2.3.4).</summary>
+    /// <summary>Maximum lengths of a DNS name, without a final dot, and of a label (RFC 1035 section 2.3.4).</summary>
     private const int LengthMax = 253;
     private const int LabelLengthMax = 63;
 
@@ -20,7 +20,7 @@ internal static class HostName
     {
         if (host.Length > LengthMax + 1)
             return null;
-        // A zone is the name of an interface, in which case matters.
+        // Keep the case of an IPv6 zone, which is an interface's name.
         if (IsIpv6(host))
             return host.Split('%', 2) is [var address, var zone]
                 ? $"{address.ToLowerInvariant()}%{zone}"
@@ -34,7 +34,7 @@ internal static class HostName
             : null;
     }
 
-    // .NET also accepts an address with brackets and a port.
+    // Refuses brackets, because .NET would also parse an address with brackets and a port.
     public static bool IsIpv6(string host) =>
         !host.Contains('[', StringComparison.Ordinal)
         && IPAddress.TryParse(host, out var address)

@@ -46,7 +46,7 @@ public sealed record MemberUrl(string Text, string Scheme, string Host, int Port
         return url is not null;
     }
 
-    /// <summary>Removes a slash at the end, which people often type. etcd would treat it as a path.</summary>
+    /// <summary>Removes a trailing slash, which people often type. etcd would treat it as a path.</summary>
     public static string WithoutSlash(string text) =>
         text.TrimEnd('/') is var trimmed && trimmed.EndsWith(':') ? text : trimmed;
 

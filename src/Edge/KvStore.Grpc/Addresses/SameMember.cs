@@ -13,11 +13,13 @@ public static class SameMember
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long to repeat failed look-ups, as in etcd. The name of a pod appears only some time after the pod starts.
+    /// How long to retry failed DNS lookups, as in etcd. A pod's name appears only some time after the pod starts.
     /// </summary>
     public static TimeSpan Patience { get; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>False if a look-up cannot help, because the number of URLs, a scheme or a port differs.</summary>
+    /// <summary>
+    /// False if the lists cannot match even after DNS lookups: the number of URLs, a scheme or a port differs.
+    /// </summary>
     public static bool IsPossible(IReadOnlyList<string> left, IReadOnlyList<string> right) =>
         left.Select(WithoutHost)
             .Order(StringComparer.Ordinal)
@@ -64,7 +66,7 @@ public static class SameMember
             ? string.Create(CultureInfo.InvariantCulture, $"{url.Scheme}:{url.Port}")
             : text;
 
-    /// <summary>Pairs each URL with one of the other list that has a common address.</summary>
+    /// <summary>True if each left URL can be paired with a right URL that shares an address.</summary>
     private static bool Match(List<HashSet<string>> left, List<HashSet<string>> right)
     {
         foreach (var url in left)

@@ -11,8 +11,7 @@ public static class AuthorityHuffman
     /// <summary>The padding is shorter than a byte and consists of ones (RFC 7541, section 5.2).</summary>
     private const int PaddingMax = 7;
 
-    // Grouped by length. Each group lists its characters in the order of their codes, which count up from the first
-    // code.
+    // Huffman codes by length. Each row's characters have consecutive codes, from its first code on.
     private static readonly (int Bits, int First, string Characters)[] _codes =
     [
         (5, 0b00000, "012aceiost"),
@@ -27,7 +26,7 @@ public static class AuthorityHuffman
         .SelectMany(static row => row.Characters.Select((character, i) => ((row.Bits, row.First + i), character)))
         .ToDictionary(static pair => pair.Item1, static pair => pair.character);
 
-    /// <summary>Null if the text contains another character or ends incorrectly.</summary>
+    /// <summary>Decodes the text. Null if it has an unsupported character or invalid padding.</summary>
     public static string? Decode(ReadOnlySpan<byte> coded)
     {
         var text = new StringBuilder(coded.Length * 8 / BitsMin);

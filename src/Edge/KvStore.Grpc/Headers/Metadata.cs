@@ -9,7 +9,7 @@ public sealed class Metadata : IEnumerable<KeyValuePair<string, string>>
 {
     private readonly List<KeyValuePair<string, string>> _entries = [];
 
-    /// <summary>Shared and read-only.</summary>
+    /// <summary>A shared, read-only instance without entries.</summary>
     public static Metadata Empty { get; } = new();
 
     public int Count => _entries.Count;

@@ -8,7 +8,7 @@ public static class TimeoutGrammar
     private const int DigitsMax = 8;
 
     /// <summary>
-    /// A longer timeout counts as none, because it exceeds a timer's maximum. The caller's own timer ends the call.
+    /// The longest timeout. Longer values are cut to it, because they could exceed a timer's maximum.
     /// </summary>
     public static readonly TimeSpan Longest = TimeSpan.FromDays(40);
 

@@ -12,7 +12,6 @@ internal static class GoQuote
     /// <summary>Quotes a header value, in which each character is one byte.</summary>
     public static string Quote(string text) => Quote(text, static c => c is > '~' and < (char)0x100);
 
-    /// <summary>Quotes Unicode text.</summary>
     public static string QuoteText(string text) => Quote(text, static c => c == '\x7f');
 
     private static string Quote(string text, Func<char, bool> isEscaped)

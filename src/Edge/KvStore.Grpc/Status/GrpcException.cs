@@ -37,7 +37,9 @@ public class GrpcException : Exception
     /// <summary>The endpoint of the last attempt, as it was configured. Null if it is not known.</summary>
     public string? Endpoint { get; set; }
 
-    /// <summary>The endpoints and causes of an outage, for people. Null if the status says everything.</summary>
+    /// <summary>
+    /// A readable description of an outage's endpoints and causes. Null if the status says everything.
+    /// </summary>
     public string? Detail { get; init; }
 
     /// <summary>The text of the <see cref="Status"/>, followed by the <see cref="Detail"/> if there is one.</summary>

@@ -18,7 +18,7 @@ public static class GrpcTexts
     public const string TruncatedMessage = "unexpected EOF";
     public const string InternalError = "internal error";
 
-    /// <summary>Not a text of Go's server, whose process would end in this case.</summary>
+    /// <summary>Our own text: Go's server would crash in this case.</summary>
     public const string OutOfMemory = "the server does not have enough memory for this call";
 
     public static GrpcStatus TooLarge(long length, long max) =>

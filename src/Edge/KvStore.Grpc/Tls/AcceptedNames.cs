@@ -10,14 +10,15 @@ namespace KvStore.Grpc;
 internal static class AcceptedNames
 {
     /// <summary>
-    /// A request has 64 KiB for the names, and a longer one would end every handshake. Measured with OpenSSL and Go.
+    /// A TLS certificate request has 64 KiB for CA names; more would fail every handshake. Measured with OpenSSL and
+    /// Go.
     /// </summary>
     private const int BytesMax = 60_000;
 
-    private const int LengthBytes = 2; // before each name
+    private const int LengthBytes = 2; // the length prefix of each name
 
     /// <summary>
-    /// Null if the list does not fit into the request. It is then left out, and clients may send any certificate.
+    /// The CA names to send. Null if they do not fit into the request; clients may then send any certificate.
     /// </summary>
     public static SslCertificateTrust? Of(X509Certificate2Collection? authorities)
     {

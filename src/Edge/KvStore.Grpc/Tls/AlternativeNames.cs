@@ -84,9 +84,7 @@ internal sealed class AlternativeNames
         return isAddress;
     }
 
-    /// <summary>
-    /// The address as a certificate has it: without a zone, and an IPv4 address not inside one of IPv6.
-    /// </summary>
+    /// <summary>The address as a certificate has it: without a zone, and not IPv4-mapped.</summary>
     public static IPAddress Plain(IPAddress address) =>
         address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : new IPAddress(address.GetAddressBytes());
 

@@ -19,7 +19,6 @@ internal sealed class CertificateFacts
 
     private CertificateFacts() { }
 
-    /// <summary>The whole encoded certificate.</summary>
     public ReadOnlyMemory<byte> Raw { get; private set; }
 
     /// <summary>The part that the issuer signed.</summary>
@@ -33,7 +32,7 @@ internal sealed class CertificateFacts
 
     public ReadOnlyMemory<byte> Serial { get; private set; }
 
-    /// <summary>Compared byte for byte, as in Go.</summary>
+    /// <summary>The issuer's encoded name, compared byte for byte, as in Go.</summary>
     public ReadOnlyMemory<byte> Issuer { get; private set; }
 
     public ReadOnlyMemory<byte> Subject { get; private set; }
@@ -57,7 +56,7 @@ internal sealed class CertificateFacts
     /// <summary>The extended key usages; empty means that all are allowed.</summary>
     public IReadOnlyList<string> Usages { get; private set; } = [];
 
-    /// <summary>Null if the extension is missing.</summary>
+    /// <summary>The subject alternative names; null if the extension is missing.</summary>
     public AlternativeNames? Names { get; private set; }
 
     public ReadOnlyMemory<byte> EncodedNames { get; private set; }
@@ -147,7 +146,7 @@ internal sealed class CertificateFacts
         }
     }
 
-    /// <summary>False if the extension contains something unknown.</summary>
+    /// <summary>Reads one extension. False if it is unknown or has unknown content.</summary>
     private bool ReadExtension(string oid, ReadOnlyMemory<byte> content, bool isCritical)
     {
         var value = new AsnReader(content, AsnEncodingRules.DER);
@@ -159,7 +158,7 @@ internal sealed class CertificateFacts
                 return true;
             case "2.5.29.15":
                 var bits = value.ReadBitString(out _);
-                // If no bit is set, the extension counts as missing.
+                // A key usage without any bit set counts as missing.
                 MaySignCertificates =
                     bits.AsSpan().IndexOfAnyExcept((byte)0) < 0 || (bits[0] & (0x80 >> SignCertificatesBit)) != 0;
                 return true;

@@ -2,7 +2,6 @@ using System.Formats.Asn1;
 
 namespace KvStore.Grpc;
 
-/// <summary>The public key in a certificate.</summary>
 internal sealed record CertificateKey(CertificateKeyKind Kind, ReadOnlyMemory<byte> Encoded, int Bits)
 {
     private const string RsaOid = "1.2.840.113549.1.1.1";

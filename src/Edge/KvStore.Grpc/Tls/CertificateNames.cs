@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc;
 
-/// <summary>The names in a certificate.</summary>
+/// <summary>Reads and checks the names in a certificate.</summary>
 public static class CertificateNames
 {
     /// <summary>The last common name of the subject, as in Go's x509; null if there is none.</summary>

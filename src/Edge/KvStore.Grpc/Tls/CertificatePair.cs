@@ -44,8 +44,8 @@ public static class CertificatePair
     }
 
     /// <summary>
-    /// A key from PEM exists only in this process, and Windows runs TLS in another one (dotnet/runtime, issue 23749). A
-    /// key from PKCS#12 is stored for the user until its certificate is disposed or collected.
+    /// Reimports the key through PKCS#12, because Windows runs TLS in another process, which cannot see a key from PEM
+    /// (dotnet/runtime, issue 23749). The key is stored for the user until its certificate is disposed or collected.
     /// </summary>
     internal static X509Certificate2 WithStoredKey(X509Certificate2 ephemeral)
     {

@@ -24,7 +24,7 @@ internal sealed class ChainSearch(
     private string? _refusal;
     private string _hint = "";
 
-    /// <summary>Null if there is such a chain, else Go's error text.</summary>
+    /// <summary>Null if a valid chain leads from the leaf to a trusted certificate, else Go's error text.</summary>
     public string? Refusal(CertificateFacts leaf)
     {
         if (Invalid(leaf) is { } invalid)
@@ -85,8 +85,8 @@ internal sealed class ChainSearch(
             return "x509: certificate is not authorized to sign other certificates";
         if (_chain.Count - 1 > issuer.AuthoritiesBelowMax)
             return "x509: too many intermediates for path length constraint";
-        // A self-signed root cannot be revoked by a list: the same serial number there belongs to a certificate of
-        // another CA.
+        // Self-signed roots are not checked for revocation: the same serial number in the list belongs to another CA's
+        // certificate.
         return revoked is not null && !issuer.IsSelfIssued ? revoked.Refusal(issuer.Serial.Span) : null;
     }
 

@@ -65,7 +65,7 @@ internal static class DistinguishedName
             : throw new AsnContentException("a value in the name has a character that its type does not allow");
     }
 
-    // Also allows '*' and '&', which are invalid in this type but common.
+    // ASN.1's PrintableString, plus '*' and '&', which are invalid but common.
     private static bool IsPrintable(char letter) =>
         char.IsAsciiLetterOrDigit(letter) || " '()+,-./:=?*&".Contains(letter, StringComparison.Ordinal);
 

@@ -14,8 +14,7 @@ internal static class HandshakeRehearsal
     /// <summary>The handshake takes milliseconds. The limit only prevents a start from waiting for ever.</summary>
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(10);
 
-    // Each side continues on the caller's thread when the other one writes, because during a reload all threads of the
-    // pool may be blocked.
+    // Pipe continuations run inline, because during a reload all pool threads may be blocked.
     private static readonly PipeOptions _inline = new(
         readerScheduler: PipeScheduler.Inline,
         writerScheduler: PipeScheduler.Inline,
@@ -49,7 +48,7 @@ internal static class HandshakeRehearsal
         }
         catch (OperationCanceledException) when (!connected.IsFaulted)
         {
-            // Neither side has refused anything. The machine is too busy to tell.
+            // A timeout without a refusal means only that the machine is busy.
         }
         catch (Exception refused)
             when (refused
@@ -66,7 +65,7 @@ internal static class HandshakeRehearsal
         }
     }
 
-    // OpenSSL's message is only "ee key too small" or "ca md too weak".
+    // Adds advice, because OpenSSL says only "ee key too small" or "ca md too weak".
     private static string Explain(Exception cause) =>
         OpenSslErrors.IsTooWeak(cause)
             ? cause.Message.TrimEnd('.')

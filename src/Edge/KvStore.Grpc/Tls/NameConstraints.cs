@@ -156,7 +156,6 @@ internal sealed class NameConstraints
         }
     }
 
-    /// <summary>The permitted or the excluded names.</summary>
     private sealed class Subtrees(bool isExcluded)
     {
         private const int MailTag = 1;

@@ -34,7 +34,7 @@ internal static class OpenSslErrors
     /// </summary>
     public static bool IsTooWeak(Exception failure) => Reason(failure) is 397 or 398 or 399;
 
-    // The exceptions' types are internal. The HResults of .NET's own errors are negative.
+    // OpenSSL's reason code. Its exception types are internal, but only they have positive HResults.
     private static int? Reason(Exception failure) =>
         OperatingSystem.IsLinux() && failure.GetBaseException() is { HResult: > 0 and var code } ? code & 0xFFF : null;
 }

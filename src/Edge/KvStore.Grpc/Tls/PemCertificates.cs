@@ -10,7 +10,7 @@ namespace KvStore.Grpc;
 /// </summary>
 public static class PemCertificates
 {
-    /// <summary>Old tools write the second label, `openssl x509 -trustout` the third.</summary>
+    /// <summary>The accepted PEM labels. Old tools write the second, `openssl x509 -trustout` the third.</summary>
     private static readonly string[] _labels = ["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"];
 
     /// <summary>Empty if the file has no certificate.</summary>

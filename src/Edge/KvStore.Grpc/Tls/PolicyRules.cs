@@ -106,7 +106,7 @@ internal sealed class PolicyRules
         return next;
     }
 
-    /// <summary>False if a mapping is forbidden in general.</summary>
+    /// <summary>Applies the policy mappings. False if one maps from or to anyPolicy, which is forbidden.</summary>
     private bool Map(Dictionary<string, HashSet<string>> valid, bool mayMap)
     {
         if (!mayMap)

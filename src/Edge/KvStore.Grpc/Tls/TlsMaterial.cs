@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc;
 
-/// <summary>The content of the files when they were read. Immutable; replaced as a whole.</summary>
+/// <summary>The loaded certificates, CAs and revocation list. Immutable; replaced as a whole.</summary>
 public sealed record TlsMaterial
 {
     /// <summary>Our own certificate with its key; null when none is configured.</summary>
@@ -23,7 +23,7 @@ public sealed record TlsMaterial
     /// </summary>
     internal TrustedCertificates? Trusted { get; init; }
 
-    /// <summary>True if the files hang, so that they may hold other certificates by now.</summary>
+    /// <summary>True while reading the files hangs, so they may have changed unnoticed.</summary>
     public bool MayBeOutdated { get; init; }
 
     public RevocationList? Revoked { get; init; }

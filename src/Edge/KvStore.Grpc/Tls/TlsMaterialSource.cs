@@ -16,7 +16,10 @@ public sealed class TlsMaterialSource
     /// </summary>
     private static readonly TimeSpan _certificatesTimeMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>Longer, because a list may be large, and without it all certificates are refused.</summary>
+    /// <summary>
+    /// The timeout for reading the revocation list. It is longer, because a list may be large, and without it all
+    /// certificates are refused.
+    /// </summary>
     private static readonly TimeSpan _listTimeMax = TimeSpan.FromSeconds(3);
 
     private static readonly BackgroundRead<TlsMaterial> _systemAuthorities = new(
@@ -72,8 +75,7 @@ public sealed class TlsMaterialSource
     }
 
     /// <summary>
-    /// As <see cref="CurrentAsync"/>, but on the caller's thread, and for as long as the files hang. For the start of a
-    /// program.
+    /// As <see cref="CurrentAsync"/>, but blocks the caller's thread, without a timeout. For the start of a program.
     /// </summary>
     public TlsMaterial Current()
     {
@@ -83,7 +85,7 @@ public sealed class TlsMaterialSource
     }
 
     /// <summary>
-    /// The certificates in use. Only if they could never be read, it throws the reason or waits until it is cancelled.
+    /// The certificates in use. Only if the files were never readable does it throw, or wait until cancelled.
     /// </summary>
     public async ValueTask<TlsMaterial> CurrentAsync(CancellationToken cancellationToken)
     {
@@ -105,7 +107,9 @@ public sealed class TlsMaterialSource
         return material;
     }
 
-    /// <summary>Joins the last results, and reports a change once, not once per handshake.</summary>
+    /// <summary>
+    /// Combines the latest certificates and revocation list. Reports each change once, not per handshake.
+    /// </summary>
     private TlsMaterial InUse()
     {
         TlsMaterial material;
@@ -159,8 +163,8 @@ public sealed class TlsMaterialSource
         }
     }
 
-    // Reads the stamp of the opened file. FileInfo would describe the symbolic link, which does not change when a
-    // mounted secret is renewed.
+    // A file's modification time and length. Opens the file, because FileInfo would describe the symbolic link, which
+    // does not change when a mounted secret is renewed.
     private static (DateTime, long) Stamp(string path)
     {
         try
@@ -175,8 +179,7 @@ public sealed class TlsMaterialSource
         }
         catch (Exception away) when (away is IOException or UnauthorizedAccessException or NotSupportedException)
         {
-            // While a file is being replaced it may be missing. It then gets a stamp of its own. So does a pipe, which
-            // has no length.
+            // A file that is missing while being replaced, or a pipe, which has no length, gets the default stamp.
             return default;
         }
     }
@@ -238,7 +241,7 @@ public sealed class TlsMaterialSource
     // After a failure, the material is that of the last files that could be used.
     private sealed record Certificates((DateTime, long)[] Stamps, TlsMaterial Material, Exception? Failure);
 
-    // Unread: the list could not be opened. That may pass without a change of the file, for example if too many files
-    // were open.
+    // IsUnread: the list could not be opened. That may be transient (too many open files), so it is retried even if
+    // unchanged.
     private sealed record Revocations((DateTime, long) Stamp, RevocationList? List, string? Failure, bool IsUnread);
 }

@@ -22,6 +22,9 @@ internal sealed class TrustedCertificates
         }
     }
 
+    /// <summary>
+    /// <exception cref="InvalidDataException">Go could not parse one of the certificates.</exception>
+    /// </summary>
     /// <exception cref="InvalidDataException">One of them is not a certificate that Go can parse.</exception>
     public static TrustedCertificates Of(X509Certificate2Collection certificates) =>
         new(certificates.Select(static certificate => CertificateFacts.Read(certificate.RawDataMemory)));
@@ -29,9 +32,7 @@ internal sealed class TrustedCertificates
     public bool Contains(CertificateFacts certificate) =>
         Find(certificate.Subject).Exists(known => known.Raw.Span.SequenceEqual(certificate.Raw.Span));
 
-    /// <summary>
-    /// Certificates with the issuer's name. Those with the key that the certificate names come first.
-    /// </summary>
+    /// <summary>The certificates with the issuer's name; those that match the authority key ID come first.</summary>
     public IEnumerable<CertificateFacts> PossibleIssuers(CertificateFacts certificate)
     {
         var namesakes = Find(certificate.Issuer);

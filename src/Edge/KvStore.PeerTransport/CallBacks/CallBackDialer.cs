@@ -16,7 +16,7 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
         .Append(CallBacks.ForCalls)
         .ToDictionary(static purpose => purpose, static _ => Channel.CreateBounded<bool>(1), StringComparer.Ordinal);
 
-    /// <summary>An unknown purpose is ignored.</summary>
+    /// <summary>Called when the peer asks for a call-back. An unknown purpose is ignored.</summary>
     public void OnRequest(string purpose) => _requests.GetValueOrDefault(purpose)?.Writer.TryWrite(true);
 
     /// <summary>Runs until cancelled, or until the member begins to stop.</summary>
@@ -42,8 +42,7 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
         {
             using var replaced = CancellationTokenSource.CreateLinkedTokenSource(stop);
             var receiving = CallBackAsync(connection, purpose, replaced.Token);
-            // The peer asks only when it has no connection. So it has given up this one, even if that has not been
-            // noticed here.
+            // The peer asks only when it has no connection, so a new request means that the current connection is dead.
             await ArrivalAsync(requests, stop).ConfigureAwait(false);
             await replaced.CancelAsync().ConfigureAwait(false);
             await receiving.ConfigureAwait(false);
@@ -60,7 +59,7 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
             await using var stream = await DialAsync(connection, purpose, ended).ConfigureAwait(false);
             await receiver.ReceiveCalledBackAsync(link.Member, purpose, stream, ended).ConfigureAwait(false);
         }
-#pragma warning disable CA1031 // After any failure the peer asks again, and this must still be there to answer. Our own streams report the reasons.
+#pragma warning disable CA1031 // The dialer must survive any failure. Our own streams report the reasons.
         catch (Exception)
 #pragma warning restore CA1031
         {
@@ -68,7 +67,9 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
         }
     }
 
-    /// <summary>Retries for as long as the peer waits, because it does not ask again before that.</summary>
+    /// <summary>
+    /// Dials the peer, and retries until the peer's own timeout, because the peer does not ask again earlier.
+    /// </summary>
     private async Task<Stream> DialAsync(GrpcChannel connection, string purpose, CancellationToken ended)
     {
         var options = link.Options;

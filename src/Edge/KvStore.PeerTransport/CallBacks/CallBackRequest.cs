@@ -1,17 +1,19 @@
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// A stream's request for a call-back. It runs beside the stream's own attempts to dial, and outlasts those that fail,
-/// because the peer may need long to connect. One caller at a time.
+/// A stream's request that the peer call back. It runs beside the stream's own dialling and outlasts failed attempts,
+/// because the peer may connect slowly. One caller at a time.
 /// </summary>
 internal sealed class CallBackRequest(PeerLink link, string purpose)
 {
     private CancellationTokenSource? _cancellation;
 
-    /// <summary>Completes with what the peer has done. Null while nothing is requested.</summary>
+    /// <summary>
+    /// Completes with the peer's connection, or with null if there is none. Null while nothing is requested.
+    /// </summary>
     public Task<CalledBackConnection?>? Answer { get; private set; }
 
-    /// <summary>False if there is a request already, or the peer cannot be asked.</summary>
+    /// <summary>Asks the peer to call back. False if a request is pending, or the peer cannot be asked.</summary>
     public bool TryAsk()
     {
         if (Answer is not null || !link.CanCallBack)

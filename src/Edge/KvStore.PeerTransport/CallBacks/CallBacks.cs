@@ -26,12 +26,12 @@ internal sealed class CallBacks(PeerTransportOptions options)
     /// </summary>
     public const string ForCalls = "calls";
 
-    /// <summary>One request for each purpose.</summary>
+    /// <summary>The queue holds one request for each purpose.</summary>
     private const int RequestsMax = 4;
 
     /// <summary>
-    /// The newest last. A stream that the peer has given up may be accepted after its successor, and must not end that
-    /// one's line.
+    /// Each peer's control streams, newest last. A list, because an abandoned stream may be accepted after its
+    /// successor, and must not displace it.
     /// </summary>
     private readonly ConcurrentDictionary<MemberId, ImmutableList<Line>> _lines = new();
     private readonly ConcurrentDictionary<
@@ -39,7 +39,9 @@ internal sealed class CallBacks(PeerTransportOptions options)
         TaskCompletionSource<CalledBackConnection>
     > _awaited = new();
 
-    /// <summary>False if the peer itself has refused us, as it would on any connection.</summary>
+    /// <summary>
+    /// Whether a call-back may help. False if the peer itself refused us, as it would on any connection.
+    /// </summary>
     public static bool MayHelpAfter(GrpcStatus failure) =>
         failure.Code is not (StatusCode.FailedPrecondition or StatusCode.PermissionDenied or StatusCode.InvalidArgument)
         || PeerHandshake.IsFromOtherCluster(failure)
@@ -76,7 +78,8 @@ internal sealed class CallBacks(PeerTransportOptions options)
     }
 
     /// <summary>
-    /// A connection on which both members have accepted each other. Null if the peer makes none in time, or refuses us.
+    /// Asks the peer to call back, and returns the mutually accepted connection. Null if the peer does not connect in
+    /// time, or refuses us.
     /// </summary>
     public async Task<CalledBackConnection?> RequestAsync(
         MemberId peer,

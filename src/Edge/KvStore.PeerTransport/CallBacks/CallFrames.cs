@@ -17,7 +17,7 @@ namespace KvStore.PeerTransport;
 /// </summary>
 internal static class CallFrames
 {
-    /// <summary>As for the headers of an HTTP request. An introduction has a few kilobytes.</summary>
+    /// <summary>The same limit as for HTTP request headers. An introduction has a few kilobytes.</summary>
     public const int HeadersBytesMax = 128 * 1024;
 
     public const int AnswerHeadBytes = NumberBytes + 1;
@@ -25,7 +25,7 @@ internal static class CallFrames
     private const int NumberBytes = sizeof(long);
     private const int RequestHeadBytes = NumberBytes + sizeof(int);
 
-    /// <summary>Further frames wait with their calls, which have time limits.</summary>
+    /// <summary>The queue's capacity. When it is full, calls wait, up to their timeouts.</summary>
     private const int QueuedMax = 16;
 
     public static Channel<byte[]> NewQueue() => Channel.CreateBounded<byte[]>(QueuedMax);
@@ -84,7 +84,7 @@ internal static class CallFrames
 
     public static byte[] Cancel(long number) => Begin(number, NumberBytes, out _);
 
-    /// <summary>The headers are null if the frame cancels the call.</summary>
+    /// <summary>Parses a request frame. The headers are null if the frame cancels a call.</summary>
     public static (long Number, Func<string, string?>? Header, byte[] Body) ReadRequest(ReadOnlySpan<byte> frame)
     {
         if (frame.Length == NumberBytes)

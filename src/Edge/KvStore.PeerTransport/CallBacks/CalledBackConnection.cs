@@ -1,8 +1,7 @@
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// A connection that a peer has opened on request. It belongs to a request of the web server, which lasts until it is
-/// disposed.
+/// A connection that a peer has opened at our request. Its Kestrel request lasts until this object is disposed.
 /// </summary>
 internal sealed class CalledBackConnection(Stream stream, Action abort) : IDisposable
 {
@@ -15,7 +14,7 @@ internal sealed class CalledBackConnection(Stream stream, Action abort) : IDispo
     /// <summary>Closes the connection, which ends a read or write that waits.</summary>
     public void Abort() => abort();
 
-    /// <summary>No read or write may wait any more.</summary>
+    /// <summary>Closes the connection. No read or write may be pending.</summary>
     public void Dispose()
     {
         if (Released.IsCompleted)

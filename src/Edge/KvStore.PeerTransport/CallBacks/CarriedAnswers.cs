@@ -12,12 +12,12 @@ internal sealed class CarriedAnswers(
     Func<Func<string, string?>, byte[], CancellationToken, Task<ReadOnlyMemory<byte>>> answer
 )
 {
-    /// <summary>As many as the web server allows on one connection.</summary>
+    /// <summary>The most concurrent calls: as many as Kestrel allows on one connection.</summary>
     private const int RunningMax = 4096;
 
     private readonly Channel<byte[]> _answers = CallFrames.NewQueue();
 
-    /// <summary>The thread that removes a call disposes its source.</summary>
+    /// <summary>The running calls by number. The thread that removes a call disposes its token source.</summary>
     private readonly ConcurrentDictionary<long, CancellationTokenSource> _running = new();
 
     /// <summary>Runs until the connection ends, and then cancels the calls that are left.</summary>

@@ -17,7 +17,7 @@ internal sealed class CarriedCalls(PeerLink link)
     private TaskCompletionSource<Connected?>? _connection;
     private long _numbers;
 
-    /// <summary>Runs until cancelled.</summary>
+    /// <summary>Requests a connection whenever a call needs one, until cancelled.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         using var closing = stop.Register(() => _wanted.Writer.Complete());
@@ -128,11 +128,11 @@ internal sealed class CarriedCalls(PeerLink link)
         }
         catch (Exception ended) when (ended is OperationCanceledException or IOException or GrpcException)
         {
-            // The calls that wait are told below, and the next one asks for a new connection.
+            // Waiting calls are failed below, and the next call requests a new connection.
         }
 
         await over.CancelAsync().ConfigureAwait(false);
-        // This closes the queue, so a call is either refused by it, or is among those that wait.
+        // The writer closes the queue as it ends, so each call is either refused by the queue or failed below.
         await writing.ConfigureAwait(false);
         foreach (var answer in connected.Waiting.Values)
             answer.TrySetResult(
