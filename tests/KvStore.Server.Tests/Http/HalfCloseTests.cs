@@ -34,6 +34,18 @@ public sealed class HalfCloseTests : IAsyncLifetime
         return ValueTask.CompletedTask;
     }
 
+    /// <summary>`curl --http2`, Java's client and many setups of nginx offer an upgrade with each request.</summary>
+    [Fact]
+    public async Task PostWithoutABody_ThatOffersAnUpgrade_IsAnsweredOnAnOpenConnection()
+    {
+        using var client = new TcpClient();
+        await client.ConnectAsync(IPAddress.Loopback, _member.ClientPort);
+        var request = "POST /v3/maintenance/status HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n";
+        await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(request));
+        using var answer = new StreamReader(client.GetStream());
+        (await answer.ReadLineAsync().WaitAsync(_patience)).Should().Be("HTTP/1.1 200 OK");
+    }
+
     [Fact]
     public async Task Post_WithHalfClose_IsAnswered()
     {
