@@ -188,10 +188,8 @@ public sealed class MvccWriterTests
         Invoking(() => view.TryGet("a"u8, new Revision(5), out _)).Should().ThrowExactly<InvariantBrokenException>();
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void PairWithoutItsValue_IsWrittenAndMeasuredAsProtobufDoes(bool withLease)
+    [Fact]
+    public void PairWithoutItsValue_IsWrittenAndMeasuredAsProtobufDoes()
     {
         InTxn(writer => writer.Put("key"u8, "value"u8, new LeaseId(300)));
         InTxn(writer => writer.Put("key"u8, "other"u8, new LeaseId(300)));
@@ -201,8 +199,8 @@ public sealed class MvccWriterTests
 
         var pair = Protocol.Mvcc.KeyValue.Parser.ParseFrom(written.WrittenSpan);
         (pair.Key.ToStringUtf8(), pair.CreateRevision, pair.ModRevision, pair.Version).Should().Be(("key", 2, 3, 2));
-        pair.Lease = withLease ? 300 : 0;
-        KeyValueWire.SizeOfKeyOnly("key"u8, version, withLease).Should().Be(pair.CalculateSize());
+        pair.Lease.Should().Be(300);
+        KeyValueWire.SizeOfKeyOnly("key"u8, version).Should().Be(pair.CalculateSize());
     }
 
     [Fact]

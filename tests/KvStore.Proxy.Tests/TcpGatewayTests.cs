@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using KvStore.Grpc;
 using KvStore.Grpc.Client;
 
 namespace KvStore.Proxy.Tests;

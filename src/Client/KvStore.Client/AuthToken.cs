@@ -8,7 +8,7 @@ namespace KvStore.Client;
 /// The authentication token of all calls. The client logs in before its first call, and again when the server refuses
 /// the token. If many calls are refused at once, one of them logs in and the others wait for it. Thread-safe.
 /// </summary>
-#pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
+#pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would strand its waiters.
 internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
 #pragma warning restore CA1001
 {

@@ -9,7 +9,7 @@ namespace KvStore.Client;
 /// Retries calls that release leases and locks in the background, until they succeed or the client is disposed. Callers
 /// wait only briefly, so a program can exit during an outage. Thread-safe.
 /// </summary>
-#pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
+#pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would strand its waiters.
 internal sealed class CleanUps(KvClientOptions options)
 #pragma warning restore CA1001
 {

@@ -22,7 +22,7 @@ public sealed class TopCommandTests(OneMember member)
         first.Start();
         second.Start();
         await first.UntilReadyAsync();
-        await UntilAsync(async () =>
+        await Until.TrueAsync(async () =>
             (await RunAsync(first.Endpoint, "member", "list")).Contains("localhost", StringComparison.Ordinal)
         );
 
@@ -54,7 +54,8 @@ public sealed class TopCommandTests(OneMember member)
         JsonNode? report = null;
         // The first member may not have applied the second one's URL yet.
         await Until.TrueAsync(async () =>
-            (report = JsonNode.Parse(await RunAsync(first.Endpoint, top)))!["members"]!.AsArray().Count == 2);
+            (report = JsonNode.Parse(await RunAsync(first.Endpoint, top)))!["members"]!.AsArray().Count == 2
+        );
         ((int)report!["prefixes"]![0]!["reads"]!).Should().Be(2);
 
         await second.KillAsync();
@@ -62,7 +63,8 @@ public sealed class TopCommandTests(OneMember member)
         // The short time limit may also end the call to the member that is up.
         await Until.TrueAsync(async () =>
             await (run = new CtlRun()).RunAsync(["--endpoints", first.Endpoint, "--command-timeout=1s", .. top]) == 1
-            && run.Output.Length > 0);
+            && run.Output.Length > 0
+        );
         report = JsonNode.Parse(run.Output)!;
         ((int)report["total"]!["reads"]!).Should().Be(1);
         report["members"]!.AsArray().Select(each => $"{each!["error"]}".Length > 0).Should().Equal(false, true);

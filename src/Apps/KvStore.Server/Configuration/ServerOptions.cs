@@ -168,7 +168,7 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<long> MaxLearnersFlag = Cluster.Int("max-learners", "1", "Maximum number of learners in the cluster. Read replicas do not count.");
     public required int LearnersMax { get; init; }
 
-    public static readonly ServerFlag<long> LeaderPriorityFlag = Cluster.Int("leader-priority", "1", "From 0 to 100. The leadership moves to the sound voter with the highest number. With 0, the member leads only if no other can.");
+    public static readonly ServerFlag<long> LeaderPriorityFlag = Cluster.Int("leader-priority", "1", "From 0 to 100. The leadership moves to the healthy voter with the highest number. With 0, the member leads only if no other can.");
     public required int LeaderPriority { get; init; }
 
     public static readonly ServerFlag<string> ZoneFlag = Cluster.Text("zone", "", "The name of this member's site, for kvctl endpoint status and kvctl doctor.");

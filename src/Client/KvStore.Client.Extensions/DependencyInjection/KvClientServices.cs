@@ -40,7 +40,8 @@ public static class KvClientServices
 
     /// <summary>Registers a client as a keyed service.</summary>
 #if NET9_0_OR_GREATER
-    [System.Runtime.CompilerServices.OverloadResolutionPriority(1)] // so that `new() { … }` as the argument is not ambiguous
+    // Without a priority, `new() { … }` as the argument would be ambiguous.
+    [System.Runtime.CompilerServices.OverloadResolutionPriority(1)]
 #endif
     public static IServiceCollection AddKeyedKvClient(
         this IServiceCollection services,

@@ -7,7 +7,7 @@ namespace KvStore.Client;
 /// Finds the store's current revision with a linearizable read, because a member that reports a low revision may just
 /// be lagging. Concurrent callers share one read. Thread-safe.
 /// </summary>
-#pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
+#pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would strand its waiters.
 internal sealed class StoreRevisions(CallSender sender)
 #pragma warning restore CA1001
 {

@@ -4,7 +4,9 @@ namespace KvStore.PeerTransport;
 /// A stream's request that the peer call back. It runs beside the stream's own dialling and outlasts failed attempts,
 /// because the peer may connect slowly. One caller at a time.
 /// </summary>
+#pragma warning disable CA1001 // Each request disposes its cancellation source when it is taken or cancelled.
 internal sealed class CallBackRequest(PeerLink link, string purpose)
+#pragma warning restore CA1001
 {
     private CancellationTokenSource? _cancellation;
 

@@ -8,7 +8,9 @@ namespace KvStore.Platform.Linux;
 /// <code>
 ///   id:16 flags:16 questions:16 answers:16 authorities:16 more:16   header, 12 bytes
 ///   name type:16 class:16                                           question
-///   name type:16 class:16 ttl:32 length:16 data                     answer; data of SRV: priority:16 weight:16 port:16 target; of PTR: name
+///   name type:16 class:16 ttl:32 length:16 data                     answer
+///   priority:16 weight:16 port:16 target                            data of an SRV answer
+///   name                                                            data of a PTR answer
 /// </code>
 /// A name consists of labels: a length byte and that many bytes. It ends with 0 or a pointer (two high bits set) to an
 /// earlier name.

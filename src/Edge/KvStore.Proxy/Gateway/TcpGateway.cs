@@ -29,7 +29,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     /// <summary>Members answer a TLS or HTTP/2 handshake at once. This timeout is shorter than the clients'.</summary>
     private static readonly TimeSpan _greetingTimeMax = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan _acceptPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _acceptBackoff = TimeSpan.FromMilliseconds(100);
 
     private readonly GatewayTargets _targets = new(options.Targets, options.RetryDelay, options.Time);
     private readonly GrpcChannelOptions _dialing = new() { Time = options.Time, Names = options.Names };
@@ -74,7 +74,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         catch (SocketException failure)
         {
             OnRefused(failure.Message);
-            await Task.Delay(_acceptPause, options.Time, stopping).ConfigureAwait(false);
+            await Task.Delay(_acceptBackoff, options.Time, stopping).ConfigureAwait(false);
         }
     }
 
