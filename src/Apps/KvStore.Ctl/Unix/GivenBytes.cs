@@ -48,7 +48,8 @@ internal static class GivenBytes
         }
         catch (Exception closed) when (closed is IOException or UnauthorizedAccessException)
         {
-            // The file exists only on Linux. Otherwise .NET's texts are used.
+            // The /proc file exists only on Linux. Given an empty list, the callers use the arguments and variables as
+            // .NET decoded them.
             return texts;
         }
 

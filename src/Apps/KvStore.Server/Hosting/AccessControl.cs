@@ -59,8 +59,8 @@ internal sealed class AccessControl(
     }
 
     /// <summary>
-    /// The host as the client sent it, without its port. As in etcd, a value that is not a host and a port counts as a
-    /// whole.
+    /// The host as the client sent it, without its port. As in etcd, a value that does not have the form host:port is
+    /// returned unchanged.
     /// </summary>
     private static string HostOf(HttpRequest request)
     {

@@ -42,8 +42,8 @@ internal sealed class AnyAddress(bool isIpv4Only, ILogger logger)
         }
         catch (SocketException refused)
         {
-            // Fall back to IPv4. Another program may hold the IPv6 port, such as a relay set up for an IPv4-only
-            // release.
+            // Fall back to IPv4. Another program may hold the IPv6 port, such as an IPv6-to-IPv4 relay that was set up
+            // when an older release of this server listened only on IPv4.
             var socket = bind(address);
             if (_loggedPorts.TryAdd(address.Port, true))
                 logger.Warn(

@@ -5,13 +5,13 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Appends the member's changes to the archive, as numbered segments. One thread, which the archive store may block
-/// indefinitely. Each step does one thing, chosen by <see cref="Duty"/>, <see cref="ChainState"/> and
+/// Appends the member's changes to the archive, as numbered segments. Runs on one thread, which a call to the archive
+/// store may block indefinitely. Each step does one thing, chosen by <see cref="Duty"/>, <see cref="ChainState"/> and
 /// <see cref="FeedState"/>.
 /// </summary>
 /// <remarks>
-/// AR-3: within a span, no change is missing. If the queue lacks the next change, a new span begins, which needs its
-///   own base.
+/// AR-3: within a span (a run of segments without a gap), no change is missing. If the queue lacks the next change, a
+///   new span begins, which needs its own base (a full copy of the store).
 /// </remarks>
 internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, ulong history) : IDisposable
 {

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Delays a job of the upkeep after it found the archive store full. The backoff doubles, because each attempt fills
-/// the store for a moment.
+/// Delays a job of <see cref="ArchiveUpkeep"/> (writing a full backup, or merging objects) after the job found the
+/// archive store full. The backoff doubles, because each attempt fills the store for a moment.
 /// </summary>
 internal sealed class FullStoreBackoff(ArchiveOptions options, string what)
 {

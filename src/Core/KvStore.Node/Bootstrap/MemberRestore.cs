@@ -139,8 +139,8 @@ internal sealed record MemberRestore
     }
 
     /// <summary>
-    /// Makes the names of all parent directories durable, like the data in them (D5). This start may have created them,
-    /// or an earlier one that failed.
+    /// Syncs all ancestors of the directories, so that their directory entries are as durable as the data in them (D5).
+    /// The directories may have been created by this start of the member, or by an earlier start that failed.
     /// </summary>
     private static void SyncNamesAbove(IFileSystem files, params ReadOnlySpan<string> directories)
     {

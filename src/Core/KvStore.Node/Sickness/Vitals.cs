@@ -23,7 +23,8 @@ internal sealed class Vitals
     private const int SnapshotTimeouts = 5;
 
     /// <summary>
-    /// After this member has stalled for this many election timeouts, even a slow peer is better for clients.
+    /// After this member has stalled for this many election timeouts, a slow peer counts as healthy, because it serves
+    /// clients better than this member does.
     /// </summary>
     private const int SlowPeerIsBetterTimeouts = 5;
 

@@ -19,7 +19,8 @@ internal sealed class WatchStream(
         static (left, right) => left.Order.CompareTo(right.Order)
     );
 
-    // The event runs that wait for the client, each with the value of BytesWritten after its frame.
+    // The batches of events (EventRun) that the client has not yet received. End is the value of
+    // BytesWritten after the batch's frame was written.
     private readonly Queue<(HeldRun Run, long End)> _runs = new();
     private int _pastRuns;
     private bool _isUnflushed;

@@ -5,9 +5,9 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Compares the members' data. At startup, a member with different keys does not serve. Later, the leader periodically
-/// checks, and raises the CORRUPT alarm for a member that differs from a majority. The cluster then refuses writes, and
-/// that member also reads, until an operator clears the alarm (C15).
+/// Compares the members' data. At startup, a member with different keys does not serve. Later, the leader checks
+/// periodically, and raises the CORRUPT alarm for a member that differs from a majority. Until an operator clears the
+/// alarm, the cluster refuses writes, and the corrupt member also refuses reads (C15).
 /// </summary>
 public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberComparison comparison, TimeProvider time)
 {

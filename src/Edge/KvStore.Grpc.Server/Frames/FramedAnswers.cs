@@ -10,7 +10,8 @@ namespace KvStore.Grpc.Server;
 /// </summary>
 internal sealed class FramedAnswers
 {
-    // Null until the first answer is followed, because most connections have only calls with a single answer.
+    // The tracked answers, by HTTP/2 stream ID. Null until Follow is first called, because most connections carry only
+    // calls with a single response message.
     private ConcurrentDictionary<int, FramedAnswer>? _followed;
 
     /// <summary>

@@ -18,7 +18,8 @@ public sealed class RefusalLog : ILoggerProvider, ILogger
     private const int CauseCharsMax = 200;
 
     /// <summary>
-    /// Causes share a throttle if this many letters match. Digits are ignored, because they are stream numbers.
+    /// Refusals share a log throttle if their cause texts have the same first letters, up to this many. Digits are
+    /// ignored, because they are HTTP/2 stream IDs.
     /// </summary>
     private const int KeyLettersMax = 60;
 

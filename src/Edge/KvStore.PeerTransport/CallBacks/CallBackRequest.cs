@@ -1,8 +1,9 @@
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// A stream's request that the peer call back. It runs beside the stream's own dialling and outlasts failed attempts,
-/// because the peer may connect slowly. One caller at a time.
+/// Asks a peer to open the connection for a <see cref="PeerStream"/> from its side (a call-back). The request runs
+/// while the stream also dials the peer, and stays pending when a dial fails, because the peer may be slow to connect.
+/// One caller at a time.
 /// </summary>
 #pragma warning disable CA1001 // Each request disposes its cancellation source when it is taken or cancelled.
 internal sealed class CallBackRequest(PeerLink link, string purpose)

@@ -81,8 +81,8 @@ public static class FileNames
     }
 
     /// <summary>
-    /// Makes the name of a new or renamed file durable. Does nothing where the directory cannot be synced: on other
-    /// systems, on some network file systems, and without the permission to read it.
+    /// Makes the name of a new or renamed file durable by syncing its directory. Does nothing on systems other than
+    /// Linux, on network file systems that cannot sync a directory, or without permission to read the directory.
     /// </summary>
     /// <exception cref="IOException">The sync failed.</exception>
     public static void Sync(string file)

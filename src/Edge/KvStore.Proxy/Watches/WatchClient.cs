@@ -19,7 +19,10 @@ internal sealed class WatchClient(ResponseQueue queue)
 
     public Dictionary<long, ProxyWatcher> Watchers { get; } = [];
 
-    /// <summary>The watchers without a feed.</summary>
+    /// <summary>
+    /// The watchers that get no events for now, because they are not attached to a <see cref="Feed"/> (a watch at a
+    /// member).
+    /// </summary>
     public HashSet<ProxyWatcher> Paused { get; } = [];
 
     public Signal HasPaused { get; } = new();

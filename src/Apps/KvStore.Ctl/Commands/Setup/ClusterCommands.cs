@@ -154,8 +154,8 @@ internal static class ClusterCommands
         known.Name == member.Name && known.IsAt([member.PeerUrl]);
 
     /// <summary>
-    /// Warns of mistakes in settings.env. It does not fail, because the members may run a newer release; `member
-    /// install` refuses settings unknown there.
+    /// Warns of mistakes in settings.env. They are not errors, because the members may run a newer release with more
+    /// settings. On each member, `member install` refuses the settings that its release does not know.
     /// </summary>
     private static void WarnOfSettings(Invocation call, ClusterFolder folder)
     {

@@ -36,7 +36,6 @@ internal sealed record TopQuery
     public string Sort { get; init; } = "busy";
 
     /// <exception cref="CtlException">A value is invalid.</exception>
-    /// <exception cref="CtlException">A value is invalid.</exception>
     public TopRequest ToRequest()
     {
         var problem = this switch

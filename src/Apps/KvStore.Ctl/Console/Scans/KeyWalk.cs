@@ -36,8 +36,8 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
     private const int SharedBytesMax = 4096;
 
     /// <summary>
-    /// Slower batches are made smaller. etcd reads each value even for keys only, so just the time reveals large
-    /// values.
+    /// If a batch takes longer than this, the next batch has fewer keys. etcd reads each value even in a keys-only
+    /// request, so the duration is the only sign of large values.
     /// </summary>
     private static readonly TimeSpan _batchTimeMax = TimeSpan.FromMilliseconds(400);
 

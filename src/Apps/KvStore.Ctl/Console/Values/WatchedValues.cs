@@ -50,8 +50,8 @@ internal sealed class WatchedValues(KeyReader read, TimeProvider time)
         }
         catch (GrpcException)
         {
-            // The revision was compacted, or the cluster is failing. Back off, so that the watch does not wait at each
-            // row.
+            // The revision was compacted, or the cluster is failing. Stop reading previous values for a while, so that
+            // not every watch event waits for a read that fails.
             hasFailed = true;
         }
 

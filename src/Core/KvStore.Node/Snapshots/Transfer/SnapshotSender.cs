@@ -29,8 +29,8 @@ internal sealed class SnapshotSender(
     private const int DiskFullCountMax = 6;
 
     /// <summary>
-    /// A member whose snapshots failed this many times in a row may not evict another transfer, which may be for its
-    /// replacement.
+    /// After this many failed snapshot transfers in a row, a member's transfer may no longer evict another transfer.
+    /// The other transfer may be for the new member that replaces the failing one.
     /// </summary>
     private const int FailuresMax = 3;
 
