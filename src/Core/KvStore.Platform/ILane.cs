@@ -32,11 +32,12 @@ public interface ILaneFactory
         LaneRunPolicy policy
     );
 
+    /// <summary>Starts all lanes created so far.</summary>
     void Start();
 
     /// <summary>
-    /// Runs an action after a delay (accurate to a few milliseconds), on a shared thread and never inside this call,
-    /// unless the lanes are stopping.
+    /// Runs an action after a delay (accurate to a few milliseconds), on a shared thread and never inside this call.
+    /// Drops the action once the lanes have been asked to stop.
     /// </summary>
     void After(TimeSpan delay, Action act);
 

@@ -68,6 +68,7 @@ public interface IOrderedStoreProvider
     /// <summary>Opens the store in a directory, or creates an empty one.</summary>
     IOrderedStore Open(string directory);
 
+    /// <summary>Removes a store and its directory. The store must be closed.</summary>
     void Destroy(string directory);
 }
 

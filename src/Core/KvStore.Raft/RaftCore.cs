@@ -357,8 +357,8 @@ public sealed class RaftCore
         Log.Unload(Role == RaftRole.Leader ? _leader.SentToAll : Log.Applied, bytesMax);
 
     /// <summary>
-    /// Reports that a request of <see cref="Ready.AppendsFromDisk"/> is done, with the last index and the size of each
-    /// append sent.
+    /// Reports that a request of <see cref="Ready.AppendsFromDisk"/> is done, with the last index of each append sent
+    /// and the sum of its entries' <see cref="LogEntry.CostBytes"/>.
     /// </summary>
     public void SentFromDisk(in RaftMessage append, ReadOnlySpan<(LogIndex Last, long Bytes)> sent)
     {

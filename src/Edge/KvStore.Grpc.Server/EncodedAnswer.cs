@@ -9,8 +9,8 @@ namespace KvStore.Grpc.Server;
 public class EncodedAnswer
 {
     /// <summary>
-    /// The empty answer of a call that sets an error status in its context. An exception would cost more than the whole
-    /// call.
+    /// Returned by a call that sets an error status in its context; no message is written. An exception would cost more
+    /// than the whole call.
     /// </summary>
     public static EncodedAnswer None { get; } = new();
 

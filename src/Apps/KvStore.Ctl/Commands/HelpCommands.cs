@@ -74,6 +74,7 @@ internal static class OptionsCommand
 
 internal static class VersionCommand
 {
+    /// <summary>The API version that etcd 3.7 reports.</summary>
     private const string ApiVersion = "3.7";
 
     /// <summary>

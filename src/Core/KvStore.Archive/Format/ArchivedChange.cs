@@ -27,6 +27,7 @@ public sealed class ArchivedChange
     private readonly List<ArchivedVersion> _versions = [];
     private readonly List<ArchivedRecord> _records = [];
 
+    /// <summary>The state after the change.</summary>
     public ArchivePosition At { get; private set; }
 
     /// <summary>

@@ -127,6 +127,7 @@ internal sealed class PrimaryLessor(
         if (_wakesAt > now || Leases.NextExpiry is not { } next)
             return;
         var wait = next - now > _options.LeaseExpiryInterval ? next - now : _options.LeaseExpiryInterval;
+        // No timer is needed if the next tick comes first.
         if (wait >= _options.TickInterval)
             return;
         _wakesAt = now + wait;

@@ -80,6 +80,7 @@ public enum CatchUpStage : byte
     /// <summary>The member has the whole snapshot, and loads it.</summary>
     Installing = 2,
 
+    /// <summary>The member receives log entries.</summary>
     Log = 3,
 
     Done = 4,

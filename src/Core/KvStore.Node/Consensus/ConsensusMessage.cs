@@ -120,6 +120,7 @@ internal abstract record ConsensusEvent
         public bool Delivered => Outcome == CatchUpProblem.None;
     }
 
+    /// <summary>A member has acknowledged this many bytes of a snapshot's records so far.</summary>
     public sealed record SnapshotAdvanced(MemberId To, LogIndex Index, long Bytes) : ConsensusEvent;
 
     /// <summary>

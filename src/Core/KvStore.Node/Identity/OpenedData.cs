@@ -18,7 +18,8 @@ public sealed record OpenedData
     public bool HasHadLeader { get; init; }
 
     /// <summary>
-    /// True if this start begins a new cluster of only this member, by founding, restoring or --force-new-cluster.
+    /// True if this start begins a new cluster history with only this member, by founding, restoring or
+    /// --force-new-cluster.
     /// </summary>
     public bool BeginsAlone { get; init; }
 
@@ -35,6 +36,7 @@ public sealed record OpenedData
     /// </summary>
     public Revision RestoredAt { get; init; }
 
+    /// <summary>The members of the restored cluster. Empty unless <see cref="RestoredAt"/> is set.</summary>
     public IReadOnlyList<MemberId> RestoredMembers { get; init; } = [];
 
     /// <summary>True if this start founded a cluster in an empty directory.</summary>

@@ -131,6 +131,7 @@ public enum WatchMessageKind
     ListWatchers,
 }
 
+/// <summary>A watcher's stream, and the first key of its range.</summary>
 public readonly record struct ListedWatcher(IWatchStreamSink Sink, ReadOnlyMemory<byte> Key);
 
 /// <summary>

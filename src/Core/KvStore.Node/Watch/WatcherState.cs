@@ -31,6 +31,7 @@ internal sealed class WatcherState
 
     public bool MayFragment { get; }
 
+    /// <summary>Set by <see cref="WatchIndex"/>.</summary>
     public WatchedRange Range { get; set; } = null!;
 
     /// <summary>

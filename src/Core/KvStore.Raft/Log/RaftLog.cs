@@ -56,7 +56,10 @@ internal sealed class RaftLog
 
     public LogIndex Applied { get; private set; }
 
-    /// <summary>The size of the entries that were handed to the state machine but are not applied yet.</summary>
+    /// <summary>
+    /// The size of the entries that were handed to the state machine but are not applied yet. All sizes here are sums
+    /// of <see cref="LogEntry.CostBytes"/>.
+    /// </summary>
     public long ApplyingBytes { get; private set; }
 
     /// <summary>The size of the entries that are committed but not applied yet.</summary>

@@ -47,7 +47,8 @@ public sealed class LeaderMonitor : IDisposable
     }
 
     /// <summary>
-    /// True if a lane has been stalled for two election timeouts, and another member would serve better.
+    /// True if a lane has been stalled for as long as an election may take (two election timeouts), and another member
+    /// would serve better.
     /// </summary>
     private bool Hangs => _node.Stall is { IsHang: true, SendsClientsAway: true } stall && stall.Duration >= _overdue;
 

@@ -106,8 +106,8 @@ internal sealed class WatchWriter(
 }
 
 /// <summary>
-/// The frames that a watch writer sends in one flush. They are timed together, because reading the clock costs as much
-/// as writing a frame.
+/// The frames that a watch writer sends in one pass of its loop. They are timed together, because reading the clock
+/// costs as much as writing a frame.
 /// </summary>
 internal struct SentFrames
 {

@@ -73,6 +73,7 @@ internal sealed record PerfLoad(int PutsPerSecond, int Clients, TimeSpan Duratio
 {
     private static readonly TimeSpan _minute = TimeSpan.FromSeconds(60);
 
+    /// <summary>One of etcd's four loads, or null.</summary>
     public static PerfLoad? Named(string name) =>
         name switch
         {
@@ -92,6 +93,7 @@ internal sealed record DatascaleLoad(int Pairs, int Clients)
     /// <summary>The size of a key and its value, without the prefix.</summary>
     public const int PairBytes = 1024;
 
+    /// <summary>One of etcd's four loads, or null.</summary>
     public static DatascaleLoad? Named(string name) =>
         name switch
         {

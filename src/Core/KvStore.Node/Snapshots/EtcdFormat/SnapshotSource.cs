@@ -31,6 +31,7 @@ public sealed class SnapshotSource
 
     internal IReadOnlyList<BoltBucket> Buckets { get; }
 
+    /// <summary>The size of all pages that are or were in use.</summary>
     public long TotalBytes => Pages.TotalBytes;
 
     public bool HasSum => _file.Length % SectorBytes == SnapshotImage.SumBytes;
