@@ -108,6 +108,9 @@ internal sealed class RealCluster(RunOptions options) : IDisposable
         await whileJoining(added);
         await Waits.UntilAsync($"{added} to take the place of {old}", async () =>
         {
+            // On a busy machine, a joining member may time out while it asks its peers. systemd would restart it.
+            if (added.Server.HasEndedWith("cannot fetch cluster info from peer urls"))
+                added.Server.Start();
             added.Server.MustRun();
             return (await ListAsync()).All(listed => listed.ID != oldId && !listed.IsLearner && listed.Name != "");
         });

@@ -17,6 +17,9 @@ internal sealed class ServerProgram(int machine, string log, IReadOnlyList<strin
         _process = Shell.Start(machine, log, command);
     }
 
+    public bool HasEndedWith(string error) =>
+        HasEnded && File.ReadLines(log).Last().Contains(error, StringComparison.Ordinal);
+
     public void MustRun()
     {
         if (HasEnded)
