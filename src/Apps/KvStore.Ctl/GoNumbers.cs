@@ -12,7 +12,7 @@ internal static class GoNumbers
     /// </summary>
     public const int RadixOfPrefix = 0;
 
-    /// <summary>Go's strconv.ParseInt(text, 16, 10 or 0, 64), with its error text.</summary>
+    /// <summary>Go's 64-bit strconv.ParseInt for radix 16, 10 or 0, with its error text.</summary>
     public static bool TryParseInt64(string text, int radix, out long value, out string error)
     {
         value = 0;

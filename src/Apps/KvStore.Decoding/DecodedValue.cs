@@ -207,9 +207,9 @@ public sealed class DecodedValue
     }
 
     /// <summary>
-    /// Guesses where a key name ends; except with KMS v2, it may contain colons. The name continues while the next part
-    /// looks like a time (as in k3s), a name or a number. Random ciphertext looks so once in 5,000 values; KMS v1
-    /// ciphertext starts with a length, and never does.
+    /// Guesses where an encryption key's name ends; except with KMS v2, it may contain colons. The name continues while
+    /// the next part looks like a time (as in k3s), a name or a number. Ciphertext is mistaken for that once in 5,000
+    /// values; never with KMS v1, where it starts with a length.
     /// </summary>
     private static string WholeName(string name, string rest, bool isCertain)
     {

@@ -9,17 +9,17 @@ internal sealed class DecodingLimits
     /// <summary>Ten times what etcd accepts by default.</summary>
     public const int ValueBytesMax = 16 << 20;
 
-    /// <summary>The schemas of large custom resources have about 40 levels.</summary>
+    /// <summary>Maximum nesting depth. Large custom resource schemas have about 40 levels.</summary>
     public const int DepthMax = 100;
 
     /// <summary>
-    /// The most fields and list items in one value. Two bytes of input can make one, which takes about 100 bytes of
-    /// memory.
+    /// Maximum of fields and list items in one value. Each takes about 100 bytes of memory, but as little as two of
+    /// input.
     /// </summary>
     public const int PartsMax = 500_000;
 
     /// <summary>
-    /// The most bytes of indentation in the output, which can be 200 times as large as a deeply nested value.
+    /// Maximum bytes of indentation in the output. For a deeply nested value, it can be 200 times the input.
     /// </summary>
     public const int IndentationMax = 64 << 20;
 

@@ -40,7 +40,9 @@ public sealed record LoadPlan
     /// <summary>Called when measuring begins (true) and ends (false), on the thread of the run.</summary>
     public Action<bool>? OnMeasuring { get; init; }
 
-    /// <summary>Called after each answered call, with the timestamp at which its latency starts. Any thread.</summary>
+    /// <summary>
+    /// Called on any thread after each answered call, with the timestamp at which its latency starts.
+    /// </summary>
     public Action<long>? OnAnswered { get; init; }
 
     /// <summary>The clock for starting and measuring calls.</summary>

@@ -10,7 +10,6 @@ public sealed class WatchRun
 {
     internal const string Path = "/etcdserverpb.Watch/Watch";
 
-    /// <summary>How often to check whether all events have arrived.</summary>
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly WatchPlan _watch;

@@ -10,7 +10,9 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class CertificateFiles
 {
-    /// <summary>Large enough that an executable, named by mistake, gets etcdctl's error.</summary>
+    /// <summary>
+    /// Size limit for a TLS file. It is high, so that an executable given by mistake still gets etcdctl's error.
+    /// </summary>
     private const int BytesMax = 64 << 20;
 
     /// <summary>Checks that the file contains at least one certificate, and only valid ones.</summary>

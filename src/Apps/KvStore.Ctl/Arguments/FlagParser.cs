@@ -105,7 +105,6 @@ internal static class Flag
         {
             Description = usage,
             HelpName = standard,
-            // Makes a global flag apply to subcommands too.
             Recursive = true,
             // If a flag is repeated, the last value counts, but all must be valid.
             Arity = ArgumentArity.OneOrMore,

@@ -3,7 +3,6 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Ctl;
 
-/// <summary>etcdctl's global flags, their environment variables, and the client they describe.</summary>
 internal static class GlobalFlags
 {
     // as in gRPC's client; servers reject more frequent pings
@@ -18,7 +17,7 @@ internal static class GlobalFlags
     public static Option<string[]> Endpoints { get; } =
         Flag.TextList("--endpoints", "127.0.0.1:2379", "gRPC endpoints");
 
-    /// <summary>etcdutl does not have this flag.</summary>
+    /// <summary>`--hex`, which etcdutl lacks.</summary>
     public static Option<bool> Hex { get; } = Flag.Boolean("--hex", "print byte strings as hex encoded strings");
 
     public static IReadOnlyList<Option> All { get; } =
@@ -133,8 +132,8 @@ internal static class GlobalFlags
     public static int SendBytesMax(ParseResult flags) => Bytes(flags, "--max-request-bytes", SendBytesDefault);
 
     /// <summary>
-    /// Without the flag, its default is only the time after which a further attempt starts beside a slow one. etcdctl
-    /// does not end an attempt after that time either.
+    /// The connect timeout. The flag's default (2 s) does not end a slow attempt, as in etcdctl; it only starts a
+    /// second one in parallel.
     /// </summary>
     private static TimeSpan DialTimeout(ParseResult flags)
     {
@@ -184,8 +183,8 @@ internal static class GlobalFlags
             : "https://" + endpoint;
 
     /// <summary>
-    /// DNS records may be forged, so the certificate must be valid for the domain, unless `--insecure-discovery` is
-    /// set.
+    /// The `--discovery-srv` domain that server certificates must match, because DNS records may be forged. Null with
+    /// `--insecure-discovery`.
     /// </summary>
     private static string? VerifiedDomain(ParseResult flags) =>
         !flags.GetValue<bool>("--insecure-discovery")

@@ -35,7 +35,6 @@ internal sealed class Invocation : IDisposable
 
     public CtlCommand Command => (CtlCommand)Line.CommandResult.Command;
 
-    /// <summary>Shows the progress of work that takes over a second.</summary>
     public ProgressLine Progress => new(Errors, Environment.HasTerminal, Environment.Time);
 
     public KvClientOptions ClientOptions => _options ??= Describe();

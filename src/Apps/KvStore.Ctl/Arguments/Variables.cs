@@ -39,8 +39,8 @@ internal static class Variables
             var read = CommandLine.Read(root, extended, out var refused);
             if (refused is not null)
             {
-                // etcdctl ignores an invalid value, and pflag leaves a boolean false. The flag's default would be
-                // unsafe: INSECURE_TRANSPORT=no must not send clear text.
+                // As in etcdctl, an invalid value is not an error. A boolean becomes false (as in pflag), not its
+                // default: INSECURE_TRANSPORT=no must not send clear text.
                 errors.Write(
                     WarningLine.Of(
                         $"invalid value of {name}; using {(flag is Option<bool> ? "false" : "the default")}",

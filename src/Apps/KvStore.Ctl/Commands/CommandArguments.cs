@@ -35,10 +35,8 @@ internal static class Required
     }
 }
 
-/// <summary>The key or range of `get`, `del` and `watch`, with `--prefix` and `--from-key`.</summary>
 internal readonly record struct KeyArguments(ByteString Key, ByteString RangeEnd)
 {
-    /// <summary>The lowest possible key.</summary>
     public static readonly ByteString Lowest = ByteString.CopyFrom(0);
 
     public static KeyArguments Of(List<string> arguments, ParseResult flags)

@@ -70,7 +70,7 @@ internal static class EndpointCommands
     private static async Task<string?> EachAsync(Invocation call, string what, Func<string, Task> ask)
     {
         string? failure = null;
-        // As in etcdctl, an empty list of endpoints is an error here, but not for `endpoint health`.
+        // Throws for an empty endpoint list, as etcdctl does here (but not for `endpoint health`).
         _ = call.ClientOptions;
         foreach (var endpoint in await MemberEndpoints.OfAsync(call))
         {

@@ -59,8 +59,8 @@ internal static class HashKvCommand
 
     private static SnapshotHash OfFile(string file, Revision revision)
     {
-        // The hash covers only live data, but the file contains all revisions. So it is imported into a temporary
-        // store.
+        // Import the snapshot into a temporary store: the file contains all revisions, but the hash covers only live
+        // data.
         var scratch = Directory.CreateTempSubdirectory("kvctl-hashkv-").FullName;
         try
         {

@@ -79,8 +79,8 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     }
 
     /// <summary>
-    /// Prints the key as it was at a revision. That version survives the compaction of its own revision, but no watch
-    /// reports it.
+    /// Prints the key as it was at a revision. This shows a version that outlived a compaction, which a watch no longer
+    /// reports.
     /// </summary>
     private async Task PrintStateAsync(long revision)
     {

@@ -65,7 +65,7 @@ internal static class LimitCommands
     private static async Task RemoveAsync(Invocation call)
     {
         var request = new LimitRemoveRequest { Prefix = PrefixOf(call) };
-        // The table format cannot confirm a change, and the command must not fail after it.
+        // The table format cannot print a confirmation, and must not fail the command after the limit is removed.
         var printer = call.Printer is TablePrinter ? new SimplePrinter(hex: false, call.Output) : call.Printer;
         var answer = await ExplainedAsync(call.Client.Limits.RemoveAsync(request, call.Stopping));
         printer.Confirm(answer, $"Limit of {GoText.Quote(call.Arguments[0])} removed");

@@ -168,8 +168,8 @@ internal static class MakeMirrorCommand
     }
 
     /// <summary>
-    /// Warns of an unreachable cluster, by a separate read at the start and after each period without copies. The
-    /// mirror's own calls have no timeout, and it makes none while the source is idle.
+    /// Probes a cluster with a read, at the start and after each interval in which nothing was copied, and warns if it
+    /// is unreachable. The mirror's own calls have no timeout, and stop while the source is idle.
     /// </summary>
     private static async Task ReportOutagesAsync(
         Invocation call,
@@ -390,7 +390,7 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
 
 /// <summary>
 /// What to mirror. `Prefix` (empty: all keys) becomes `DestinationPrefix`. A `FirstRevision` of 0 or 1 copies the
-/// current keys before their changes. The destination limits the operations per transaction too, by default to 128.
+/// current keys before their changes. `TxnOperationsMax` should fit the destination's limit, by default 128.
 /// </summary>
 internal sealed record MirrorPlan(
     ByteString Prefix,

@@ -202,8 +202,8 @@ internal sealed record ReplacementState
 }
 
 /// <summary>
-/// Lets callers retry after a lost member or an election, until no answer has come for `limit`. Also calls members
-/// learned from answers, because those on the command line may be removed.
+/// A client whose callers may retry after a member failure or an election, until no answer has come for `limit`. It
+/// also learns endpoints from answers, because the given members may be removed.
 /// </summary>
 internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposable
 {

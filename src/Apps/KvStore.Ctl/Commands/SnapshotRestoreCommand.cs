@@ -12,7 +12,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class SnapshotRestoreCommand
 {
-    /// <summary>A margin for the revisions that clients saw after the snapshot, as in etcd's manual.</summary>
+    /// <summary>The revision bump that etcd's manual advises, to exceed what clients saw after the snapshot.</summary>
     private const long UnsavedRevisions = 1_000_000_000;
 
     public static async Task RunAsync(Invocation call)
@@ -34,9 +34,8 @@ internal static class SnapshotRestoreCommand
     }
 
     /// <summary>
-    /// Prints the bump that raises a snapshot's revision to the current time in microseconds. No cluster writes a
-    /// million revisions a second, so that exceeds the revisions of all earlier restores, which the snapshot cannot
-    /// know.
+    /// Prints the --bump-revision that raises a snapshot's revision to the Unix time in microseconds. No cluster writes
+    /// a million revisions a second, so this also exceeds those of all earlier restores.
     /// </summary>
     public static Task BumpAsync(Invocation call)
     {

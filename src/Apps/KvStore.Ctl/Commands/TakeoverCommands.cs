@@ -59,8 +59,7 @@ internal static class TakeoverCommands
             var files = new OsFileSystem();
             var etcd = DataDirectory.Options(call.Line);
             var bytes = TakeoverFiles.RemoveEtcdFiles(files, etcd);
-            // A short note has replaced etcd's database file. Like all files there, it must belong to the member's
-            // user, not root.
+            // The file `db` is now a short note instead of etcd's database. The member's user must own it, not root.
             if (
                 Environment.IsPrivilegedProcess
                 && OperatingSystem.IsLinux()

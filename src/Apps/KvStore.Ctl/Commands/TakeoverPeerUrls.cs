@@ -1,8 +1,8 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The part of `takeover check` that names members whose peer port is unreachable. It only warns, because they serve
-/// before and after a takeover.
+/// The part of `takeover check` that finds members with an unreachable peer port. It only warns: such members still
+/// serve clients, under etcd and KvStore alike.
 /// </summary>
 internal static class TakeoverPeerUrls
 {

@@ -210,7 +210,7 @@ internal static class WatchCommand
                 ("ETCD_WATCH_KEY", GoText.Quote(GoText.OfBytes(change.Kv.Key))),
                 ("ETCD_WATCH_VALUE", GoText.Quote(GoText.OfBytes(change.Kv.Value))),
             ];
-            // A signal ends only the wait: the terminal sends its signals to the program too.
+            // A signal stops our wait, but is not forwarded: the terminal already sends it to the child program.
             var failure = await ChildProgram
                 .RunAsync(program, hasInput: true, variables, CancellationToken.None)
                 .WaitAsync(call.Stopping);

@@ -12,12 +12,17 @@ internal static class AlteredSnapshot
     private const int SectorBytes = 512;
     private const int SumBytes = 32;
 
-    /// <summary>Bytes to inspect. Each stored pair begins with a line feed byte, so this sample has many.</summary>
+    /// <summary>
+    /// Bytes to inspect for converted line ends. Each stored key-value pair begins with a line feed, so this sample has
+    /// many.
+    /// </summary>
     private const int SampleBytes = 1 << 20;
 
     private const string CopyAgain = "copy the original again as a binary file";
 
-    /// <summary>The cause and the remedy, to follow the file's name. Null if the file shows none.</summary>
+    /// <summary>
+    /// How the file was altered and how to repair it, worded to follow its name. Null if nothing is detected.
+    /// </summary>
     public static string? CauseOf(IFile file)
     {
         var sample = new byte[Math.Min(file.Length, SampleBytes)].AsSpan();

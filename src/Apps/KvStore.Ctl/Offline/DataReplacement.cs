@@ -101,11 +101,12 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     }
 
     /// <summary>
-    /// Replaces the data by data derived from it. The member cannot start meanwhile, even in a dry run.
+    /// Replaces the member's data by data derived from it, for `member recover`. The member cannot start meanwhile,
+    /// even in a dry run.
     /// </summary>
     /// <param name="work">
-    /// Runs when the member's data is complete. It gets the function that replaces the data, given a plan, the new
-    /// revision and a writer for the store.
+    ///  Runs when the member's data is complete. It gets the function that replaces the data, given a plan, the new
+    ///  revision and a writer for the store.
     /// </param>
     public Outcome RunOnOwnData(Func<Func<BootstrapPlan, Revision, Action<IOrderedStore>, Outcome>, Outcome> work)
     {
@@ -128,7 +129,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         return work(
             (plan, revision, fill) =>
             {
-                // Check this late, so that a dry run first shows the member's data in any case.
+                // Checked only here, so that a dry run shows the member's data even if this fails.
                 CheckPaths();
                 CheckExchange(WorkingCopy.PathIn(live));
                 if (Outcome.IsDryRun(call))
@@ -324,7 +325,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         if (_hasOwnLog && Directory.Exists(Staged.WalDirectory))
             MoveLogIntoPlace(Staged.WalDirectory);
 
-        // The marker of a takeover belongs to the old data.
+        // The marker file of a takeover from etcd stays with the old data.
         if (File.Exists(TakeoverFiles.MarkerOf(live)))
             Move(TakeoverFiles.MarkerOf(live), TakeoverFiles.MarkerOf(Staged));
         if (!Directory.Exists(Staged.MemberDirectory))
@@ -348,8 +349,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     }
 
     /// <summary>
-    /// The record of restored data that is complete but not yet exchanged, or null. Throws if restoring/ may hold the
-    /// old data instead.
+    /// The record of fully restored data in restoring/ that is not yet swapped with member/, or null. Throws if
+    /// restoring/ may hold the old data instead.
     /// </summary>
     private RestoreRecord? FindStaged()
     {
@@ -411,8 +412,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     }
 
     /// <summary>
-    /// Refuses a revision not above that of the last restore, which clients may have seen, unless the source is the
-    /// same.
+    /// Requires a revision above that of the last restore, which clients may have seen. Restoring the same source again
+    /// is exempt.
     /// </summary>
     private static RestoredData RequireHigherRevision(RestoreRecord? last, RestoredData data)
     {

@@ -27,8 +27,8 @@ internal static class FoundingFlags
     ];
 
     /// <summary>
-    /// Builds the bootstrap plan from the flags. If one has a host name and another an address, waits until the name
-    /// resolves.
+    /// Builds the bootstrap plan from the flags. If this member's peer URL is a host name in one flag and an IP address
+    /// in another, waits for DNS.
     /// </summary>
     public static async Task<BootstrapPlan> PlanAsync(RestoreTarget flags, CancellationToken stopping)
     {

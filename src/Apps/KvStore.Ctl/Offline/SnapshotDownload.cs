@@ -52,8 +52,8 @@ internal sealed class SnapshotDownload
     private async Task<string> WriteAsync(KvClient client, string part, CancellationToken stopping)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        // The file contains all keys. It is private from its creation on, because a user who has opened it can go on
-        // reading.
+        // The file contains all keys. Create it private, because a later chmod would not stop a reader who has opened
+        // it.
         var created = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows())
             created.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;

@@ -41,7 +41,7 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
         if (request.Revision > 0 && request.Revision < keys.Compacted.Value)
             throw new CtlException(ExitCode.Error, EtcdErrors.Compacted.Text);
         var answer = new RangeResponse { Header = new ResponseHeader { Revision = keys.Latest.Value } };
-        // These formats have no count, so they need neither the whole answer nor the keys past the limit.
+        // These formats print no key count, so they can stream, and stop at the limit.
         var isStreamed = printer is SimplePrinter or DecodingPrinter;
         var left = request.Limit > 0 ? request.Limit : long.MaxValue;
         foreach (var key in Sorted(Found()))

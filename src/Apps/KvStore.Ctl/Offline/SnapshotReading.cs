@@ -46,7 +46,8 @@ internal static class SnapshotReading
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
-            // The file may be etcd's outdated database, which a running member locks. Report that instead.
+            // If the file is etcd's outdated database, locked by a running member, report that instead of the I/O
+            // error.
             RefuseOutdatedDatabase(name, path);
             throw new CtlException(ExitCode.Error, GoText.Of(failed.Message));
         }

@@ -5,7 +5,6 @@ using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
 
-/// <summary>Tables with borders, for lists of members or endpoints.</summary>
 internal sealed class TablePrinter(TextWriter output) : Printer(output)
 {
     protected override string Format => "table";

@@ -55,7 +55,7 @@ internal sealed class ValueDisplay
             : null;
     }
 
-    /// <summary>A copy that also has the flags of an interactive line.</summary>
+    /// <summary>A copy that also applies the flags of one interactive `watch` line.</summary>
     public ValueDisplay With(ParseResult line)
     {
         var copy = (ValueDisplay)MemberwiseClone();

@@ -13,7 +13,7 @@ internal sealed class ClusterFolder : IDisposable
     private const string Pending = ".pending";
     private const string Unfinished = ".pending.part";
 
-    /// <summary>The suffix of an empty file that stands for a deletion.</summary>
+    /// <summary>The suffix of an empty file in `.pending` that marks a staged deletion.</summary>
     private const string Deleted = ".deleted";
 
     /// <summary>Four times the size of a bundle of all public CAs.</summary>

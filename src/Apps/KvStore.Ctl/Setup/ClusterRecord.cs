@@ -174,7 +174,10 @@ internal sealed record RecordedMember(
     public static RecordedMember Of(MemberAddress address) =>
         new(address.Name, [address.PeerUrl], [address.ClientUrl], []);
 
-    /// <summary>True if the member has not started yet, and was added without this folder or by a killed run.</summary>
+    /// <summary>
+    /// True if the member has not started yet, and was added without this setup folder or by an interrupted `cluster
+    /// add`.
+    /// </summary>
     public bool IsNameless => ClientUrls.Count == 0;
 
     /// <summary>The name for a member that has not started, as in `member replace`.</summary>

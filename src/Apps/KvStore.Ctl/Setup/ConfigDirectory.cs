@@ -5,9 +5,9 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// /etc/kvstore on a member's machine. New settings and certificates are written beside the old ones, and `kvstore
-/// check` must accept them there. The certificates then change in one step, and after them the settings; the old
-/// settings keep working with the new directory.
+/// /etc/kvstore on a member's machine. New settings and certificates are staged beside the old ones, and must pass
+/// `kvstore check`. Then the certificates are swapped atomically, and the settings after them; the old settings also
+/// work with the new certificates.
 /// </summary>
 [SupportedOSPlatform("linux")]
 internal sealed class ConfigDirectory : IDisposable
@@ -157,7 +157,8 @@ internal sealed class ConfigDirectory : IDisposable
             return;
         }
 
-        // First rename the new directory to the backup's name, so that the exchange is the last step.
+        // Give the new certificates the backup's name first, so that one atomic swap installs them and backs up the old
+        // ones.
         var kept = CertificatesPath + ".before";
         _files.DeleteDirectory(kept);
         Directory.Move(StagedCertificates, kept);

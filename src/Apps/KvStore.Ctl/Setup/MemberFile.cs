@@ -50,8 +50,8 @@ internal sealed record MemberFile(
     {
         var damaged =
             $"{path} is damaged, or is not a member's file; copy NAME{Suffix} from the cluster's folder again";
-        // Undo the line breaks and non-breaking spaces that mail adds. Real values contain both only as escapes, which
-        // the checksum covers.
+        // Undo the line breaks and non-breaking spaces that email adds. In real values both are JSON-escaped, and
+        // covered by the checksum.
         var text = SmallFiles.ReadSavedText(path, BytesMax).ReplaceLineEndings("").Replace('\u00A0', ' ');
         return FolderJson.Read(text, damaged, root =>
         {

@@ -55,8 +55,8 @@ internal sealed class MemberSettings(EnvironmentFile file)
     }
 
     /// <summary>
-    /// Whether a variable keeps its value when a member's file is installed. The member may have data on a disk that is
-    /// not mounted.
+    /// Whether installing a member file keeps this variable's current value. Data paths are kept even if they look
+    /// empty: their disk may be unmounted.
     /// </summary>
     public bool Keeps(string variable, MemberFile installed) =>
         this[variable] is { } value

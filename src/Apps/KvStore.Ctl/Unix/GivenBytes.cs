@@ -16,8 +16,8 @@ internal static class GivenBytes
     public static string? Program => _commandLine.FirstOrDefault();
 
     /// <summary>
-    /// The arguments as bytes. The number of .NET's `decoded` arguments shows how many leading words belong to the
-    /// program's name or to .NET.
+    /// The arguments as bytes: the last `decoded.Length` words of the raw command line. Earlier words name the program
+    /// or `dotnet`.
     /// </summary>
     public static List<string> Arguments(string[] decoded) =>
         _commandLine.Count > decoded.Length ? _commandLine[^decoded.Length..] : [.. decoded.Select(GoText.Of)];

@@ -37,8 +37,8 @@ internal sealed class OutputDescriptor : Stream
         SystemCalls.IsGiven(descriptor) ? new OutputDescriptor(descriptor, onReaderGone) : Null;
 
     /// <summary>
-    /// Calls <paramref name="onReaderGone"/> when the reader is gone, even without a write: after `watch key | head
-    /// -1`, there may never be one.
+    /// Calls <paramref name="onReaderGone"/> when the output pipe is closed, without waiting for a write to fail: after
+    /// `watch key | head -1`, none may follow.
     /// </summary>
     public static void Attend(Action onReaderGone)
     {

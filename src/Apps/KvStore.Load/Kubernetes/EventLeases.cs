@@ -24,7 +24,6 @@ internal sealed class EventLeases(ServerLink link)
     private long _currentSince;
     private int _currentKeys;
 
-    /// <summary>The lease for one new event.</summary>
     public Task<EventLease> TakeAsync()
     {
         lock (_lock)

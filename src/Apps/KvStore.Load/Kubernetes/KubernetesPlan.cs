@@ -16,7 +16,8 @@ public sealed record KubernetesPlan
     public required string Prefix { get; init; }
 
     /// <summary>
-    /// The connections of calls and watches, each to one member. The API servers begin with the first three.
+    /// The connections for calls and watches, each to one member. The three simulated API servers start on the first
+    /// three.
     /// </summary>
     public required IReadOnlyList<GrpcChannel> Channels { get; init; }
 

@@ -71,7 +71,8 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
     }
 
     /// <summary>
-    /// Each round creates a pod, updates five that are one to five seconds old, and deletes the oldest.
+    /// The next pod write. Each cycle creates a pod, updates five that are one to five seconds old, and deletes the
+    /// oldest.
     /// </summary>
     private DueCall PodWrite(long turn)
     {

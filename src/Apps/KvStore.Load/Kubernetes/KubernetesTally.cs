@@ -10,9 +10,7 @@ namespace KvStore.Load;
 /// </summary>
 internal sealed class KubernetesTally
 {
-    /// <summary>
-    /// This many faults are described in the result: enough to start debugging, and few enough to read.
-    /// </summary>
+    /// <summary>Maximum of faults that the result describes.</summary>
     private const int ExamplesMax = 10;
 
     private readonly LatencyRecorder[] _latencies = Array.ConvertAll(
@@ -70,7 +68,6 @@ internal sealed class KubernetesTally
     private long CountOf(FaultKind fault) => Interlocked.Read(ref _faults[(int)fault]);
 }
 
-/// <summary>The latencies that <see cref="KubernetesResult"/> reports.</summary>
 internal enum Timed
 {
     Write,
@@ -83,7 +80,6 @@ internal enum Timed
     OwnDelay,
 }
 
-/// <summary>The faults that <see cref="KubernetesFaults"/> counts.</summary>
 internal enum FaultKind
 {
     MissingWrite,

@@ -15,7 +15,8 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
     private const long WrongRevision = 1;
 
     /// <summary>
-    /// Two attempts may conflict: one on purpose, and one with an earlier write that failed but took effect late.
+    /// Allows for two conflicts: one simulated on purpose, and one with an earlier write that reported failure but was
+    /// applied late.
     /// </summary>
     private const int AttemptsMax = 3;
 

@@ -104,8 +104,8 @@ internal sealed class ResourceWatch(
     }
 
     /// <summary>
-    /// Sends one progress request for all waiters, at most every half interval. With a whole interval, a timer that
-    /// fires early would skip a request.
+    /// Sends one progress request for all waiters, at most twice per polling interval. With a limit of one, an early
+    /// timer would skip a request.
     /// </summary>
     private void RequestProgress()
     {
@@ -207,7 +207,7 @@ internal sealed class ResourceWatch(
             return;
         }
 
-        // Progress is requested only from now on, because an earlier answer would not cover this watch.
+        // Allow progress requests only now that the watch exists: an earlier answer would not cover it.
         lock (_lock)
             _stream = stream;
         _created.TrySetResult();

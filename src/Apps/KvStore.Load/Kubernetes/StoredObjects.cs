@@ -15,7 +15,7 @@ internal sealed class StoredObjects(
     KubernetesTally tally
 )
 {
-    // A transaction of the fill stays well below etcd's default limits of 128 operations and 1.5 MiB.
+    // Keeps each transaction of the initial data well below etcd's default limits (128 operations, 1.5 MiB).
     private const int BatchKeysMax = 100;
     private const int BatchBytesMax = 256 * 1024;
 

@@ -40,7 +40,7 @@ internal static class ArchiveListCommand
         }
         catch (ArchiveException)
         {
-            // No restore needs the lineage object. `archive verify` reports its damage.
+            // The lineage (this history's parent) is not needed to restore. `archive verify` reports its damage.
             lineage = null;
         }
 

@@ -114,8 +114,8 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
                     json["prefix"] = Convert.ToBase64String(record.Name.Span)
                 );
                 break;
-            // Each change of a user or role also writes the auth record, for its revision. Written alone, the record
-            // means that authentication was switched.
+            // Each user or role change also writes the auth record, to raise the auth revision. Written alone, it means
+            // that authentication was turned on or off.
             case RecordTable.Auth when change.Records.Count == 1:
                 Print(change, record.Value.Span[0] == 0 ? "AUTH-DISABLE" : "AUTH-ENABLE", "", static _ => { });
                 break;

@@ -222,8 +222,8 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     }
 
     /// <summary>
-    /// The highest revision of all histories, because clients may have seen those of an earlier restored cluster. Zero
-    /// if the bump is given.
+    /// The highest revision in any of the archive's histories (timelines): clients may have seen an earlier restored
+    /// cluster. Zero with --bump-revision.
     /// </summary>
     private Revision HighestRevision() =>
         givenBump is null

@@ -63,8 +63,8 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
         var steps = await call.Progress.WhileAsync(plan.MakeAsync(then, prefixes), static () =>
             "comparing with the cluster"
         );
-        // The archive ends before the requested time. A differing key may have been written in between, and exist only
-        // in the cluster.
+        // Refuse if the archive ends before the requested time: the revert could undo writes between the two, which
+        // exist only in the cluster.
         if (isAfterEnd && steps.Exists(static step => step.Writes))
         {
             throw new CtlException(

@@ -40,10 +40,10 @@ internal sealed class OpenedArchive : IDisposable
             ? found
             : throw new ArchiveException($"{Url} has no archive");
 
-    /// <summary>The history to use without --history, if the archive has it.</summary>
+    /// <summary>The history (timeline) to use without --history, if the archive has it.</summary>
     public string? DefaultHistory { private get; set; }
 
-    /// <summary>The selected histories: that of --history, else the default one, else all.</summary>
+    /// <summary>The selected histories (timelines): that of --history, else the default one, else all.</summary>
     public List<ulong> Wanted
     {
         get
@@ -62,7 +62,7 @@ internal sealed class OpenedArchive : IDisposable
     }
 
     /// <summary>
-    /// The reader of the selected history. Throws if there are several, because only the operator can choose.
+    /// The reader of the selected history (timeline). Throws if there are several: the operator must choose.
     /// </summary>
     public ArchiveReader Reader =>
         Wanted is [var only]

@@ -3,12 +3,13 @@ using KvStore.Platform;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Wraps an archive's store for one reader, and prefetches the objects that the reader announces. A signal ends each
-/// wait.
+/// Wraps an archive's store for one reader, and prefetches the objects passed to Expect. A signal cancels any wait.
 /// </summary>
 internal sealed class ReadAheadStore(IArchiveStore store, CancellationToken stopping) : IArchiveStore, IDisposable
 {
-    /// <summary>Maximum of prefetched objects: twice what a reader announces. Unread ones are evicted.</summary>
+    /// <summary>
+    /// Maximum of prefetched objects: twice as many as a reader requests ahead. Beyond it, the oldest is evicted.
+    /// </summary>
     private const int FetchedMax = 16;
 
     private readonly OrderedDictionary<string, Task<byte[]?>> _fetched = [];

@@ -5,6 +5,10 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
+/// <summary>
+/// -
+/// #61725x -
+/// </summary>
 /// <summary>Compares the keys of an archived moment with those of the running cluster.</summary>
 internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWithoutLease, CancellationToken stopping)
 {
@@ -103,8 +107,8 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
     }
 
     /// <summary>
-    /// Reads the current keys in pages. These share no revision, which could be compacted meanwhile: each later write
-    /// compares its own key anyway.
+    /// Reads the current keys in pages, without pinning a revision, which could be compacted meanwhile. That is safe:
+    /// each write checks its key's mod revision.
     /// </summary>
     private async IAsyncEnumerable<KeyValue> ReadAsync(ByteString prefix)
     {

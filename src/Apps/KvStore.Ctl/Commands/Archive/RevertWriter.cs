@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Writes the steps of a revert in order, many per transaction. A key that cannot be written does not block the others,
-/// and keys that changed since the plan are left alone. `putsWithoutLease` applies to leases that end meanwhile.
+/// Writes the steps of a revert in order, many per transaction. An unwritable key does not block the others, and keys
+/// changed since the plan are left alone. If a key's lease ends meanwhile, `putsWithoutLease` writes it anyway.
 /// `onDone` gets each step once, with its final action.
 /// </summary>
 internal sealed class RevertWriter(
@@ -136,8 +136,8 @@ internal sealed class RevertWriter(
     }
 
     /// <summary>
-    /// Whether the request exceeded the size limit of the member, its gRPC server or kvctl. An oversized response gets
-    /// another code from the client.
+    /// Whether the request exceeded the size limit of the member, its gRPC server or kvctl. False for an oversized
+    /// response, which has another status code.
     /// </summary>
     private static bool IsTooLarge(GrpcException refused) =>
         refused.Status.Message == EtcdErrors.RequestTooLarge.Text

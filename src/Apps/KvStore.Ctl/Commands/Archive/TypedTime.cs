@@ -84,8 +84,8 @@ internal static partial class TypedTime
 
         var day = DayOf(clock, time, zone, now, earliest);
         var moment = InUtc(day, time, zone);
-        // Check the zone against daylight saving time, unless weekday, date and seconds show that a program printed the
-        // time.
+        // Refuse an out-of-season zone, such as CET in summer. A time with weekday, date and seconds is trusted,
+        // because a program printed it.
         if (weekday.Length == 0 || !clock.Groups["day"].Success || !clock.Groups["second"].Success)
             TypedZone.CheckSeason(name, moment);
         return day.DayOfWeek.ToString().StartsWith(weekday, StringComparison.OrdinalIgnoreCase)

@@ -7,9 +7,6 @@ using static System.FormattableString;
 
 namespace KvStore.Ctl;
 
-/// <summary>
-/// `kvctl bench kubernetes`: tests whether a cluster can bear the load of a Kubernetes of a given size.
-/// </summary>
 internal static class BenchKubernetesCommand
 {
     /// <summary>Minimum of --period. Each period has 180 list calls, which would dominate a shorter one.</summary>

@@ -17,8 +17,8 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment ForeignMember = new(nameof(ForeignMember));
 
     /// <summary>
-    /// The member answers, but serves no reads. Scripts rely on the printed name, which is unrelated to Raft's "sick"
-    /// member.
+    /// The member answers, but serves no reads. Printed as `MemberSick`, which scripts rely on. Unrelated to "sick" in
+    /// the Raft code (a stalled member).
     /// </summary>
     public static readonly Ailment MemberNotServing = new("MemberSick");
 

@@ -2,6 +2,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
+/// <summary>
+/// -
+/// #2a4dfx -
+/// </summary>
 /// <summary>Compares several servers: whether their revisions, keys and auth tokens agree.</summary>
 internal static class CrossExamination
 {
@@ -71,8 +75,8 @@ internal static class CrossExamination
                 return;
         }
 
-        // Retry at the latest revision. A compaction came in between, or the revision was the compacted one, for which
-        // only some etcd members keep an older hash.
+        // Retry at the latest revision. Either a compaction intervened, or the first attempt hit exactly the compaction
+        // revision, whose hash only some etcd members keep.
         if (able.Count > 1 && await TryHashAsync(able, revision: 0, hashing, stopping))
             return;
         await CompareCompactionsAsync(
@@ -89,8 +93,8 @@ internal static class CrossExamination
     }
 
     /// <summary>
-    /// Notes compaction revisions that still differ after a linearizable read, which applies every compaction seen
-    /// elsewhere before. Only the hash call reports that revision.
+    /// Records the members' compaction revisions (known only from HashKV) if they still differ after a linearizable
+    /// read, which makes each member catch up.
     /// </summary>
     private static async Task CompareCompactionsAsync(
         List<MemberVisit> visits,
@@ -144,7 +148,7 @@ internal static class CrossExamination
 
 internal enum Hashing
 {
-    /// <summary>For callers that poll.</summary>
+    /// <summary>Never hash the stores: for callers that examine repeatedly.</summary>
     Never,
     SmallStores,
     Always,

@@ -3,7 +3,6 @@ using System.Text.Json;
 
 namespace KvStore.Ctl;
 
-/// <summary>`doctor`: prints what is wrong with a cluster, or soon will be (docs/operate/monitor.md).</summary>
 internal static class DoctorCommand
 {
     public static CtlCommand Definition { get; } =

@@ -156,8 +156,8 @@ internal sealed class Examination(Invocation call) : IDisposable
     }
 
     /// <summary>
-    /// When the client's certificate files expire: a chain with its earliest certificate, a CA file with its latest,
-    /// because it may hold old CAs.
+    /// The expiry of the client's certificate files. For a chain, the earliest counts; for a CA file, which may hold
+    /// old CAs, the latest.
     /// </summary>
     private static IEnumerable<(string File, DateTimeOffset Expires)> OwnCertificates(TlsClientOptions? tls)
     {

@@ -75,7 +75,7 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>The reading of the same server process, one interval before.</summary>
     public MemberReading? Earlier { get; init; }
 
-    /// <summary>A lower bound of the time since <see cref="Earlier"/>.</summary>
+    /// <summary>A lower bound of the time between <see cref="Earlier"/> and this reading.</summary>
     public TimeSpan Watched { get; init; }
 
     /// <summary>
@@ -87,8 +87,8 @@ internal sealed record MemberReading(EndpointName Name)
     public ulong? Id => Status?.Header.MemberId ?? Metrics?.MemberId;
 
     /// <summary>
-    /// Whether a majority confirmed a linearizable read. A denied read counts too, because servers check permissions
-    /// afterwards.
+    /// Whether a linearizable read reached a quorum. "Permission denied" counts, because servers check permissions
+    /// after the quorum.
     /// </summary>
     public bool HasRead => Status is { IsLearner: false } or { IsReadReplica: true } && ReadFailure is null;
 
@@ -108,7 +108,8 @@ internal sealed record MemberReading(EndpointName Name)
             : null;
 
     /// <summary>
-    /// The server's product and release. Null without metrics, because KvStore's status names an etcd version.
+    /// The server's product and release, from its metrics; else null. The status cannot tell: KvStore reports an etcd
+    /// version there.
     /// </summary>
     public string? Release => Metrics?.Release;
 

@@ -38,11 +38,11 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             ? HandshakeAsync(status, limit.Token)
             : Task.FromResult<SeenHandshake?>(null);
         var (page, metricsFailure) = await metrics;
-        // Cancel the calls to a stopped member, which the client would redial until its timeout.
+        // If the member is down, cancel the other calls, or the client would redial until its timeout.
         var isStopped = Refusal(metricsFailure) is not null && !status.IsCompleted;
         if (isStopped)
             await limit.CancelAsync();
-        // Cancel them for a suspended member too, because the client would retry its refusals.
+        // Also cancel them if the member is suspended (has stopped serving), or the client would retry its refusals.
         var suspension = MemberReading.SuspensionIn((await status).Value);
         if (suspension is not null)
         {
@@ -121,8 +121,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     }
 
     /// <summary>
-    /// Returns the revision of a linearizable read, or null if it fails. Notes the members at which a higher revision
-    /// was <paramref name="seen"/>.
+    /// Returns the revision of a linearizable read, or null if it fails. Members with a higher revision in
+    /// <paramref name="seen"/> are added to the reading's LowerThan.
     /// </summary>
     public async Task<long?> ReadRevisionAsync(IReadOnlyDictionary<ulong, long> seen, CancellationToken stopping)
     {

@@ -95,8 +95,8 @@ internal static class ClusterCommands
             record = null;
         }
 
-        // After --correct, the new record has a new cluster token, so a member that did start cannot mix with the new
-        // ones.
+        // After --correct, create a new record with a new cluster token, so that a member started with the old settings
+        // cannot join.
         var isNew = record is null;
         if (record is null)
         {
@@ -240,8 +240,8 @@ internal static class ClusterCommands
         var old = record.Members.Find(known => known.Name == replaced);
         if (old is null && added is null)
             throw Outcome.Refusal($"{replaced} is not a member; {folder.Shown} has {record.InitialCluster}");
-        // A member that replaces itself stays if it has settings for an empty machine. Members that were added without
-        // this folder have none.
+        // When a member replaces itself, keep its record if that has first-start settings. Members added without this
+        // setup folder have none.
         if (old is null || (old == added && old.Settings.Count > 0))
             return;
         DropFiles(folder, replaced);

@@ -210,7 +210,7 @@ internal static class MemberMachineCommands
         }
 
         directory.OutdatedWarning = arms ? ForceMarker.Ignored : null;
-        // --undo skips the check, because the member may have run with old settings that fail it.
+        // --undo skips `kvstore check`: the old settings may fail it although the member ran with them.
         if (!undoes)
             directory.Change(settings, new Dictionary<string, string>());
         else if (!Outcome.IsDryRun(call))
@@ -227,7 +227,8 @@ internal static class MemberMachineCommands
         if (Outcome.IsDryRun(call))
             return;
         marker.Arm();
-        // Give the marker to the member's user: `kvstore check` refuses a file that the member cannot write.
+        // Make the member's user own the force-new-cluster marker file: `kvstore check` refuses files that the member
+        // cannot write.
         if (Environment.IsPrivilegedProcess && marker.Armed is { } armed)
             FileOwner.Of(member.MemberDirectory).Give(armed);
     }

@@ -35,7 +35,6 @@ internal sealed record TopQuery
 
     public string Sort { get; init; } = "busy";
 
-    /// <exception cref="CtlException">A value is invalid.</exception>
     public TopRequest ToRequest()
     {
         var problem = this switch

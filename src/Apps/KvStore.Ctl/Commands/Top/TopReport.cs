@@ -82,8 +82,8 @@ internal sealed class TopReport
         var lines = new Dictionary<ByteString, TopLine>();
         foreach (var answer in _answers)
         {
-            // If the newest answer is complete and lacks a row, its keys were deleted, so ignore sizes from members
-            // that lag.
+            // A row that is missing from the newest, untruncated answer has no keys any more. So ignore its sizes from
+            // lagging members.
             var hasSizes = ReferenceEquals(answer, _answers[0]) || _answers[0].Truncated;
             foreach (var row in table(answer))
             {

@@ -8,8 +8,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Samples the cluster while the console runs, so that charts survive a reload and more tabs cause no more calls. Any
-/// thread may read.
+/// Samples the cluster while the console runs, so that charts survive a reload and more tabs cause no more calls.
+/// Reading is thread-safe.
 /// </summary>
 internal sealed class ClusterMonitor(KvClient client) : IDisposable
 {
@@ -50,7 +50,7 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
         return _samples[^1].Members;
     }
 
-    /// <summary>The latest state, and the figures of the samples after the one with this number.</summary>
+    /// <summary>The latest cluster state, and the chart data of the samples numbered above `after`.</summary>
     public async Task<JsonObject> ReportAsync(long after, CancellationToken cancellation)
     {
         await _sampled.Task.WaitAsync(cancellation);
@@ -65,8 +65,8 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
     public void Dispose() => _survey.Dispose();
 
     /// <summary>
-    /// Listing alarms adds an entry to etcd's log. A status names the alarms among its errors, so they are listed only
-    /// when those change. Returns the error of the call, or null.
+    /// Lists the alarms, but only when the errors in the members' statuses (which name alarms) change, because listing
+    /// adds an entry to etcd's log. Returns the call's error, or null.
     /// </summary>
     private async Task<string?> UpdateAlarmsAsync(IReadOnlyList<SurveyedMember> members, CancellationToken stopping)
     {
@@ -82,7 +82,7 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
         try
         {
             _alarms = errors.Count == 0 ? [] : (await client.Maintenance.AlarmsAsync(stopping)).Alarms;
-            // If no alarm was found, list them again next time: one disarmed between the two calls may be raised again
+            // If the list is empty, list again next time: an alarm disarmed just after the status call may return
             // before the next sample.
             _errorsOfAlarms = _alarms.Count == 0 ? [] : errors;
             return null;

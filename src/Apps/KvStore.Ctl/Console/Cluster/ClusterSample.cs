@@ -5,7 +5,6 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>The cluster's state at one moment, and its JSON for the console's page.</summary>
 internal sealed record ClusterSample(
     long Number,
     DateTimeOffset Time,

@@ -19,11 +19,11 @@ internal sealed class StatusProbe(string endpoint, KvClientOptions options) : ID
         if (_outage is { Retry.IsCompleted: false } outage)
             return outage.Reply;
         var reply = _outage is { } ended ? await ended.Retry : null;
-        // The status from a retry is too old to be compared with those of other members.
+        // A retry's status is too old to compare with other members', so ask again.
         if (reply?.Failure is null)
             reply = await CallAsync(cancellation);
         _outage = reply.Failure is null ? null : (reply, CallAsync(cancellation));
-        // Drop the meter after a failure, because the member may return with another release.
+        // Drop the cached release and metrics after a failure: the member may return upgraded.
         _meter = reply.Failure is null ? _meter ?? new MemberMeter(_client!) : null;
         return _meter is null ? reply : reply with { Reading = await _meter.TakeAsync(cancellation) };
     }

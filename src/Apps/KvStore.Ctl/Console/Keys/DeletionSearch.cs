@@ -11,7 +11,6 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class DeletionSearch
 {
-    /// <summary>About as long as a user will wait.</summary>
     private static readonly TimeSpan _searchTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>

@@ -23,10 +23,10 @@ internal sealed class FolderScan(
     TimeProvider time
 )
 {
-    /// <summary>Entries per page: about three screens.</summary>
+    /// <summary>Entries per page.</summary>
     public const int ChildrenMax = 100;
 
-    /// <summary>Ends a page of very long keys early.</summary>
+    /// <summary>Maximum total size of the key and folder names on one page.</summary>
     private const int PathBytesMax = 2 * 1024 * 1024;
 
     /// <summary>
@@ -42,11 +42,13 @@ internal sealed class FolderScan(
     private const int BatchKeysMin = 8;
 
     /// <summary>
-    /// Guess short ranges only from this many keys on. Visiting fewer costs etcd about as much as one more call.
+    /// Short ranges are guessed only once a range has this many keys. Counting fewer costs etcd about one extra call.
     /// </summary>
     private const int GuessFromKeys = 10_000;
 
-    /// <summary>How many byte positions the guesses try: enough for the carry from 0999 to 1000.</summary>
+    /// <summary>
+    /// How many bytes of the last name are raised in turn to guess a range end: enough to carry from 0999 to 1000.
+    /// </summary>
     private const int GuessedPositionsMax = 4;
 
     /// <summary>A page ends after this time, so a slow cluster gives shorter pages instead of late ones.</summary>
@@ -95,7 +97,7 @@ internal sealed class FolderScan(
             position--
         )
         {
-            // First the next digit or letter, then a good part of the alphabet.
+            // +2 includes the next digit or letter; +12 about half the alphabet.
             yield return Raised(last.Path, position, by: 2);
             yield return Raised(last.Path, position, by: 12);
         }
@@ -169,5 +171,5 @@ internal sealed class FolderScan(
 /// <summary>A subfolder with the number of keys below it, or a key, for which that number is null.</summary>
 internal sealed record FolderChild(ByteString Path, long? Keys);
 
-/// <summary>Children in the order of their bytes, and the start of the next page, if there may be one.</summary>
+/// <summary>A folder's keys and subfolders in byte order, and the start of the next page (null: none).</summary>
 internal sealed record FolderPage(IReadOnlyList<FolderChild> Children, ByteString? Next);

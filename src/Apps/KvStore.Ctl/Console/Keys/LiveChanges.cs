@@ -28,7 +28,7 @@ internal static class LiveChanges
         while (true)
         {
             var rows = new JsonArray();
-            // The newest changes are at the top of the page, so they get the decoder's reads first.
+            // Decode the newest changes first: reads of previous values are limited, and the page shows these on top.
             foreach (var change in events.TakeLast(EventsMax).Reverse())
             {
                 var row = Describe(change);

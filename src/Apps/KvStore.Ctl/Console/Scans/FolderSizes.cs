@@ -14,8 +14,8 @@ namespace KvStore.Ctl;
 internal sealed class FolderSizes(KvClient client, ScanPace pace)
 {
     /// <summary>
-    /// Maximum of extra reports for folders that the parent's report lacks, because closing the page does not stop the
-    /// call.
+    /// Maximum of extra Top calls for folders missing from the parent's report. Bounded because closing the page does
+    /// not cancel the request.
     /// </summary>
     public const int OwnReportsMax = 10;
 

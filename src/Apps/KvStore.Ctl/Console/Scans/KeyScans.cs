@@ -6,8 +6,8 @@ using KvStore.Grpc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The calls of the page that read many keys: the search for a part of a key, and measuring folders. They answer with
-/// lines that tell their progress. The page stops one by closing the connection, which makes a later line fail.
+/// The console's calls that read many keys: substring search and measuring folders. They stream progress lines. The
+/// page cancels one by closing the connection, so that the next write fails.
 /// </summary>
 internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace, TimeProvider time)
 {
@@ -17,9 +17,7 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     /// <summary>Maximum length of a search term: the page shows no more of a key.</summary>
     private const int PartBytesMax = PageJson.KeyExcerptBytes;
 
-    /// <summary>
-    /// Time between progress lines: short enough for a progress bar, and to notice a closed page soon.
-    /// </summary>
+    /// <summary>Time between progress lines, whose writes also detect a closed page.</summary>
     private static readonly TimeSpan _lineInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>

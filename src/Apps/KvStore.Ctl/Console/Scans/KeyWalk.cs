@@ -20,18 +20,18 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
     /// <summary>The client library's page size, and twice that of Kubernetes.</summary>
     public const int BatchKeysMax = 1000;
 
-    /// <summary>Eight values of the largest default size fit into one answer.</summary>
+    /// <summary>The smallest batch: eight values of the default maximum size fit into one answer.</summary>
     private const int BatchKeysMin = 8;
 
     private const int BatchBytesMax = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Narrow a range only from this many keys on. etcd visits fewer in less time than it returns a batch.
+    /// Only a range with this many keys is narrowed. etcd counts fewer faster than it returns a batch.
     /// </summary>
     private const int NarrowFromKeys = 20_000;
 
     /// <summary>
-    /// Maximum length of the shared prefix. A request has it twice, and must stay below the server's limit.
+    /// Maximum length of the key prefix that narrows a range. A request has it twice, and must fit the server's limit.
     /// </summary>
     private const int SharedBytesMax = 4096;
 
@@ -65,8 +65,8 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
                 }
                 else if (batch.Count >= NarrowFromKeys)
                 {
-                    // Compare with the key before the batch: if the batch is one whole folder, its own common prefix
-                    // would give an exhausted range.
+                    // Use the previous batch's last key: if this batch is one whole folder, its own common prefix
+                    // matches no further keys.
                     var common = (lastKey ?? batch.Kvs[0].Key).Span.CommonPrefixLength(batch.Kvs[^1].Key.Span);
                     sharedBytes = Math.Clamp(common, sharedBytes, SharedBytesMax);
                 }
@@ -86,8 +86,8 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
         try
         {
             var (batch, took) = await pace.RunAsync(() => read(request, cancellation), cancellation);
-            // How many times the batch fits into the time and size limits. The next batch scales by that, but at most
-            // doubles, because values differ.
+            // The factor by which the batch could grow within the time and size limits. It at most doubles, because
+            // value sizes vary.
             var room = Math.Min(_batchTimeMax / took, (double)BatchBytesMax / batch.CalculateSize());
             if (batch.More || room < 1)
                 _batchKeys = (int)Math.Clamp(_batchKeys * Math.Min(room, 2), BatchKeysMin, BatchKeysMax);
@@ -102,6 +102,6 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
 }
 
 /// <summary>
-/// Keys in order. The walk has passed all keys before <paramref name="SeenUntil"/>, or all keys if that is null.
+/// One batch of keys, in order. All keys before <paramref name="SeenUntil"/> have been read; null means all keys.
 /// </summary>
 internal sealed record KeyBatch(IReadOnlyList<KeyValue> Entries, ByteString? SeenUntil);

@@ -93,8 +93,8 @@ internal static class AgreementChecks
             .FirstOrDefault(static symptom => symptom is not null);
 
     /// <summary>
-    /// Reports members whose linearizable reads went back in revision. A member is blamed only if it was below a
-    /// majority: under writes, it may be healthy while the rest catch up with one other member between two reads.
+    /// Reports members whose linearizable read returned a lower revision than an earlier read elsewhere. A member is
+    /// named as faulty only if it was below a majority: under writes, a healthy member can be below one faulty member.
     /// </summary>
     private static Symptom? OfReads(ExaminedCluster cluster, List<MemberReading> serving) =>
         Difference(

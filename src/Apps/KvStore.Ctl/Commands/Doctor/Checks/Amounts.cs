@@ -2,7 +2,6 @@ using static System.FormattableString;
 
 namespace KvStore.Ctl;
 
-/// <summary>Formats numbers for the doctor's findings.</summary>
 internal static class Amounts
 {
     public static string Bytes(double bytes) => GoNumbers.Size(ulong.CreateSaturating(bytes));

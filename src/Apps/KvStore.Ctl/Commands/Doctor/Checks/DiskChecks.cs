@@ -17,7 +17,8 @@ internal static class DiskChecks
     private static readonly TimeSpan _horizon = TimeSpan.FromHours(4);
 
     /// <summary>
-    /// Minimum interval for a forecast. A shorter one shows only a store compaction, or another program's file.
+    /// Minimum observation time to forecast a full disk. Shorter trends are noise from store compactions or other
+    /// programs.
     /// </summary>
     private static readonly TimeSpan _trendMin = TimeSpan.FromSeconds(30);
 

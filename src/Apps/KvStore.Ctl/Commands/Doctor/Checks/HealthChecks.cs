@@ -25,11 +25,15 @@ internal static partial class HealthChecks
     private const double DescriptorsRatioMax = 0.8;
     private const int ArchiveLagSecondsMax = 30;
 
-    /// <summary>A failed archive upload is retried within this time, and then a follower takes over.</summary>
+    /// <summary>
+    /// An archive problem is reported only above this lag, which allows for retrying a failed upload before a follower
+    /// takes over.
+    /// </summary>
     private const int ArchiveRetrySeconds = 5;
 
     /// <summary>
-    /// How many entries, committed an interval ago, may still be unapplied. At 5,000, a member refuses writes.
+    /// Maximum of entries that were committed at the previous reading and are still unapplied. At 5,000, a member
+    /// refuses writes.
     /// </summary>
     private const ulong EntriesBehindMax = 1000;
 
@@ -78,7 +82,7 @@ internal static partial class HealthChecks
     private static string HowToEndCorruption(ExaminedCluster cluster, ulong id) =>
         cluster.Members.FirstOrDefault(member => member.Member.ID == id) switch
         {
-            // Not for etcd: its leader may blame a healthy follower when its own data is wrong.
+            // Advise a rejoin only on KvStore: an etcd leader with wrong data may blame a healthy follower.
             { } named when !cluster.Advice.IsForEtcd =>
                 $"Keep a copy of its data, and {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
             null when id != 0 => Gone,
@@ -313,8 +317,8 @@ internal static partial class HealthChecks
 
         foreach (var reading in archiving.Where(static reading => reading.Status!.Archive.Gaps > 0))
         {
-            // A member counts gaps since its start, without their times. So only a short uptime proves that a gap is
-            // recent.
+            // A member counts archive gaps since its start, without timestamps. So only a short uptime proves that a
+            // gap is recent.
             yield return new(
                 Ailment.ArchiveHasGap,
                 reading.UptimeSeconds(cluster.Now) < _recentGapAge.TotalSeconds ? Severity.Warning : Severity.Notice,

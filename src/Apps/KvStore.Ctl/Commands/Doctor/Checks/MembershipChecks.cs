@@ -244,8 +244,8 @@ internal static class MembershipChecks
         var (voters, up, majority) = Presences.OfVoters(cluster);
         if (up < voters && up <= majority)
         {
-            // Count the silent voters. One that refuses connections is down, but silent ones may be serving beyond a
-            // network partition.
+            // Count the voters that neither answer nor refuse connections. They may still be serving beyond a network
+            // partition.
             var silent = cluster.Members.Count(static member =>
                 member is { HasAnswered: false, Member.IsLearner: false, Reading: { IsRefused: false, Id: null } }
             );
@@ -275,7 +275,7 @@ internal static class MembershipChecks
             );
         }
 
-        // Advise an odd size only with a majority, because membership changes need one.
+        // Advise an odd number of voters only while a majority is up, which membership changes need.
         if (voters > 0 && up >= majority && voters % 2 == 0)
         {
             yield return new(

@@ -71,8 +71,8 @@ internal static class PeerUrlChecks
         );
 
     /// <summary>
-    /// Whether only the called member counts the other as active. etcd and older releases count a peer as active only
-    /// while they can connect to it.
+    /// Whether `called` reports `caller` as an active peer, but not the reverse. On etcd and older KvStore releases,
+    /// "active" means "I can connect to it".
     /// </summary>
     private static bool IsActiveOneWay(MemberReading caller, MemberReading called) =>
         caller.Metrics is not null

@@ -30,8 +30,8 @@ internal static class Presences
             return Presence.Down;
         if (member.Reading is not { IsSilent: true })
             return Presence.Up;
-        // Connections to a frozen process stay open. So silence proves it down only at the leader, which normally hears
-        // from all members constantly.
+        // Connections to a frozen process stay open. So count it as down only if the leader, which normally hears from
+        // everyone, was observed and heard nothing.
         var wasLeaderWatched = cluster.Readings.Any(static reading =>
             reading.Earlier?.Metrics is { } earlier
             && earlier != reading.Metrics

@@ -4,7 +4,6 @@ using static KvStore.Ctl.Amounts;
 
 namespace KvStore.Ctl;
 
-/// <summary>Checks for expiring certificates, connections without TLS, and missing authentication.</summary>
 internal static class SecurityChecks
 {
     public const string Expirations = "kvstore_certificate_expiration_timestamp_seconds";

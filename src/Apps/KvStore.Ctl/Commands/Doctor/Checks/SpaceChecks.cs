@@ -4,10 +4,10 @@ namespace KvStore.Ctl;
 
 internal static class SpaceChecks
 {
-    /// <summary>As in the alert SpaceLow.</summary>
+    /// <summary>Quota use above this is reported, as in the alert SpaceLow.</summary>
     private const double FillMax = 0.85;
 
-    /// <summary>As in the alert SpaceRunsOut.</summary>
+    /// <summary>How far ahead to forecast a full quota, as in the alert SpaceRunsOut.</summary>
     private static readonly TimeSpan _horizon = TimeSpan.FromHours(4);
 
     /// <summary>Fewer old versions than this (a guess) are not reported, unless they fill half of the quota.</summary>
@@ -79,8 +79,8 @@ internal static class SpaceChecks
             return null;
         var uptime = reading.UptimeSeconds(now);
         var compactions = reading.Metrics?.Value("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count");
-        // With frequent compactions, only the data that survives them fills the quota. That grows at most by the used
-        // bytes per uptime.
+        // If compactions come before the quota fills, only live data counts. Its growth rate is at most used bytes /
+        // uptime.
         var isCompactedInTime = compactions > 0 && uptime / compactions < free / reading.Growth;
         return free
             / (isCompactedInTime ? Math.Min(reading.Growth, reading.UsedBytes!.Value / uptime!.Value) : reading.Growth);
@@ -98,7 +98,7 @@ internal static class SpaceChecks
         );
         var isOverdue = idle > _compactionPeriodMax.TotalSeconds;
         var isCostly = Fill(reading) > 0.5 && kept > 2 * keys;
-        // Each revision that did not create one of today's keys has left an old version.
+        // `kept - keys` estimates the old versions: each revision that did not create a current key left one.
         if ((compacted > 0 && !isOverdue) || (kept - keys < OldVersionsMax && !isCostly))
             return null;
         return new(

@@ -18,8 +18,8 @@ internal static class SpeedChecks
 
     private static readonly TimeSpan _leaderChangesTime = TimeSpan.FromMinutes(15);
 
-    // The first limit in each list is the alert's, rounded to the next bucket bound. A second one catches steady
-    // slowness, which never reaches the first.
+    // Each list starts with the Prometheus alert's threshold, rounded to the next histogram bucket. A second, lower one
+    // catches steady slowness.
     private static readonly Limit[] _logSyncs =
     [
         new(0.512, Share: 0.01, CountMin: 3),
