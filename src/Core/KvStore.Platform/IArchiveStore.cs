@@ -26,7 +26,6 @@ public interface IArchiveStore
     /// </summary>
     IReadOnlyList<ListedObject> List(string folder, string after);
 
-    /// <summary>The names of the top-level folders.</summary>
     IReadOnlyList<string> ListFolders();
 
     /// <summary>

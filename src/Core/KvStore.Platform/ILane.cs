@@ -57,8 +57,8 @@ public interface ILaneHandler<TMessage>
     void Handle(ReadOnlySpan<TMessage> batch);
 
     /// <summary>
-    /// True if only short work is left in the current batch. A lane that gets a message from this batch reads this, and
-    /// may then run on the same thread after the batch.
+    /// True if only short work is left in the current batch. Another lane that this handler posts to may then run on
+    /// the same thread after the batch.
     /// </summary>
     bool PostsLast => false;
 }

@@ -53,7 +53,7 @@ public interface IOrderedStore : IDisposable
     /// </summary>
     void Merge()
     {
-        // By default there is nothing to do: such a store does not keep removed data.
+        // The default does nothing, which suits stores that keep no removed data.
     }
 
     /// <summary>An estimate of the bytes on disk and in memory tables.</summary>

@@ -69,7 +69,7 @@ public enum PeerFeatures
     /// <summary>A forwarded proposal can be limited to one term.</summary>
     ProposalsInTerm = 2,
 
-    /// <summary>The leader answers several keep-alives in one call.</summary>
+    /// <summary>The leader renews several leases in one call.</summary>
     RenewalGroups = 4,
 
     /// <summary>

@@ -18,8 +18,8 @@ public sealed class StoreBatch
     private const int HeaderBytes = 12;
 
     /// <summary>
-    /// The largest buffer that is kept for reuse. A batch is written at 8 MiB, when the buffer may have doubled beyond
-    /// that. Only a single large request needs more.
+    /// The largest buffer that is kept for reuse. Batches are written once they reach 8 MiB, and a doubling buffer
+    /// overshoots that. Only a single large request needs more.
     /// </summary>
     private const int KeptBytesMax = 32 << 20;
 

@@ -30,8 +30,8 @@ public sealed class WorkMeter
     }
 
     /// <summary>
-    /// Announces work in memory of up to this many steps. They count only until the next step, because that step may
-    /// hang.
+    /// Counts up to this many steps in advance, for one long call that works in memory. The next step cancels that
+    /// credit, because it may hang.
     /// </summary>
     public void Expect(long steps)
     {

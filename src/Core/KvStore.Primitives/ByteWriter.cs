@@ -14,7 +14,7 @@ public sealed class ByteWriter : IBufferWriter<byte>
     /// </summary>
     private const int PooledBytesMin = 128 << 10;
 
-    /// <summary>A larger array is not kept for a writer that has become small again.</summary>
+    /// <summary>Clearing releases an array above this size if it was nearly empty.</summary>
     private const int UnusedBytesMax = 2 << 20;
 
     private byte[] _buffer;

@@ -46,8 +46,8 @@ public sealed class LargeArrays : ArrayPool<byte>
     public static Func<int, bool>? MakeRoom { get; set; }
 
     /// <summary>
-    /// Allocates an array that is not cleared and not pooled. At the heap limit, large arrays fail first, and a lane
-    /// cannot give up its work, so this retries after <see cref="HeapLimit.TryMakeRoom"/>.
+    /// Allocates an array that is not cleared and not pooled. At the heap limit, large arrays fail first, and the
+    /// member's core threads cannot give up their work, so this retries after <see cref="HeapLimit.TryMakeRoom"/>.
     /// </summary>
     public static byte[] Allocate(int length)
     {

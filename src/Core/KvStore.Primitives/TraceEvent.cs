@@ -103,7 +103,6 @@ public enum TraceKind
     /// <summary>One step of a compaction starts; no entry is applied until it ends.</summary>
     CompactionStepStarted,
 
-    /// <summary>The compaction step has ended.</summary>
     CompactionStepFinished,
 
     /// <summary>A = compact revision, B = revisions removed.</summary>
@@ -135,11 +134,10 @@ public enum TraceKind
     /// <summary>A = watchers that became unsynced.</summary>
     WatchersLagging,
 
-    // Log events that were added later, at the end because the enum's numbers are public
+    // More log events; appended here because the enum's numbers are public
 
     /// <summary>
-    /// A = first entry that the log has now. Earlier ones were kept for a member that is behind; Detail says why they
-    /// are gone.
+    /// Entries kept for a lagging member were dropped. A = the log's new first index. Detail says why.
     /// </summary>
     WalGivenUp,
 }

@@ -214,7 +214,7 @@ public static class EtcdErrors
         "etcdserver: context deadline exceeded"
     );
 
-    // Errors that etcd returns outside its table, with the code that its server sends.
+    // Errors that etcd returns but does not list in rpctypes, with the code that its server sends.
 
     public static readonly EtcdError CallerCanceled = new(GrpcCode.Canceled, "context canceled");
     public static readonly EtcdError CallerDeadlineExceeded = new(

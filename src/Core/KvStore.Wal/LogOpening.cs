@@ -68,8 +68,8 @@ internal sealed class LogOpening
         return recovery;
     }
 
-    // The log is the newest run of segments without a gap, because a crash during the removal of old segments may leave
-    // any of them. Older files are deleted. That the run reaches the snapshot mark is checked later.
+    // Returns the newest consecutively numbered segments, and lists older ones for deletion: a crash while removing old
+    // segments may leave any of them. That the result reaches the snapshot mark is checked later.
     private List<SegmentName> NewestRun(List<SegmentName> names)
     {
         var start = names.Count - 1;
@@ -82,8 +82,8 @@ internal sealed class LogOpening
     }
 
     /// <summary>
-    /// The number of segments that end before the snapshot mark at the start of the last segment. Zero if that start is
-    /// damaged.
+    /// The number of segments that end before the snapshot mark, as read from the last segment's first records. Zero if
+    /// those are damaged.
     /// </summary>
     private int CountKept(List<SegmentName> names)
     {
@@ -155,8 +155,8 @@ internal sealed class LogOpening
         _provenEnd = reader.DurableBefore;
     }
 
-    // Rewrites the records after the last proven sync, so that the next sync covers them: a kill or a failed sync may
-    // have left them only in the page cache (D3). The torn rest becomes zeros again.
+    // Rewrites the records that are not known to be synced, so that the next sync covers them: a kill or a failed sync
+    // may have left them only in the page cache (D3). A torn tail is zeroed.
     private void MakeEndDurable(IFile file)
     {
         var window = new FileWindow(file);

@@ -112,7 +112,8 @@ internal sealed class Replay(long loadedBytesMax)
         }
     }
 
-    // Checks that terms never decrease. So far, entries were compared only with each other, not with the snapshot mark.
+    // Checks that terms never decrease, also across the snapshot mark. Reading compared the entries only with each
+    // other.
     private void MustRise(List<(LogIndex First, Term Term)> runs)
     {
         for (var i = 1; i < runs.Count; i++)
@@ -168,7 +169,6 @@ internal sealed class Replay(long loadedBytesMax)
         Identity = identity;
     }
 
-    /// <summary>The identity in a segment's head record; null for any other record.</summary>
     public static WalIdentity? IdentityOf(ReadOnlySpan<byte> payload) =>
         (RecordType)payload[0] == RecordType.Head && payload.Length == RecordBuffer.HeadPayloadBytes
             ? new WalIdentity(new ClusterId(Number(payload, 18)), new MemberId(Number(payload, 26)))

@@ -21,7 +21,7 @@ public sealed record WalRecovery
 
     /// <summary>
     /// The terms of the entries up to <see cref="Start"/> that are only on disk, each with its first index. The first
-    /// pair is the entry before the log.
+    /// pair describes the entry just before the log's first.
     /// </summary>
     public IReadOnlyList<(LogIndex First, Term Term)> EarlierTerms { get; init; } = [];
 

@@ -21,8 +21,8 @@ namespace KvStore.Wal;
 public sealed class WriteAheadLog : IDisposable
 {
     /// <summary>
-    /// Zeros written after the log's end. With 256 KiB, one sync in ten reaches new space in a busy log, and one in a
-    /// thousand in a quiet log (measured from 64 KiB to 4 MiB).
+    /// Zeros written ahead of the log's end. With 256 KiB, one sync in ten has to cover a new block of them in a busy
+    /// log, and one in a thousand in a quiet log (measured from 64 KiB to 4 MiB).
     /// </summary>
     private static readonly byte[] _zeros = new byte[256 << 10];
 
@@ -92,7 +92,6 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>The size of all segments in bytes, including preallocated space.</summary>
     public long BytesOnDisk { get; private set; }
 
-    /// <summary>True if the directory contains a log, even a damaged one.</summary>
     public static bool Exists(IFileSystem fileSystem, string directory) =>
         new LogDirectory(fileSystem, directory).List().Count > 0;
 
@@ -283,9 +282,9 @@ public sealed class WriteAheadLog : IDisposable
     public Term TermAt(LogIndex index) => _terms.At(index);
 
     /// <summary>
-    /// Reads entries that were synced, from <paramref name="from"/> on, but none after <paramref name="last"/>. They
-    /// cost at most <paramref name="bytesMax"/>, unless the first one alone is larger. A call that has searched for
-    /// long adds none; call it again.
+    /// Reads synced entries from <paramref name="from"/> up to at most <paramref name="last"/>. They total at most
+    /// <paramref name="bytesMax"/>, unless the first alone is larger. After a long search it may return with none; call
+    /// it again.
     /// </summary>
     public void ReadSome(LogIndex from, LogIndex last, long bytesMax, List<LogEntry> destination)
     {
@@ -328,8 +327,8 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Removes the segments with only entries up to an index before the log's first, and returns their number. Syncs
-    /// first, because the mark that replaces them must be durable.
+    /// Removes the segments with no entry above <paramref name="upTo"/>, which must precede the log's start, and
+    /// returns their number. Syncs first, because the snapshot mark that replaces them must be durable.
     /// </summary>
     public int RemovePrefix(LogIndex upTo, int segmentsMax = int.MaxValue)
     {

@@ -3,7 +3,6 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Reads the text of a key file, in whichever encoding an editor has saved it.</summary>
 public static class ArchiveKeyFile
 {
     /// <summary>Room for a thousand keys. A limit is needed because the path may name an endless device.</summary>
@@ -11,11 +10,10 @@ public static class ArchiveKeyFile
 
     private const int RawKeyBytes = 32;
 
-    /// <summary>
-    /// <exception cref="FormatException">The file cannot be read, is too large, or is compressed or
-    /// encrypted.</exception>
-    /// </summary>
-    /// <exception cref="FormatException">The file cannot be read, is too large, or is packed.</exception>
+    /// <summary>Reads the text of a key file, in whichever encoding an editor has saved it.</summary>
+    /// <exception cref="FormatException">
+    /// The file cannot be read, is too large, or is compressed or encrypted.
+    /// </exception>
     public static string Read(string path)
     {
         try

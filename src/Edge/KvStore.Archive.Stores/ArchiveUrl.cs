@@ -26,7 +26,6 @@ public abstract record ArchiveUrl(string Text)
     /// </summary>
     public abstract IArchiveStore Open();
 
-    /// <summary>The directory of a file URL. Null for S3.</summary>
     public string? LocalPath => (this as OfDirectory)?.Root;
 
     /// <summary>True if this is a file URL that points to <paramref name="directory"/> or below it.</summary>

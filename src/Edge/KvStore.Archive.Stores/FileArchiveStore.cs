@@ -24,8 +24,8 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
     private volatile string? _top;
 
     /// <summary>
-    /// If the top-level folder has vanished, as by an unmount, only an object directly in it recreates it; deeper
-    /// objects fail.
+    /// Creates an object. If its top-level folder has vanished, as by an unmount, an object directly in that folder
+    /// recreates it; one in a subfolder fails.
     /// </summary>
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {

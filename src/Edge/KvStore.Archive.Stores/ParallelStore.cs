@@ -4,7 +4,7 @@ namespace KvStore.Archive.Stores;
 
 /// <summary>
 /// Runs the calls of <see cref="ReadAll"/> and <see cref="DeleteAll"/> in parallel. With sequential calls to a distant
-/// store, the upkeep would never catch up.
+/// store, merging and cleanup would never catch up.
 /// </summary>
 public sealed class ParallelStore(IArchiveStore store) : IArchiveStore, IDisposable
 {

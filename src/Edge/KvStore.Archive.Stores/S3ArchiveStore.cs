@@ -17,7 +17,8 @@ namespace KvStore.Archive.Stores;
 internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 {
     /// <summary>
-    /// The end of an upload waits in buffers, where its progress cannot be seen. It gets time for this speed.
+    /// The slowest upload speed that the timeout allows for. The end of an upload waits in buffers, where its progress
+    /// cannot be seen.
     /// </summary>
     private const int BytesPerSecondMin = 128 << 10;
 

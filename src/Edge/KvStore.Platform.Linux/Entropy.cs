@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>Random numbers from the operating system, for seeds and IDs.</summary>
 public static class Entropy
 {
     public static ulong NextSeed()

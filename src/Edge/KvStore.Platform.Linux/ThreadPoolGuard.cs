@@ -60,8 +60,8 @@ public sealed class ThreadPoolGuard : IDisposable
     private const int CalmChecks = 100;
 
     /// <summary>
-    /// Reading thread states from /proc may take at most one part in this many of the time. On a busy machine, where
-    /// work is slow for lack of processors, reading them at each check would cost as much as the member's own work.
+    /// Limits reading thread states from /proc to a fiftieth of the time. On a busy machine, where work is slow for
+    /// lack of processors, reading them at each check would cost as much as the member's own work.
     /// </summary>
     private const int ReadingShare = 50;
 
@@ -205,8 +205,8 @@ public sealed class ThreadPoolGuard : IDisposable
     }
 
     /// <summary>
-    /// True if threads hang in their work, for example on a dead disk. Without the added threads, the pool would then
-    /// stall again.
+    /// True if enough threads are blocked, for example on a dead disk, that the pool would stall without the added
+    /// threads.
     /// </summary>
     private bool AreThreadsBlocked()
     {
@@ -226,8 +226,8 @@ public sealed class ThreadPoolGuard : IDisposable
     }
 
     /// <summary>
-    /// Counts the pool's threads that are running or runnable (state R in proc(5)). If there is one, nothing completes
-    /// because of long calls or a busy machine. Outside Linux, all are assumed to wait.
+    /// Counts the pool's running or runnable threads (state R in proc(5)). If there are any, a stall is due to long
+    /// calls or a busy machine. Outside Linux, all are assumed to wait.
     /// </summary>
     private static int CountRunning(int enough)
     {

@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Sends the time to the lanes at a fixed interval, and once at the start, because a single member needs a tick to
-/// become leader. A tick that cannot be posted is dropped. A paused process gets one late tick, not many, because ticks
-/// contain the time.
+/// Posts ticks to the member's threads at a fixed interval, and once at the start, because a single member needs a tick
+/// to become leader. A tick that cannot be posted is dropped. Ticks contain the time, so a paused process gets one late
+/// tick, not many.
 /// </summary>
 /// <remarks>
 /// Uses its own thread. A runtime timer would wake two threads per tick, one in the otherwise idle pool, and on a busy

@@ -4,14 +4,14 @@ using KvStore.Platform;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// Tracks which of the last 64 memory tables had a large value. Fewer tables than that can wait for a merge. The
+/// Tracks which of the last 64 memtables had a large value. That covers all tables that can be waiting for a merge. The
 /// writing thread only.
 /// </summary>
 internal struct LargeValues
 {
     /// <summary>
-    /// Values from this size on count as large. Forty tables with smaller values cost a scan no more memory than six
-    /// with etcd's largest values.
+    /// Values from this size on count as large. A scan holds one block per table file, so forty files with smaller
+    /// values cost no more memory than six with etcd's largest values.
     /// </summary>
     private const int BytesMin = 256 << 10;
 

@@ -2,7 +2,6 @@ using KvStore.Platform;
 
 namespace KvStore.RocksDb;
 
-/// <summary>Settings of the store that a deployment may change.</summary>
 public sealed record RocksStoreOptions
 {
     /// <summary>
@@ -41,9 +40,6 @@ public sealed record RocksStoreOptions
     /// </summary>
     public long BlockCacheBytes { get; init; } = 128L << 20;
 
-    /// <summary>
-    /// If set, the store uses this cache instead of one of its own with <see cref="BlockCacheBytes"/>.
-    /// </summary>
     public BlockCache? SharedCache { get; init; }
 
     /// <summary>

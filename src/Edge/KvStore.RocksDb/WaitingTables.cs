@@ -7,8 +7,8 @@ namespace KvStore.RocksDb;
 internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopping)
 {
     /// <summary>
-    /// A merge waits for this many bytes: four full-size tables. Each merge rewrites the rows of all keys, and all of a
-    /// small store. Merging every four tables of 4 MiB took a tenth of the processor time at full load.
+    /// Level 0 is merged at this size: four full-size tables. Each merge rewrites the per-key records, and in a small
+    /// store everything. Merging every four tables of 4 MiB took a tenth of the processor time at full load.
     /// </summary>
     private const long MergedBytes = 256L << 20;
 
@@ -21,8 +21,9 @@ internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopp
     private const int MergedMax = 12;
 
     /// <summary>
-    /// As by RocksDB's default, writes slow down 16 tables and stop 32 tables after a merge is due, so they go on
-    /// during a long merge. If many recent tables have large values, they stop at <paramref name="tablesMax"/>.
+    /// With RocksDB's default margins, writes slow down at 16 tables above the merge threshold and stop at 32 above it,
+    /// so they go on during a long merge. If many recent tables have large values, they stop at
+    /// <paramref name="tablesMax"/>.
     /// </summary>
     public static WaitingTables For(long tableBytes, int tablesMax, int largeTables)
     {

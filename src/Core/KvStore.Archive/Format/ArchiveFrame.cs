@@ -82,7 +82,6 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
         return content.IsEmpty ? frames : throw ArchiveException.Damaged(name, "it has bytes after its end");
     }
 
-    /// <summary>True if this segment directly follows <paramref name="before"/> in the hash chain.</summary>
     public bool Follows(ArchiveFrame before)
     {
         if (Header.Number != before.Header.Number + 1)

@@ -16,7 +16,6 @@ public sealed class ArchiveKeys
 
     private ArchiveKeys(List<(ulong, byte[])> keys) => _keys = keys;
 
-    /// <summary>For an archive without encryption.</summary>
     public static ArchiveKeys None { get; } = new([]);
 
     public bool IsEmpty => _keys.Count == 0;
@@ -59,7 +58,6 @@ public sealed class ArchiveKeys
 
     public bool Has(ulong id) => _keys.Exists(known => known.Id == id);
 
-    /// <summary>Returns the key with this ID, or throws an error that names the object which needs it.</summary>
     internal byte[] Find(string name, ulong id) =>
         _keys.Find(known => known.Id == id).Key
         ?? throw new ArchiveException(

@@ -6,7 +6,7 @@ namespace KvStore.Archive;
 
 /// <summary>
 /// The origin of a history (one cluster's archive folder), kept in the member's store in case the archive is down at
-/// first. The parent, if not zero, is the history that was restored or forced into a new cluster;
+/// first. The parent, if not zero, is the history from which this cluster was restored or forced (--force-new-cluster);
 /// <paramref name="Branch"/> is their last shared revision. <paramref name="History"/> is zero until a restored cluster
 /// has chosen its ID.
 /// </summary>

@@ -55,7 +55,6 @@ public static class ArchiveNames
     /// </summary>
     internal static string OfWithdrawal(ulong history, string name) => Moved(history, Withdrawn, name);
 
-    /// <summary>The name that an object would have in another folder.</summary>
     internal static string Moved(ulong history, string kind, string name) =>
         Folder(history, kind) + name[name.LastIndexOf('/')..];
 

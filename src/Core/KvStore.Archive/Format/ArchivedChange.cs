@@ -7,12 +7,11 @@ using KvStore.StateMachine;
 namespace KvStore.Archive;
 
 /// <summary>
-/// What one log entry has changed. It is made from the rows that the entry wrote, never from its request, so it has no
-/// auth token, and a restore need not execute it. Its bytes are valid until the reader moves to the next object.
+/// What one log entry has changed. It is made from the entry's store writes, never from its request, so it has no auth
+/// token, and a restore need not execute it. Its bytes are valid until the reader moves to the next object.
 /// </summary>
 public sealed class ArchivedChange
 {
-    /// <summary>The protobuf field of a segment's body that holds a change.</summary>
     private const int ChangeField = 1;
 
     private const int IndexField = 1;
@@ -50,8 +49,8 @@ public sealed class ArchivedChange
     public Revision Compacted { get; private set; }
 
     /// <summary>
-    /// Encodes the rows that an entry wrote; writes nothing if it changed nothing. Returns false if it stopped early
-    /// because the results exceed <paramref name="bytesMax"/>.
+    /// Encodes the store writes of one log entry; writes nothing if it changed nothing. Returns false if it stopped
+    /// early because the results exceed <paramref name="bytesMax"/>.
     /// </summary>
     internal static bool WriteResults(ByteWriter results, ref StoreBatch.Reader rows, int bytesMax)
     {
@@ -77,7 +76,6 @@ public sealed class ArchivedChange
         return true;
     }
 
-    /// <summary>Appends the user name from an encoded <see cref="Caller"/> to the results.</summary>
     internal static void WriteUser(ByteWriter results, ReadOnlySpan<byte> caller)
     {
         while (!caller.IsEmpty && Wire.TryReadField(ref caller, out var field, out _, out _, out var name))
@@ -109,7 +107,6 @@ public sealed class ArchivedChange
         return body.Take(resultBytes);
     }
 
-    /// <summary>The changes of a segment, checked against its header.</summary>
     internal static IEnumerable<ArchivedChange> ReadAll(ArchiveFrame segment, ReadOnlyMemory<byte> body)
     {
         var fields = new BodyReader(segment.Source, body);

@@ -31,8 +31,8 @@ public readonly record struct ArchivedRecord(
         };
 
     /// <summary>
-    /// The table of a row. Null for rows that are not archived as records: keys, members, alarms and the store's
-    /// metadata.
+    /// The table that a store key belongs to. Null for data that is not archived as records: keys, members, alarms and
+    /// the store's metadata.
     /// </summary>
     internal static RecordTable? TableOf(ReadOnlySpan<byte> storeKey)
     {

@@ -27,7 +27,6 @@ public readonly record struct ArchivedVersion(ItemRevision Revision, ReadOnlyMem
     /// <summary>A copy of the pair, which outlives the object that it was read from.</summary>
     public KeyValue ToKeyValue() => KeyValue.Parser.ParseFrom(Pair.Span);
 
-    /// <summary>Appends a key's version to the body of a base's part.</summary>
     internal static void Write(ByteWriter body, int field, ItemRevision revision, ReadOnlySpan<byte> pair)
     {
         var numbers =

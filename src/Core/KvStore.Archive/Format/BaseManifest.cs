@@ -4,9 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Lists the hashes of a base's parts, in order. It is uploaded last, so it proves the base complete.
-/// <paramref name="Compacted"/> is the last compaction, and <paramref name="Swept"/> the last whose old versions the
-/// parts lack.
+/// Lists the hashes of the parts of a base (a full backup), in order. It is uploaded last, so it proves the base
+/// complete. <paramref name="Compacted"/> is the last compaction, and <paramref name="Swept"/> the last one whose old
+/// versions were already removed.
 /// </summary>
 internal sealed record BaseManifest(List<FrameHash> Parts, Revision Compacted, Revision Swept)
 {

@@ -101,7 +101,6 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
         }
     }
 
-    /// <summary>Frees the result buffer if it is unusually large.</summary>
     public void ForgetResult() => _result.Clear(keptBytesMax);
 
     public void Dispose()

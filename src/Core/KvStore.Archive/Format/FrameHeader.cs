@@ -54,8 +54,8 @@ internal readonly record struct ChangePoint(LogIndex Index, ulong Fingerprint, R
     public uint EntryFingerprint => (uint)Fingerprint;
 
     /// <summary>
-    /// The <see cref="EntryFingerprint"/> of the first change in this entry's term. Zero if the member did not see
-    /// that.
+    /// The <see cref="EntryFingerprint"/> of the first change in this entry's term. Zero if the member did not see that
+    /// change.
     /// </summary>
     public uint TermFingerprint => (uint)(Fingerprint >> 32);
 }

@@ -27,7 +27,9 @@ internal sealed class ArchivePresence(QueueDirectory directory, ulong urlHash)
         note.Put(batch, StoreKey);
     }
 
-    /// <summary>True if the history has had segments at this URL, in this run or an earlier one. Any thread.</summary>
+    /// <summary>
+    /// True if this history (archive folder) has had segments at this URL, even before a restart. Thread-safe.
+    /// </summary>
     public bool WasArchivedHere(ulong history)
     {
         var here = new HistoryNote(history, urlHash);
@@ -35,8 +37,8 @@ internal sealed class ArchivePresence(QueueDirectory directory, ulong urlHash)
     }
 
     /// <summary>
-    /// Records that the history has segments at this URL. The next batch saves the note in the member's store, and
-    /// snapshots pass it on. A file covers the time until the store is flushed. The writer's thread only.
+    /// Records that the cluster has archived to this URL. The next batch saves that in the member's store, and
+    /// snapshots pass it on. A marker file records it until the store is flushed. The writer's thread only.
     /// </summary>
     public void NoteArchivedHere(ulong history)
     {

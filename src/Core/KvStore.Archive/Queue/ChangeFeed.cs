@@ -9,13 +9,13 @@ namespace KvStore.Archive;
 
 /// <summary>
 /// Turns applied entries into changes, and queues them for the <see cref="ArchiveWriter"/>, on every member, so that
-/// any can take over. Only this part of the archive runs on the Apply lane. It never waits for the archive store, but
-/// writes queue files itself if a change does not fit into the ring.
+/// any can take over. Only this part of the archive runs on the Apply thread. It never waits for the archive store, but
+/// writes queue files itself if a change does not fit into the ring buffer.
 /// </summary>
 /// <remarks>
 /// Many entries change nothing, so the applied index does not show whether the archive lacks something. Each batch
-/// therefore stores <c>marchived</c> → applied index, index and fingerprint of the last change. After a run without an
-/// archive the applied index differs, and the record is ignored.
+/// therefore stores the applied index and the last change's index and fingerprint under <c>marchived</c>. After running
+/// with archiving off, the applied index differs, and the record is ignored.
 /// </remarks>
 public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock)
     : IChangeObserver
@@ -158,7 +158,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     /// </summary>
     private ulong NextFingerprint(in LogEntry entry, RequestId request)
     {
-        // Request IDs begin at a random number in each run of a member, so a clone computes other fingerprints.
+        // Request IDs begin at a random number at each start of a member, so a clone of the cluster computes other
+        // fingerprints.
         var seed = request.Value + entry.Term.Value + (entry.Index.Value << 24);
         var entryFingerprint = (uint)((seed * Scatter) >> 32) | 1;
         var termFingerprint = _last.TermFingerprint;
@@ -184,8 +185,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
             && LargeChange.TryWrite(directory, change, _results, laterRows, Queue.RoomBytes) is { } large
         )
             Queue.Ring.TryAdd(large with { Flags = ChangeTraits.HasOwnFile }, []);
-        // Drain a filling ring early. During an outage, drain it at once: a kill loses changes that the member's store
-        // has flushed and the queue's files lack.
+        // Drain a filling ring buffer early, and at once while the archive store is down: a kill loses changes that the
+        // member's store has flushed and the queue's files lack.
         if (_needs.IsBehind || Queue.Ring.UsedBytes > options.RingBytes / 8)
             WakeQueue();
     }
@@ -194,8 +195,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
 }
 
 /// <summary>
-/// The feed's position after a batch: the last change, the last applied entry, and the last change of each earlier
-/// term.
+/// The member's position after applying a batch: the last change, the last applied entry, and the last change of each
+/// earlier term.
 /// </summary>
 internal sealed record FeedHead(ChangePoint Last, LogIndex Applied, TermEnds Terms)
 {

@@ -5,9 +5,9 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Keeps a member's changes on its disk until the archive has them (ADR 0070). Its own thread moves them from the ring
-/// in memory to files, so the Apply lane and the writer never wait for each other. The Apply lane waits for these files
-/// only if the ring is full, or for a <see cref="LargeChange"/>.
+/// Keeps a member's changes on its disk until the archive has them (ADR 0070). Its own thread moves them from a ring
+/// buffer to files, so the Apply thread and the archive's writer never wait for each other. The Apply thread waits for
+/// these files only if the ring is full, or for a <see cref="LargeChange"/>.
 /// </summary>
 /// <remarks>
 /// After a crash, the member applies only the entries after its store's last flush again, so the files must have the
@@ -47,8 +47,9 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     public long RoomBytes => Volatile.Read(ref _room);
 
     /// <summary>
-    /// Moves the ring's changes to the files. Does nothing while another thread does that. Read <paramref name="head"/>
-    /// from the feed before the call; the first call must pass the head of the store as it was opened.
+    /// Moves the ring buffer's changes to the files. Does nothing while another thread does that.
+    /// <paramref name="head"/> is the member's applied position, read before the call; the first call must pass the
+    /// position at which the store was opened.
     /// </summary>
     public void Step(FeedHead head, QueueNeeds needs)
     {
@@ -113,11 +114,11 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
 
         if (IsDue(_measured.At, _measureInterval, now))
             Measure(needs.StoreFileBytes(), now);
-        // Remove archived files, but keep the newest: they may have been archived into a directory that is not mounted
-        // yet.
+        // Remove files whose changes are archived, but keep the newest: a late mount may still hide the directory that
+        // they were archived to.
         while (_files.Bytes > Math.Min(options.RingBytes, _limit / 2) && _files.All[0].Last <= needs.Archived)
             _files.RemoveAt(0);
-        // Shrink to the limit, even if changes are lost: others need the disk space.
+        // Shrink to the limit, even if changes are lost: the log, the store and other programs need the space.
         while (_files.Bytes > _limit && _files.All.Count > 1)
             _files.RemoveAt(needs.KeepsOldest ? _files.All.Count - 1 : 0);
         var isFull = !Drain(needs);
@@ -147,7 +148,8 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     }
 
     /// <summary>
-    /// Empties the ring into the files. False if they are full; once the ring is full too, the newest changes are lost.
+    /// Empties the ring buffer into the queue's files. False if they are full; once the ring is full too, the newest
+    /// changes are lost.
     /// </summary>
     private bool Drain(QueueNeeds needs)
     {
@@ -205,7 +207,8 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
 
     private void Publish(FeedHead head, LogIndex archived, bool isFull, DateTime now)
     {
-        // Publish a head before the first change in the ring. Otherwise the writer would report that change as a gap.
+        // The files are full, so publish a position before the first change still in the ring. Otherwise the writer
+        // would report that change as a gap.
         if (isFull && Ring.HeadAt(Ring.Start) is var next && next.Point.Index <= head.Last.Index)
         {
             head = head with { Last = next.Previous, Applied = next.Previous.Index };
@@ -233,7 +236,6 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     }
 }
 
-/// <summary>What the queue needs to know about the archive's writer and the member.</summary>
 internal sealed record QueueNeeds
 {
     /// <summary>Changes up to this log index are archived, so the queue may drop them.</summary>
@@ -262,8 +264,8 @@ internal sealed record QueueNeeds
 }
 
 /// <summary>
-/// The queue after a step. Immutable. Every change up to <c>Head.Last</c> is either in <paramref name="Files"/> (oldest
-/// first) or lost for good. The feed was there at <paramref name="HeadTime"/>.
+/// An immutable snapshot of the queue. Every change up to <c>Head.Last</c> is either in <paramref name="Files"/>
+/// (oldest first) or lost for good. <paramref name="Head"/> was current at <paramref name="HeadTime"/>.
 /// </summary>
 internal sealed record QueueView(QueueFile[] Files, FeedHead Head, DateTime HeadTime)
 {

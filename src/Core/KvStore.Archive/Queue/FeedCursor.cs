@@ -18,7 +18,7 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     /// <summary>The index of the last queued change that was skipped because it is unreadable or too large.</summary>
     private LogIndex _lost;
 
-    /// <summary>The feed's position as of the last <see cref="Compare"/>.</summary>
+    /// <summary>The member's last change and applied index, as of the last <see cref="Compare"/>.</summary>
     public FeedHead Head => _view.Head;
 
     /// <summary>
@@ -56,7 +56,6 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
         return FeedState.Continues;
     }
 
-    /// <summary>True if at least this many bytes wait to be archived.</summary>
     public bool HasWaiting(long bytes)
     {
         var files = _view.Files;

@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// An ID in the member's store that is valid for one history only, so that a restored or forced cluster ignores the IDs
-/// that it inherits.
+/// An ID in the member's store that is valid for one history (archive folder) only, so that a cluster made by a restore
+/// or --force-new-cluster ignores inherited IDs.
 /// </summary>
 internal sealed record HistoryNote(ulong History, ulong Id)
 {

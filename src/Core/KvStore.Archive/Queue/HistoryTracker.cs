@@ -28,7 +28,8 @@ internal sealed class HistoryTracker
     }
 
     /// <summary>
-    /// The ID of the cluster's branch if it has one, otherwise <see cref="ClusterHistory"/>. Any thread.
+    /// The ID of the archive folder in use: the branch's if there is one, otherwise <see cref="ClusterHistory"/>.
+    /// Thread-safe.
     /// </summary>
     public ulong Current
     {
@@ -67,18 +68,21 @@ internal sealed class HistoryTracker
     }
 
     /// <summary>
-    /// Where a history comes from. A branch names no parent, because nobody knows at which change the clone took over
-    /// the old history. Any thread.
+    /// The origin of a history (an archive folder). One begun because a clone wrote into the old folder has no parent,
+    /// because nobody knows at which change the clone took over. Thread-safe.
     /// </summary>
     public ArchiveLineage LineageOf(ulong history) =>
         history == _branch?.Id ? new ArchiveLineage(history, 0, Revision.Zero) : _opened.As(history);
 
     /// <summary>
-    /// True if a member has asked for the ID of the cluster's branch since the last call. Any thread.
+    /// True if a member has asked for the ID of the cluster's new archive folder since the last call. Thread-safe.
     /// </summary>
     public bool TakeBranchQuestion() => Interlocked.Exchange(ref _isBranchAsked, false);
 
-    /// <summary>Takes note of an entry that begins a branch or asks for its ID. Ignores all other entries.</summary>
+    /// <summary>
+    /// Handles a log entry that moves the archive to a new folder (a branch) or asks for that folder's ID. Ignores
+    /// other entries.
+    /// </summary>
     public void FollowBranch(in LogEntry entry)
     {
         if (entry.Kind != LogEntryKind.Command || !CommandFields.TryRead(entry.Data.Span, out var command))

@@ -26,7 +26,8 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
         }
         catch (StorageException)
         {
-            // Ignore the failure: archiving must go on without this disk, and the member's store gets the same note.
+            // Ignore the failure: archiving must go on if this disk fails, and the member's store records the same
+            // fact.
         }
     }
 
@@ -72,8 +73,8 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
     public long OpenBytes => _open is null ? 0 : _all[^1].Length;
 
     /// <summary>
-    /// Finds the files of the last run, without the changes after <paramref name="applied"/>: the member will apply
-    /// those again.
+    /// Loads the queue's files from before the restart, without the changes after <paramref name="applied"/>: the
+    /// member will apply those again.
     /// </summary>
     public void Load(LogIndex applied)
     {
@@ -103,7 +104,7 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         Bytes = 0;
         foreach (var file in _all)
             Bytes += file.Length;
-        // Treat all files as unsynced, because the last run may have been killed.
+        // Treat all files as unsynced, because the previous process may have been killed.
         _unsyncedFrom = _all.Count > 0 ? _all[0].First : null;
     }
 
@@ -135,7 +136,6 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         Add(file with { Last = last, Length = file.Length + start.Length + rest.Length });
     }
 
-    /// <summary>Adds the file of a <see cref="LargeChange"/> to the queue.</summary>
     public void Adopt(in QueuedChange change)
     {
         Close();
@@ -157,7 +157,6 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         Forget(slot);
     }
 
-    /// <summary>Returns the files that the caller must pass to <see cref="QueueDirectory.Sync"/>.</summary>
     public List<QueueFile> TakeUnsynced()
     {
         var unsynced = _all.FindAll(file => file.First >= _unsyncedFrom);

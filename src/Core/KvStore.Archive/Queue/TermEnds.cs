@@ -6,8 +6,8 @@ namespace KvStore.Archive;
 
 /// <summary>
 /// The last change of each term before <paramref name="Current"/>, oldest first. It tells whether the archive ends with
-/// this member's change or a clone's, long after that change has left the queue: a clone elects its own leader, so its
-/// later terms have other fingerprints. Nothing is known up to the first point. Immutable.
+/// this member's change or a cloned cluster's, long after that change has left the queue: a clone elects its own
+/// leader, so its later terms have other fingerprints. Changes up to the oldest one listed cannot be judged. Immutable.
 /// </summary>
 internal sealed record TermEnds(Term Current, ChangePoint[] Points)
 {

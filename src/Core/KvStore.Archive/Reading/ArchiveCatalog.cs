@@ -2,7 +2,6 @@ using KvStore.Platform;
 
 namespace KvStore.Archive;
 
-/// <summary>A listing of one history's objects, parsed from their names.</summary>
 internal sealed class ArchiveCatalog
 {
     private ArchiveCatalog(ulong history) => History = history;
@@ -40,10 +39,9 @@ internal sealed class ArchiveCatalog
     /// </summary>
     public SortedDictionary<string, long> WithdrawnMerges { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>The highest segment number in <see cref="WithdrawnMerges"/>.</summary>
     public long LastWithdrawn { get; private set; }
 
-    /// <summary>Objects in the history's folders whose names are not the archive's.</summary>
+    /// <summary>Objects in the history's folders whose names do not match the archive's naming scheme.</summary>
     public List<string> Strangers { get; } = [];
 
     /// <summary>The highest number of a segment that is known to have existed.</summary>
@@ -170,8 +168,8 @@ internal sealed class ArchiveCatalog
     }
 
     /// <summary>
-    /// True if the base's parts were deleted as unfinished. The withdrawal marker may be missing (an earlier release,
-    /// or a full store). Then a base without parts counts if an earlier base of its span can restore the same states.
+    /// True if the parts of this base (full backup) were deleted as unfinished. If no deletion marker exists (an
+    /// earlier release, or a full store), true if it has no parts and an earlier base can restore the same states.
     /// </summary>
     private bool IsAbandoned(int slot)
     {

@@ -69,7 +69,8 @@ public sealed class ArchiveReader : IDisposable
     )
     {
         var first = Catalog.Changes is [var oldest, ..] ? oldest.First : long.MaxValue;
-        // Start after the last hole before the oldest base: objects there may be leftovers of an interrupted deletion.
+        // Skip objects before the last hole that precedes the oldest full backup: they may be leftovers of an
+        // interrupted deletion.
         var firstNeeded = Catalog.Bases is [var oldestBase, ..] ? Catalog.SlotOf(oldestBase.Resume) : 0;
         for (var at = firstNeeded; at > 0 && at < Catalog.Changes.Count; at--)
         {
@@ -149,8 +150,8 @@ public sealed class ArchiveReader : IDisposable
         ArchivedChange.ReadAll(segment, Open(segment));
 
     /// <summary>
-    /// True if no base needs the segment and its encryption key is not given. Such a segment stays while others in its
-    /// merged object are needed.
+    /// True if no restore needs the segment and its encryption key is not given. Such a segment is kept while others in
+    /// its merged object are needed.
     /// </summary>
     internal bool IsRetired(ArchiveFrame segment) =>
         Catalog.Bases is [var oldest, ..]

@@ -44,7 +44,6 @@ public sealed class ArchiveReplay
     /// <summary>A rough upper estimate of <see cref="ArchiveReader.BytesRead"/> at the end of the replay.</summary>
     public long ExpectedBytes { get; }
 
-    /// <summary>The position that the replay has reached.</summary>
     public ArchivePosition Reached { get; private set; }
 
     internal Revision Compacted { get; private set; }
@@ -121,7 +120,6 @@ public sealed class ArchiveReplay
         }
     }
 
-    /// <summary>The changes after the base, up to the target.</summary>
     internal IEnumerable<ArchivedChange> Changes()
     {
         using var segments = _reader.ReadChain(_base.Resume, _span.LastNumber).GetEnumerator();

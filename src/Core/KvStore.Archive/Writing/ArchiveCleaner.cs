@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Deletes the objects that no restore within the retention needs. The upkeep's thread only.</summary>
+/// <summary>Deletes the objects that no restore within the retention needs. The maintenance thread only.</summary>
 /// <remarks>
 /// AR-6: an object is deleted only after its replacement was read back. A merged object replaces segments. The newest
 ///   base from before the retention replaces older bases and changes. AR-8: a withdrawn object (one marked for
@@ -13,7 +13,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     private readonly ArchiveOptions _options = feed.Options;
     private readonly BaseAges _ages = new(feed.Options);
 
-    /// <summary>The IDs of the bases that failed verification, so that they are not read again at each run.</summary>
+    /// <summary>
+    /// The IDs of the bases (full backups) that failed verification, so that they are not read again.
+    /// </summary>
     private readonly HashSet<ulong> _unreadable = [];
 
     /// <summary>
@@ -22,7 +24,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     private readonly HashSet<ulong> _expired = [];
 
     /// <summary>
-    /// When each object was first found to be deletable. Each run drops the objects that no longer are.
+    /// When each object was first found to be deletable. Each cleanup forgets objects that are needed again or gone.
     /// </summary>
     private Dictionary<string, Instant> _useless = [];
     private Dictionary<string, Instant> _uselessBefore = [];
@@ -31,21 +33,21 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     private long _dueUpTo;
 
     /// <summary>
-    /// The archive store refuses to delete the merged segments up to this number. Listings skip them, because they are
-    /// too many for each round.
+    /// Single segments up to this number are merged, but the archive store refuses to delete them. Listings skip them,
+    /// because they are too many to list each time.
     /// </summary>
     public long KeptUpTo { get; private set; }
 
     /// <summary>
-    /// Call this when the archive store refuses a deletion. Later segments are still tried; once one is deleted, all
-    /// are listed again.
+    /// Call this when the archive store refuses a deletion, so that listings skip the refused segments. They are listed
+    /// again once a later segment can be deleted.
     /// </summary>
     public void OnRefused() => KeptUpTo = Math.Max(KeptUpTo, _dueUpTo);
 
     public bool IsUnreadable(ListedBase listed) => _unreadable.Contains(listed.Id);
 
     /// <summary>
-    /// The deletion jobs of one run, which may fail independently. Grace periods count only up to
+    /// The deletion jobs of one maintenance round, which may fail independently. Grace periods count only up to
     /// <paramref name="listed"/>, when the listing began, because this member may have been frozen since.
     /// </summary>
     public IEnumerable<TimeSpan>[] Jobs(ArchiveReader reader, Instant listed)

@@ -71,19 +71,20 @@ public sealed record ArchiveOptions
     public int ChecksBeforeGap { get; init; } = 6;
 
     /// <summary>
-    /// How often segments are merged and old objects removed. It keeps single segments to about two pages of a listing.
+    /// How often segments are merged and old objects removed. At this rate, the unmerged segments fill about two pages
+    /// of an S3 listing.
     /// </summary>
     public TimeSpan UpkeepInterval { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
-    /// How many objects the upkeep reads or deletes in parallel. Enough to keep up with a store that takes two seconds
-    /// per call.
+    /// How many objects are read or deleted in parallel during maintenance. Enough to keep up with a store that takes
+    /// two seconds per call.
     /// </summary>
     public int CallsAtOnce { get; init; } = 16;
 
     /// <summary>
-    /// The backoff after a failed round of upkeep. It is long because each attempt at a base makes the member flush its
-    /// store.
+    /// The backoff after merging, cleanup or a full backup has failed. It is long because each attempt at a full backup
+    /// makes the member flush its store.
     /// </summary>
     public TimeSpan UpkeepRetryInterval { get; init; } = TimeSpan.FromSeconds(10);
 
@@ -115,8 +116,8 @@ public sealed record ArchiveOptions
     public TimeSpan FullStoreBackoffMax { get; init; } = TimeSpan.FromHours(1);
 
     /// <summary>
-    /// How long the writing of a base waits for the member or the archive store. Meanwhile its copy of the member's
-    /// store takes disk space.
+    /// How long writing a base (a full backup) waits for the member or the archive store. Meanwhile its copy of the
+    /// member's store takes disk space.
     /// </summary>
     public TimeSpan BaseTimeout { get; init; } = TimeSpan.FromMinutes(1);
 }

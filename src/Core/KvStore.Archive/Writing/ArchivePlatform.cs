@@ -12,7 +12,6 @@ public sealed record ArchivePlatform
 
     public required IKvNode Node { get; init; }
 
-    /// <summary>Returns the current keys of the key file.</summary>
     public required Func<ArchiveKeys> Keys { get; init; }
 
     /// <summary>Random numbers for encryption. In production they come from the operating system.</summary>

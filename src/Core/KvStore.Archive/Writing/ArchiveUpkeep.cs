@@ -5,9 +5,9 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Runs the archive's slow jobs on the writing member: bases, merging and deleting. It has its own thread, so that no
-/// segment waits for it. Each round begins with a listing and may end at any step, and rounds of two members may
-/// overlap.
+/// Runs the archive's maintenance on the writing member: full backups (bases), merging and deleting. It has its own
+/// thread, so that no segment waits for it. Each round begins with a listing and may end at any step, and rounds of two
+/// members may overlap.
 /// </summary>
 /// <remarks>
 /// New changes have priority: a base or a merge that finds the archive store full frees its space at once, and then
@@ -50,13 +50,13 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     public BaseJudge Judge { get; }
 
-    /// <summary>The number of failed rounds. Any thread.</summary>
+    /// <summary>The number of failed maintenance rounds. Thread-safe.</summary>
     public long Failures => Volatile.Read(ref _failures);
 
-    /// <summary>Why the last round failed. Any thread.</summary>
+    /// <summary>Why the last maintenance round failed. Thread-safe.</summary>
     public string? Problem => _schedule.Problem;
 
-    /// <summary>Does the next piece of work, if there is one. Returns the time until the next step.</summary>
+    /// <summary>Does the next piece of work. Returns the time until the next step.</summary>
     public TimeSpan Step()
     {
         _bases.ReturnCopies();
@@ -66,7 +66,7 @@ internal sealed class ArchiveUpkeep : IDisposable
         {
             EndRound();
             _schedule.OnNotWriter();
-            // The archive has gone, and a new span may get the number of the span that had a base.
+            // The archive has gone, so forget its base (full backup): new segments may reuse the old span's number.
             if (state.End is null)
                 Judge.ForgetBase();
             return _options.RetryInterval;
@@ -162,8 +162,8 @@ internal sealed class ArchiveUpkeep : IDisposable
     )
     {
         var writesBase = Judge.IsBaseDue(reader, end.Header) && !IsBackingOff(_baseBackoff);
-        // Skip the base while the writer fails: it would wait in vain for earlier changes to be archived, and delay the
-        // deletions.
+        // Write no base (full backup) while segment uploads fail: it would wait in vain for earlier changes to be
+        // archived, and delay the deletions.
         if (writesBase && _writer.State.Problem is { } problem)
             _roundProblem = problem;
         else if (writesBase)

@@ -39,14 +39,13 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     private Instant _retryDue = new(long.MinValue);
     private volatile WriterState _state = new() { BehindSince = feed.WallTime };
 
-    /// <summary>What other threads may read of this writer.</summary>
     public WriterState State => _state;
 
     public ulong History => history;
 
     private Instant Now => platform.Node.Now;
 
-    /// <summary>Does the next piece of work, if there is one. Returns the time until the next step.</summary>
+    /// <summary>Does the next piece of work. Returns the time until the next step.</summary>
     public TimeSpan Step()
     {
         try
@@ -71,8 +70,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     }
 
     /// <summary>
-    /// Makes the writer check the segments and the history's own object again, because other objects have vanished. Any
-    /// thread.
+    /// Makes the writer check the segments and the folder's <c>history</c> object again, because other objects have
+    /// vanished. Thread-safe.
     /// </summary>
     public void OnObjectsMissing() => _hasLostObjects = true;
 
@@ -128,7 +127,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
 
         var end = _chain.End?.Header.End;
         var feedState = _cursor.Compare(end);
-        // After a run without an archive, a member does not know the index of its last change. If its revision equals
+        // After running with archiving off, a member does not know the index of its last change. If its revision equals
         // the archive's, no key can be missing, so the gap is not certain.
         var isUnsure =
             feedState == FeedState.Gap
@@ -169,7 +168,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             HasDuty = writes,
             IsWriter = isWriter,
             End = end,
-            // Not while the archive's end is unknown: the queue would keep changes that are already archived.
+            // False while the archive's end is unknown: the queue would keep changes that are already archived.
             KeepsOldest = writes && !mustFindEnd && feedState != FeedState.Gap,
             ArchivedUpTo =
                 feedState == FeedState.Archived ? _cursor.Head.Applied : end?.Header.End.Index ?? LogIndex.Zero,
@@ -234,8 +233,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             );
         }
 
-        // A leader whose log is shorter than the archive is either deposed or a clone. Propose a branch that counts
-        // only up to the archived index: only a clone can still commit an entry there.
+        // A leader whose log is shorter than the archive is either deposed or a clone. Propose a new archive folder,
+        // valid only if committed at or below the archived index, which only a clone can still do.
         if (feedState != FeedState.Behind || !status.IsLeader)
             return;
         var archived = _chain.End!.Header.End.Index;
@@ -276,7 +275,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     {
         var last = _chain.End?.Header;
         var beginsEncryption = changesKey && last!.KeyId == 0;
-        // After a gap, the new span begins at the newest change, because the span's base will not be older.
+        // After a gap, segments resume at the newest change: the full backup that the gap requires will not be older.
         if (feedState == FeedState.Gap || beginsEncryption)
             return duty == Duty.Stopping ? null : _chain.FirstOfSpan(beginsEncryption ? last!.End : feed.Head.Last);
         // After a key rotation, an idle cluster adds an empty segment: the newest segment is never deleted, and writers

@@ -3,8 +3,9 @@ using System.Threading;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Runs a member's three archive jobs: queue, writing and upkeep. Each needs its own thread, because the archive store
-/// or the disk may hang. The composition root calls each job's step in a loop, waiting for the returned time.
+/// Runs a member's three archive jobs: queue, writing and upkeep (maintenance). Each needs its own thread, because the
+/// archive store or the disk may hang. The composition root calls each job's step in a loop, waiting for the returned
+/// time.
 /// </summary>
 public sealed class Archiver : IDisposable
 {
@@ -24,7 +25,8 @@ public sealed class Archiver : IDisposable
     private long _queueFailures;
 
     /// <summary>
-    /// The upkeep that its thread is running, which may still be that of the previous history. That thread only.
+    /// The maintenance job in progress, which may still work on the previous history (archive folder). The maintenance
+    /// thread only.
     /// </summary>
     private ArchiveUpkeep _upkeep;
 
@@ -174,8 +176,8 @@ public sealed class Archiver : IDisposable
         var history = _feed.History;
         if (history == old.History)
             return;
-        // A branch counts as a gap: the changes between the clone's first change and the new history's base are in
-        // neither history.
+        // Moving to a new folder counts as a gap: the changes between the clone's first change and the new folder's
+        // full backup are in neither folder.
         var health = Health;
         var isBranch = old.History != 0 && old.State.Problem is not null;
         _jobs = JobsFor(history, health.Failures - Volatile.Read(ref _queueFailures), health.Gaps + (isBranch ? 1 : 0));
@@ -198,11 +200,9 @@ public sealed class Archiver : IDisposable
             ? $"the archive's last change has the time {ArchiveTimes.Text(end!.Header.Time)}, which is in the future: a member's clock is or was wrong"
             : null;
 
-    /// <summary>The jobs for one history, and the counts of failures and gaps from earlier histories.</summary>
     private sealed record Jobs(ArchiveWriter Writer, ArchiveUpkeep Upkeep, long Failures, long Gaps);
 }
 
-/// <summary>The archive as one member sees it.</summary>
 public sealed record ArchiveHealth
 {
     /// <summary>The ID of the archive's history; zero until the cluster has chosen it.</summary>

@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Tells how old bases are, even if the wall clock has jumped ahead. The upkeep's thread only.</summary>
+/// <summary>
+/// Tells how old bases (full backups) are, even if the wall clock has jumped ahead. The maintenance thread only.
+/// </summary>
 /// <remarks>
 /// A cluster with changes writes bases at known intervals. A longer time between two bases, or since the newest, means
 /// an idle cluster or a wrong clock, and does not count. The time for which this member has seen a base always counts,

@@ -3,8 +3,8 @@ using System.Threading;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Decides whether the archive needs a new base (a full copy of the store), and remembers whether the current span has
-/// a usable one. The upkeep's thread only, except where noted.
+/// Decides whether the archive needs a new base (a full backup), and remembers whether a usable one exists since the
+/// last gap. The maintenance thread only, except where noted.
 /// </summary>
 internal sealed class BaseJudge(
     ArchivePlatform platform,
@@ -23,10 +23,14 @@ internal sealed class BaseJudge(
     /// </summary>
     private string? _gapAfter;
 
-    /// <summary>The number of the last span that is known to have a base; zero if none. Any thread.</summary>
+    /// <summary>
+    /// The last span (gapless range of segments) known to have a base (a full backup); zero if none. Thread-safe.
+    /// </summary>
     public long SpanWithBase => Volatile.Read(ref _spanWithBase);
 
-    /// <summary>When the current span was last found to have lost its usable base. Any thread.</summary>
+    /// <summary>
+    /// When the changes since the last gap were last found to have lost their usable base (full backup). Thread-safe.
+    /// </summary>
     public DateTime BaseLostAt => new(Volatile.Read(ref _baseLostTicks), DateTimeKind.Utc);
 
     /// <summary>How many times damage was found that makes some states impossible to restore. Any thread.</summary>

@@ -6,8 +6,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Writes a base: a copy of the member's store, in parts, and then the manifest that names the parts. The upkeep's
-/// thread only.
+/// Writes a base (a full backup): a copy of the member's store, in parts, and then the manifest that names them. The
+/// archive's maintenance thread only.
 /// </summary>
 /// <remarks>
 /// AR-4: a base is written only when its span has every change up to it. Its position is read from the copy itself.
@@ -82,8 +82,8 @@ internal sealed class BaseWriter(
     }
 
     /// <summary>
-    /// Hands used copies of the store back to the member. Call this at each step, because the member's lane may have
-    /// been full.
+    /// Hands used copies of the store back to the member. Call this at each step, to retry those that the member's full
+    /// inbox refused.
     /// </summary>
     public void ReturnCopies() =>
         _unreturned.RemoveAll(copy => platform.Node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)));
@@ -96,8 +96,8 @@ internal sealed class BaseWriter(
         {
             var began = platform.Node.Now;
             var isLast = frame.Header.Kind == FrameKind.Base;
-            // Give up after half the grace period without a new part: after all of it, another member deletes the
-            // upload's parts (AR-2).
+            // Give up after half of DeletionGrace without a new part: after the whole of it, another member deletes the
+            // uploaded parts (AR-2).
             var deadline = (lastBegan ?? began) + (_options.DeletionGrace / 2);
             if (isLast)
                 Unfinished.RemoveRange(earlier, Unfinished.Count - earlier);

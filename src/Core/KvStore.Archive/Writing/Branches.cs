@@ -25,8 +25,8 @@ internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong 
     public void OnNewLeader(NodeStatus status) => _inherited = status.LastIndex;
 
     /// <summary>
-    /// Proposes a new branch if this member leads. Unless <paramref name="indexMax"/> is zero, the proposal counts only
-    /// if its log index is at most that.
+    /// If this member leads, proposes moving the archive to a new folder. A non-zero <paramref name="indexMax"/> voids
+    /// the proposal if it gets a higher log index.
     /// </summary>
     public void Propose(NodeStatus status, LogIndex indexMax)
     {
@@ -38,8 +38,8 @@ internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong 
     }
 
     /// <summary>
-    /// A follower asks for the branch's ID, which it missed while it ran an older release, and the leader answers by
-    /// proposing the ID again. That changes nothing for the other members.
+    /// On a follower that missed the ID of the new archive folder while it ran an older release, asks for it. On the
+    /// leader, answers by proposing the ID again, which changes nothing for other members.
     /// </summary>
     public void Share(NodeStatus status, bool differs)
     {
@@ -53,7 +53,8 @@ internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong 
     }
 
     /// <summary>
-    /// True if this member leads, and has applied all entries of earlier leaders without finding a branch in them.
+    /// True if this member leads and has applied all entries of earlier leaders, and none of them moved the archive to
+    /// a new folder.
     /// </summary>
     private bool LeadsThisHistory(NodeStatus status) =>
         status.IsLeader && feed.Head.Applied >= _inherited && feed.History == history;

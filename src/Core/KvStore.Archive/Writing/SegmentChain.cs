@@ -71,7 +71,8 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     public void DoubtEnd() => _mustFindEnd = true;
 
     /// <summary>
-    /// Forces a new listing and a new probe, because the history's own object may have vanished, too.
+    /// Forces a new listing and a new <see cref="Probe"/>, because the folder's <c>history</c> object may have
+    /// vanished, too.
     /// </summary>
     public void OnObjectsGone()
     {
@@ -145,7 +146,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         IsProbed = true;
     }
 
-    /// <summary>The header of the empty segment that begins a new span.</summary>
+    /// <summary>The header of the empty segment that begins a span (a gapless range of segments).</summary>
     public FrameHeader FirstOfSpan(ChangePoint last) =>
         new()
         {
@@ -344,7 +345,6 @@ internal enum UploadResult
     Late,
 }
 
-/// <summary>The name, header and hash of the archive's last segment.</summary>
 internal sealed record SegmentEnd(string Name, FrameHeader Header, FrameHash Hash)
 {
     public static SegmentEnd Of(ArchiveFrame segment) => new(segment.Source, segment.Header, segment.Hash);

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Concatenates segments into merged objects, byte for byte, so their times and hashes stay, and no key is needed. The
-/// upkeep's thread only.
+/// Concatenates segments into merged objects, byte for byte, so their times and hashes stay, and no encryption key is
+/// needed. The archive's maintenance thread only.
 /// </summary>
 /// <remarks>
 /// AR-5: a segment is merged only if the next one follows it. A delayed writer may have created a deleted number again
@@ -24,7 +24,7 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     {
         joined.Clear(2 * options.ObjectBytes);
         _created.Clear();
-        // While the store is nearly full, merge no more until the segments of the last run are deleted.
+        // While the store is nearly full, merge no more until the segments that were already merged are deleted.
         if (
             _objectsMax != int.MaxValue
             && catalog.Covered.Exists(pair => !catalog.WithdrawnMerges.ContainsKey(pair.By.Name))
@@ -60,14 +60,14 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     }
 
     /// <summary>
-    /// Call this when the last run has filled the store. Deletes the objects that it merged, unless another member may
-    /// already rely on them (AR-8). Later runs merge half as many, until all is merged.
+    /// Call this when merging has filled the store. Deletes the objects just merged, unless another member may already
+    /// rely on them (AR-8). Later attempts create half as many, until all is merged.
     /// </summary>
     public void GiveBack(ulong history)
     {
         _objectsMax = Math.Max(_created.Count / 2, 1);
-        // Delete the newest first, because segments before a merged object count as merged. Delete only a first
-        // attempt: an earlier release counts a segment's grace period from the first merged object that had it.
+        // Delete the newest first, because all segments before a merged object count as merged. Keep an object whose
+        // segments were merged once before: older releases count a segment's grace period from its first merged object.
         while (
             _created is [.., (var name, var created, IsFirstAttempt: true)]
             && IsYoung(created)
@@ -132,8 +132,8 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     }
 
     /// <summary>
-    /// Uploads the joined segments. A name that is marked for deletion is never reused: the object then takes one more
-    /// segment, or its segments wait for the next run.
+    /// Uploads the joined segments as one object. Its name has their range; if that name is marked for deletion, the
+    /// object takes one more segment, or the segments wait for the next merge.
     /// </summary>
     private void Flush(ArchiveCatalog catalog, bool canGrow)
     {

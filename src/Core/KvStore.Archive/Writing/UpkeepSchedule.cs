@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Decides when the next round of the <see cref="ArchiveUpkeep"/> may begin. The upkeep's thread only.
+/// Decides when the next round of archive maintenance (<see cref="ArchiveUpkeep"/>) may begin. The maintenance thread
+/// only.
 /// </summary>
 /// <remarks>
 /// <code>
@@ -19,12 +20,13 @@ internal sealed class UpkeepSchedule(ArchiveOptions options)
     private ulong _keyId;
 
     /// <summary>
-    /// The writer's count of failures when the last round failed; -1 if the writer was failing then, too.
+    /// The segment writer's count of failures when the last maintenance round failed; -1 if the writer was failing
+    /// then, too.
     /// </summary>
     private long _writerFailures;
     private volatile string? _problem;
 
-    /// <summary>Why the last round failed, or why it left out a job. Any thread.</summary>
+    /// <summary>Why the last maintenance round failed or skipped a job. Thread-safe.</summary>
     public string? Problem => _problem;
 
     public UpkeepState StateAt(Instant now)
@@ -35,8 +37,8 @@ internal sealed class UpkeepSchedule(ArchiveOptions options)
     }
 
     /// <summary>
-    /// Makes a round due if the encryption key has changed. If the old key has left the key file, nothing can be
-    /// restored until there is a base with the new key.
+    /// Makes maintenance due if the encryption key has changed. If the old key has left the key file, nothing can be
+    /// restored until there is a full backup with the new key.
     /// </summary>
     public void NoteKey(ulong keyId, Instant now)
     {
@@ -47,8 +49,8 @@ internal sealed class UpkeepSchedule(ArchiveOptions options)
     }
 
     /// <summary>
-    /// Makes a round due at once if the outage that ended the last round is over: it may have left a gap, which needs a
-    /// base.
+    /// Makes maintenance due at once if it last failed and the archive store has recovered: the outage may have left a
+    /// gap, which needs a full backup.
     /// </summary>
     public void NoteWriter(WriterState writer, Instant now)
     {
@@ -80,10 +82,12 @@ internal sealed class UpkeepSchedule(ArchiveOptions options)
 
 internal enum UpkeepState
 {
-    /// <summary>A round has just finished or failed, and the next round must not begin yet.</summary>
+    /// <summary>A maintenance round has just finished or failed, and the next must not begin yet.</summary>
     BackingOff,
 
-    /// <summary>The interval between rounds is not over. A round begins early only to write a missing base.</summary>
+    /// <summary>
+    /// The interval between maintenance rounds is not over. One begins early only to write a missing full backup.
+    /// </summary>
     Waiting,
     Due,
 }

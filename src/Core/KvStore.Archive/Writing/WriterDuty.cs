@@ -43,7 +43,7 @@ internal sealed class WriterDuty(ArchiveOptions options)
     /// <param name="lacksChanges">The member knows the archive's end, but lacks the next change.</param>
     public Duty Of(NodeStatus status, bool isBarred, bool lacksChanges)
     {
-        // A stand-in writer has uploaded all that it had, so it goes back to watching.
+        // A member that writes in place of the leader has uploaded all that it had, so it goes back to watching.
         if (_standsIn && lacksChanges && !_mayLeaveGap)
         {
             _standsIn = false;
@@ -101,7 +101,8 @@ internal sealed class WriterDuty(ArchiveOptions options)
     }
 
     /// <summary>
-    /// Call this after leaving a gap. Before the next gap, this member must wait for the other members again.
+    /// Call this after leaving a gap in the archive. Before leaving another, this member must again give the others
+    /// time to upload the missing changes.
     /// </summary>
     public void OnGap() => _mayLeaveGap = false;
 }
@@ -121,7 +122,8 @@ internal enum Duty
     StandingIn,
 
     /// <summary>
-    /// The member is shutting down. It uploads what it has at once, even as a follower, but begins no new span.
+    /// The member is shutting down. It uploads what it has at once, even as a follower, unless that would leave a gap
+    /// or otherwise begin a new span.
     /// </summary>
     Stopping,
 }

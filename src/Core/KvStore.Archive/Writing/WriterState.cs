@@ -18,13 +18,15 @@ internal sealed record WriterState
     /// <inheritdoc cref="QueueNeeds.KeepsOldest"/>
     public bool KeepsOldest { get; init; }
 
-    /// <summary>The archive's current span has every change up to this log index.</summary>
+    /// <summary>The archive has every change from its last gap up to this log index.</summary>
     public LogIndex ArchivedUpTo { get; init; }
 
     /// <summary>The time of the oldest change that is not known to be archived.</summary>
     public DateTime? BehindSince { get; init; }
 
-    /// <summary>When this member began to wait for the current span's first base, if the span has none.</summary>
+    /// <summary>
+    /// When this member began to wait for the first full backup since the last gap, if there is none.
+    /// </summary>
     public DateTime SpanSince { get; init; }
 
     public string? Problem { get; init; }

@@ -42,7 +42,6 @@ internal sealed class RecordBuffer
         LastChecksum = lastChecksum;
     }
 
-    /// <summary>Call this after <see cref="Bytes"/> has been written to the file.</summary>
     public void Written()
     {
         Offset = EndOffset;

@@ -56,7 +56,7 @@ internal readonly struct RecordFrame
         );
 
     /// <summary>
-    /// True if a record at this offset, with this many bytes after its header, can have these fields.
+    /// True if this header is plausible for a record at this offset, with this many bytes left after it.
     /// </summary>
     public bool IsPlausible(long offset, long bytesBehindHeader) =>
         PayloadLength > 0

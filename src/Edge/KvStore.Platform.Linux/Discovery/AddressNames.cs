@@ -11,7 +11,6 @@ public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = Addres
 {
     private const string HostsFile = "/etc/hosts";
 
-    /// <summary>Finds the names of an address with this machine's current name servers.</summary>
     public static Task<IReadOnlyList<string>> FindHereAsync(IPAddress address, CancellationToken stop) =>
         new AddressNames(DnsServiceLookup.OfThisMachine()).FindAsync(address, stop);
 

@@ -1,6 +1,5 @@
 namespace KvStore.Platform.Linux;
 
-/// <summary>Who can access a directory after <see cref="OsFileSystem.PrepareDataDirectory"/>.</summary>
 public enum DirectoryAccess
 {
     /// <summary>Only the owner has access, as before.</summary>
@@ -15,7 +14,6 @@ public enum DirectoryAccess
     Open,
 }
 
-/// <summary>The warnings of the server and kvctl about a data directory's permissions.</summary>
 public static class DirectoryWarnings
 {
     public const string Closed = "other users could access the data directory; changed its permissions to 0700";

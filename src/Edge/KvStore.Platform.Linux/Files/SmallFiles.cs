@@ -3,7 +3,6 @@ using System.Text.Unicode;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>Reads and writes whole text files, such as settings and certificates.</summary>
 public static class SmallFiles
 {
     public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;

@@ -21,8 +21,8 @@ public sealed class SpaceRelease : IDisposable
     private const long StepBytes = 8L << 20;
 
     /// <summary>
-    /// Pause between two steps, which frees 400 MB/s. For comparison: six tables freed within 150 ms delay every read
-    /// by 120 ms.
+    /// Pause between two steps, so 400 MB/s are freed. Freeing six table files within 150 ms delays every read by 120
+    /// ms.
     /// </summary>
     private static readonly TimeSpan _stepPause = TimeSpan.FromMilliseconds(20);
 
@@ -39,13 +39,12 @@ public sealed class SpaceRelease : IDisposable
     internal const int WaitingMax = 32;
 
     /// <summary>
-    /// Time between two checks of the directories. A table exists for longer than that before it is merged.
+    /// Time between two checks of the directories. Shorter than the life of a RocksDB table file, so none is missed.
     /// </summary>
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// A table has reached its full size after this time, even on a slow disk. A log segment has its size from the
-    /// start.
+    /// The longest that a new RocksDB table file keeps growing, even on a slow disk. Log segments are preallocated.
     /// </summary>
     private static readonly TimeSpan _growthMax = TimeSpan.FromSeconds(10);
 
@@ -90,7 +89,6 @@ public sealed class SpaceRelease : IDisposable
             file.Dispose();
     }
 
-    /// <summary>Opens new files and finds those that were removed.</summary>
     internal void Poll()
     {
         foreach (var (path, file) in _held)

@@ -7,8 +7,8 @@ namespace KvStore.Platform.Linux;
 internal sealed class LaneRuns
 {
     /// <summary>
-    /// A put needs six runs (Consensus, Log, Consensus, Apply, Watch, Consensus). Further runs are left to the lanes'
-    /// own threads, because the caller of this thread is waiting, too.
+    /// The most lanes that one thread runs in a row. A put needs six (Consensus, Log, Consensus, Apply, Watch,
+    /// Consensus). Further lanes run on their own threads, because this thread's caller is waiting, too.
     /// </summary>
     private const int RunsMax = 8;
 
@@ -47,8 +47,8 @@ internal sealed class LaneRuns
     }
 
     /// <summary>
-    /// Makes the current thread the own thread of <paramref name="lane"/>. Other lanes that it takes over wait until
-    /// <see cref="RunTaken"/>.
+    /// Marks the current thread as the dedicated thread of <paramref name="lane"/>. Other lanes that it takes over wait
+    /// until <see cref="RunTaken"/>.
     /// </summary>
     public void BelongTo(IThreadLane lane)
     {
@@ -57,7 +57,8 @@ internal sealed class LaneRuns
     }
 
     /// <summary>
-    /// Runs the lanes that this thread has taken over. Once its own lane has a message, it wakes their threads instead.
+    /// Runs the lanes that this thread has taken over. Once <paramref name="own"/> has a message, wakes the remaining
+    /// lanes' threads instead.
     /// </summary>
     public void RunTaken(IThreadLane? own)
     {

@@ -37,8 +37,8 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     private const int BatchesHereMax = 5;
 
     /// <summary>
-    /// After this many long batches in a row, a lane that any thread may run is left to its own thread. Its work is
-    /// always short, so a single long batch usually means that another thread had the processor.
+    /// After this many long batches in a row, senders stop running a lane that any thread may run. Its work is always
+    /// short, so a single long batch usually means that the thread was preempted.
     /// </summary>
     private const int LongRunsMin = 2;
 
@@ -289,7 +289,6 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     }
 }
 
-/// <summary>A lane without its message type, for the factory.</summary>
 internal interface IThreadLane : IDisposable
 {
     bool HasNext { get; }

@@ -15,8 +15,8 @@ internal static class OpenOptions
     public const int OpeningThreadsMax = 16;
 
     /// <summary>
-    /// Makes RocksDB start each insert where it last inserted into the same table of ours, which a key's first byte
-    /// identifies (ADR 0002). Revisions come in order, so they need two comparisons instead of twenty.
+    /// Makes RocksDB start each insert where it last inserted a key with the same first byte, which identifies our
+    /// logical table (ADR 0002). Revisions come in order, so they need two comparisons instead of twenty.
     /// </summary>
     private const string InsertHints = "memtable_insert_with_hint_prefix_extractor=rocksdb.FixedPrefix.1";
 
