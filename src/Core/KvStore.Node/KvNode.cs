@@ -226,8 +226,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
 
     /// <summary>
-    /// Never lets the caller's thread wait for a file: the call may be a health check, or a lease renewal that must
-    /// move on to the next leader.
+    /// Posts the request, and never blocks the caller's thread on disk I/O: the call may be a health check, or a lease
+    /// renewal that must move on to the next leader.
     /// </summary>
     public bool TryAsk(RequestId id, NodeRequest request) =>
         request.Lane switch

@@ -64,14 +64,14 @@ public sealed record NodeOptions
     /// </summary>
     public TimeSpan TransferOnStopTimeout { get; init; } = TimeSpan.FromMilliseconds(1500);
 
-    /// <summary>The maximum time for a requested transfer of leadership. After it, the caller gets an error.</summary>
     public TimeSpan TransferTimeout => RequestTimeout;
 
     public TimeSpan PublishRetryInterval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Extra time for each step of a lane's batch (<see cref="WorkMeter"/>), on top of an election timeout, before the
-    /// lane counts as stalled. It is several times the cost of a key in memory, and allows for a disk of 50 MB/s.
+    /// Extra time before a lane counts as stalled, on top of an election timeout, for each step of its batch (about one
+    /// key, see <see cref="WorkMeter"/>). It is several times the cost of a key in memory, and allows for a disk of 50
+    /// MB/s.
     /// </summary>
     public TimeSpan StepAllowance { get; init; } = TimeSpan.FromMicroseconds(10);
 
@@ -196,7 +196,6 @@ public sealed record NodeOptions
     /// <summary>See <see cref="Raft.RaftOptions.ChunkEntriesMax"/>.</summary>
     public int LogChunkEntriesMax { get; init; } = 1024;
 
-    /// <summary>The maximum number of bytes of entries on their way to one member.</summary>
     public long InflightBytesMax { get; init; } = 64L << 20;
 
     /// <summary>
@@ -286,8 +285,8 @@ public sealed record NodeOptions
     // Leases
 
     /// <summary>
-    /// How long leases keep aging after the leader stops answering renewals. A renewal probe needs up to two ticks, and
-    /// a third allows for late ticks. The shortest TTL is five times as long.
+    /// How long leases keep aging after the leader stops answering renewals. Checking that it can answer takes up to
+    /// two ticks, and a third allows for late ticks. The shortest TTL is five times as long.
     /// </summary>
     public TimeSpan LeaseClockCreditMax => TickInterval * Math.Max(3, ElectionTicks * 3 / 10);
 
@@ -302,7 +301,7 @@ public sealed record NodeOptions
     /// </summary>
     public int RevokesAtOnceMax { get; init; } = 1_000;
 
-    /// <summary>The maximum number of leases in one checkpoint command (etcd's number).</summary>
+    /// <summary>The most leases in one checkpoint command (etcd's number).</summary>
     public int LeaseCheckpointsMax { get; init; } = 1_000;
 
     // Membership
@@ -356,14 +355,14 @@ public sealed record NodeOptions
     public const int StoreCopiesDefault = 4;
 
     /// <summary>
-    /// The size of one chunk in bytes on a fast link, before compression. Large enough to hide the time of an
-    /// acknowledgement, and small enough to be sent again.
+    /// The bytes of one snapshot chunk on a fast link, before compression. Large enough to hide the wait for
+    /// acknowledgements, and small enough to resend cheaply.
     /// </summary>
     public int SnapshotChunkBytes { get; init; } = 512 * 1024;
 
     /// <summary>
-    /// The maximum size of a chunk in bytes; a longer record continues in the next chunk. The value fills the largest
-    /// frame that older members accept, because they cannot join a split record.
+    /// The maximum bytes of a snapshot chunk; a longer record continues in the next chunk. It is the most that older
+    /// releases accept in a frame, because they cannot reassemble a split record.
     /// </summary>
     public int SnapshotChunkBytesMax { get; init; } =
         RequestSizes.FormerFrameBytesMax - PeerCodec.AroundOneEntryBytesMax;

@@ -34,7 +34,7 @@ public sealed record NodePlatform
     /// </summary>
     public Action<AppliedEntry>? OnApplied { get; init; }
 
-    /// <summary>Receives the store's changes for the archive. Null if the member has no archive.</summary>
+    /// <summary>Receives the store's changes for the archive (the continuous backup). Null if there is none.</summary>
     public IChangeObserver? Changes { get; init; }
 
     /// <summary>

@@ -97,8 +97,8 @@ public abstract record NodeRequest(NodeLane Lane)
     public sealed record SendStore(MemberId To, Term Term) : NodeRequest(NodeLane.Background);
 
     /// <summary>
-    /// Keeps the next snapshot from the repair's source for the repair, instead of offering it to raft. Null cancels
-    /// this. There is no answer.
+    /// Hands the next snapshot from the repair's source member to the repair, instead of to raft. Null cancels this.
+    /// There is no answer.
     /// </summary>
     public sealed record ExpectStore(StoreRepair? Repair) : NodeRequest(NodeLane.Background);
 

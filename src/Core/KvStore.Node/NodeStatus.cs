@@ -34,8 +34,8 @@ public sealed record NodeStatus
     public IReadOnlyCollection<MemberId> RemovedMembers { get; init; } = [];
 
     /// <summary>
-    /// The ID of the cluster's history as applied from the log, or 0. Not every log has one, so use
-    /// <see cref="Acquaintances.History"/>.
+    /// The history ID (new after each founding, restore or --force-new-cluster) from the log, or 0. Not every log has
+    /// one, so use <see cref="Acquaintances.History"/>.
     /// </summary>
     public ulong History { get; init; }
 

@@ -69,8 +69,8 @@ internal sealed class StoreCatalog
     }
 
     /// <summary>
-    /// Removes stores that earlier runs left behind. While <see cref="LogBegins"/> is set, call this only after the
-    /// current store has been checked against the log.
+    /// Removes stores that earlier processes left behind. While <see cref="LogBegins"/> is set, call this only after
+    /// the current store has been checked against the log.
     /// </summary>
     public void RemoveLeftBehind()
     {

@@ -8,7 +8,6 @@ public enum ProposeResult
     /// <summary>The proposal is in this leader's log.</summary>
     Accepted = 0,
 
-    /// <summary>The proposal was forwarded to the leader.</summary>
     Forwarded = 1,
 
     /// <summary>No leader is known, or the proposal must not be forwarded. The caller may retry.</summary>
@@ -26,6 +25,5 @@ public enum ProposeResult
     /// </summary>
     MembershipChangePending = 5,
 
-    /// <summary>The change is not valid for this membership.</summary>
     InvalidMembershipChange = 6,
 }

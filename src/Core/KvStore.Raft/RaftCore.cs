@@ -103,7 +103,7 @@ public sealed class RaftCore
         : Leader.IsNone ? MemberHealth.Sick
         : _follower.HealthOfOthers;
 
-    /// <summary>True if entries or a vote were handed out, and are not reported as persisted yet.</summary>
+    /// <summary>True if entries or a vote went out in a Ready, and are not reported as persisted yet.</summary>
     public bool IsPersisting => Log.Tail.HasOutstanding;
 
     /// <summary>
@@ -267,7 +267,6 @@ public sealed class RaftCore
         _role.OnPersisted();
     }
 
-    /// <summary>Reports that the state machine has applied everything up to the index.</summary>
     public void Applied(LogIndex index)
     {
         if (index <= Log.Applied)
@@ -366,7 +365,6 @@ public sealed class RaftCore
             _leader.OnSentFromDisk(append, sent);
     }
 
-    /// <summary>The term of an entry, or null if the log does not contain the index.</summary>
     public Term? TermAt(LogIndex index) => Log.TermAt(index);
 
     /// <summary>

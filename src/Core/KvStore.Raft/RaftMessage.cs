@@ -109,7 +109,7 @@ public enum RaftMessageKind : byte
     Heartbeat = 7,
 
     /// <summary>
-    /// Token is copied from the heartbeat. Commit and Health are the sender's. IsFull: the sender accepts no appends
+    /// Answers a heartbeat, with its Token and the sender's Commit and Health. IsFull: the sender accepts no appends
     /// now.
     /// </summary>
     HeartbeatResponse = 8,

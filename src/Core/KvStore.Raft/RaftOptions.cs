@@ -81,7 +81,8 @@ public sealed record RaftOptions
     public long UncommittedBytesMax { get; init; } = 256L << 20;
 
     /// <summary>
-    /// Bytes of entries that are handed out but not yet reported as applied. Limits one batch of the state machine.
+    /// The most bytes of entries that were passed on for applying, but are not reported as applied. Limits one batch of
+    /// the state machine.
     /// </summary>
     public long ApplyBatchBytesMax { get; init; } = 8L << 20;
 

@@ -25,7 +25,6 @@ public sealed record RaftState
     /// <summary>The entries after Start.Index, without a gap, all of them on disk.</summary>
     public required IReadOnlyList<LogEntry> Entries { get; init; }
 
-    /// <summary>The last entry that the state machine has applied.</summary>
     public required LogIndex Applied { get; init; }
 
     /// <summary>
@@ -38,8 +37,8 @@ public sealed record RaftState
     /// </summary>
     internal LogIndex RestoreProgress(RaftLog log)
     {
-        // A founding member starts with log entries that make it a member, or after a first entry that all founding
-        // members have.
+        // Voters come only from log entries: a founding member either applies the entries that add the founders, or
+        // starts after an entry that all founders share.
         Check.That(
             LogIndex.Max(Start.Index, Applied) > LogIndex.Zero || Membership.Voters.Count == 0,
             "a membership comes from the start of the log or from entries that were applied"

@@ -109,8 +109,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _now = _clock();
         foreach (var message in batch)
             Handle(message);
-        // From here on, only short work follows a post, as PostsLast promises: Commit posts only after it has written
-        // the store.
+        // Let other lanes run on this thread (PostsLast): from here on, only short work follows a post, because Commit
+        // writes the store first.
         _endsBatch = true;
         Commit();
         ContinueSweep();
@@ -363,7 +363,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         var sweep = _store.Current.Mvcc.Sweep;
         // The sweep writes to the store itself, which must not happen within a batch of entries.
         Commit();
-        // If an old view blocks the sweep, it waits for the next tick.
+        // If an open view of an old revision blocks the sweep, the sweep waits for the next tick.
         _meter.Count(_options.SweepVersionsMax);
         _sweepWaits = sweep.Next(_options.SweepVersionsMax) == SweepProgress.WaitingForViews;
         _store.Publish(_applier);

@@ -21,7 +21,7 @@ internal abstract record ApplyMessage
     }
 
     /// <summary>
-    /// The leader could have answered renewals during this further time, so leases may age by it (N-11).
+    /// Lets leases age by Time, a further period during which the leader could have answered renewals (N-11).
     /// </summary>
     public sealed record Renewable(TimeSpan Time) : ApplyMessage;
 

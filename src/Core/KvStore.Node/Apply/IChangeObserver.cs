@@ -27,7 +27,8 @@ public interface IChangeObserver
     void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision);
 
     /// <summary>
-    /// The batch is about to be written. The observer may add records of its own to the table <c>m</c>.
+    /// Called before the batch is written. The observer may add its own records to the store's metadata table
+    /// (<c>m</c>).
     /// </summary>
     void BeforeCommit(StoreBatch batch, LogIndex applied);
 }

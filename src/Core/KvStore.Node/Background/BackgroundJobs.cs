@@ -1,6 +1,6 @@
 namespace KvStore.Node;
 
-/// <summary>The components that do the Background lane's long-running work. Only that lane calls them.</summary>
+/// <summary>Owned by the Background lane.</summary>
 internal sealed record BackgroundJobs(
     SnapshotSender Sender,
     SnapshotReceiver Receiver,

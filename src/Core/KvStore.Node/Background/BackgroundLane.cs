@@ -228,8 +228,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         {
             var (store, ticksLeft) = _replaced[i];
             _replaced[i] = (store, ticksLeft - 1);
-            // The grace period is counted in ticks, not time, so that a call about to open a view still has it after
-            // the process was stopped.
+            // Count the grace period in ticks, so that it does not run out while the process is paused and a call is
+            // about to open a view.
             if (ticksLeft > 0 || store.Mvcc.HasOpenViews)
                 continue;
             store.Store.Dispose();

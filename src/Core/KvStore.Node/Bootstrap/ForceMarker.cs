@@ -24,8 +24,8 @@ public sealed class ForceMarker(IFileSystem files, NodeOptions options)
     public bool IsSpent => files.Exists(_forced) || (Armed is { } armed && !files.Exists(armed));
 
     /// <summary>
-    /// The path of the file with which <see cref="Arm"/> overrides the identity file's count of forced removals. Null
-    /// if there is no such count.
+    /// The path of the file that <see cref="Arm"/> creates to allow forcing again although the identity file records
+    /// forced removals. Null if it records none.
     /// </summary>
     public string? Armed
     {
@@ -46,8 +46,8 @@ public sealed class ForceMarker(IFileSystem files, NodeOptions options)
     }
 
     /// <summary>
-    /// Records that the flag has acted. Call this when the forced cluster is durable, and before the member serves;
-    /// until then, forcing again does no harm.
+    /// Records that --force-new-cluster has acted. Call this when the forced cluster is durable, and before the member
+    /// serves; until then, forcing again does no harm.
     /// </summary>
     public void Spend()
     {

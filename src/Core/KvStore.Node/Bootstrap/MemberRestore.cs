@@ -37,7 +37,6 @@ internal sealed record MemberRestore
 
     public required RaftState Raft { get; init; }
 
-    /// <summary>True if there was no log before this start.</summary>
     public required bool IsNew { get; init; }
 
     /// <summary>
@@ -92,8 +91,8 @@ internal sealed record MemberRestore
             var isBeforeMark = applier.State.Index < log.Mark;
             ApplyUnloaded(log, recovered, starting, options);
             recovered = OfStore(recovered, applier.State, log);
-            // The store was replaced by an older one, and has just replayed entries that the log may now remove at any
-            // time. So flush it (N-1).
+            // Flush a store that was replaced by an older one: it has just replayed entries that the log may remove at
+            // any time (N-1).
             if (isBeforeMark)
                 ordered.Flush();
             ForcedCluster.Former? former = null;
@@ -156,8 +155,7 @@ internal sealed record MemberRestore
                 catch (StorageException refused)
                     when (refused.Failure is StorageFailure.PermissionDenied or StorageFailure.NotSupported)
                 {
-                    // The directory belongs to another user or to the system, so this member did not create the names
-                    // in it.
+                    // Skip a directory of another user or of the system: this member created nothing in it.
                 }
             }
         }

@@ -4,8 +4,8 @@ namespace KvStore.Node;
 public static class Remedies
 {
     /// <summary>
-    /// Gives the advice both with and without a majority. Removing a member needs one, and this member cannot know
-    /// whether the others have it.
+    /// The advice for a member with unusable data. It covers both cases, because this member cannot know whether the
+    /// others have the majority needed to remove it.
     /// </summary>
     public const string Rejoin =
         "remove the member from the cluster and add it again with an empty data directory. If the other members have no majority, "

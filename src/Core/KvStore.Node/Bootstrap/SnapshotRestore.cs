@@ -17,8 +17,8 @@ namespace KvStore.Node;
 public static class SnapshotRestore
 {
     /// <summary>
-    /// The suffix of the log's directory until the log is complete. Without its snapshot mark, the log would look like
-    /// the log of a new member without data.
+    /// The suffix of the log's directory until the log records the snapshot's index. Before that, the log would look
+    /// like that of a new member without data.
     /// </summary>
     internal const string Unfinished = ".part";
 
@@ -82,7 +82,7 @@ public static class SnapshotRestore
     }
 
     /// <summary>
-    /// Removes everything that a failed run created. Call this only if the directories were empty before.
+    /// Removes everything that a failed restore created. Call this only if the directories were empty before.
     /// </summary>
     public static void RemoveUnfinished(IFileSystem files, NodeOptions options)
     {

@@ -10,14 +10,14 @@ namespace KvStore.Node;
 internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes sizes, Instant began)
 {
     /// <summary>
-    /// A member counts as gaining only if its gap shrinks by this fraction of the bytes received. Less is noise, and
-    /// would take twenty times as long as without writes.
+    /// A member counts as catching up only if its gap shrinks by this fraction of the bytes received. Less is noise:
+    /// catching up would take twenty times as long as in an idle cluster.
     /// </summary>
     private const double GainMin = 0.05;
 
     /// <summary>
-    /// A failure is forgotten when the next snapshot gets this many times as far. The margin is needed because a full
-    /// disk does not stop each attempt at the same byte.
+    /// A failed snapshot is forgotten when the next one has transferred this many times as many bytes. The margin is
+    /// needed because a full disk does not stop each attempt at the same byte.
     /// </summary>
     private const double BeyondFailure = 1.1;
 

@@ -27,7 +27,8 @@ internal sealed class Admission(
     private readonly ForwardedProposals _forwarded = new(options.HeldBytesMax);
     private bool _wasOverloaded;
 
-    // Set if the last proposal was a transaction that can be measured only when the applied index has passed this one.
+    // Set if the last proposal was a transaction whose memory need can be checked only after the applied index exceeds
+    // this value.
     private LogIndex? _txnWaitsAt;
     private Instant? _dropLoggedAt;
 
@@ -121,8 +122,8 @@ internal sealed class Admission(
     }
 
     /// <summary>
-    /// Refuses proposals that have waited too long for a leader. As in etcd, the error is the same as after the
-    /// caller's own deadline.
+    /// Refuses proposals that have waited too long for a leader, with the error for an exceeded caller deadline, as in
+    /// etcd.
     /// </summary>
     public void Expire(Instant now)
     {

@@ -4,8 +4,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Adds a timestamp for the archive to each command that a leader logs, because a member may apply an entry much later,
-/// after a crash or an absence. No release decides anything by this field, and earlier releases skip it.
+/// Adds a timestamp for the archive (the continuous backup) to each command that a leader logs, because a member that
+/// was down may apply an entry much later. It never affects how a command is applied, and earlier releases skip it.
 /// </summary>
 /// <param name="archive">Null if there is no archive; commands then get no timestamp.</param>
 internal sealed class CommandDates(IChangeObserver? archive)

@@ -94,7 +94,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         PublishStatus();
     }
 
-    /// <summary>True because all work in this lane is short.</summary>
+    /// <summary>
+    /// Always true: all work in this lane is short, so a lane that it posts to may run next on the same thread.
+    /// </summary>
     public bool PostsLast => true;
 
     public void Handle(ReadOnlySpan<ConsensusMessage> batch)
@@ -371,8 +373,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _raft.Health = _status.Suspension is null ? _vitals.Health : MemberHealth.Sick;
         _raft.TakesNoEntries = _status.Suspension is { TakesEntries: false };
         _raft.Tick();
-        // If the Apply lane is full, this message is dropped and leases do not age. That is right, because renewals
-        // wait too.
+        // If the Apply lane is full, this message is dropped and leases do not age, which is right because renewals are
+        // blocked too.
         if (_probes.Tick(passed) is { Ticks: > 0 } renewable)
             _to.Apply.TryPost(new ApplyMessage.Renewable(renewable));
         CampaignIfAlone();
@@ -491,7 +493,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void OnSnapshotInstalled(ConsensusEvent.SnapshotInstalled installed)
     {
-        // Tell the Log lane first: it needs the snapshot's mark before any entry that follows the snapshot.
+        // Tell the Log lane first: it must record the snapshot before any entry that follows it.
         _to.Log.Post(new LogMessage.MarkSnapshot(installed.Snapshot.Index, installed.Snapshot.Term));
         _admission.OnSnapshotInstalled();
         _raft.SnapshotInstalled(installed.Snapshot);

@@ -38,8 +38,8 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
         {
             if (!member.IsLearner || !member.AutoPromote || !member.IsStarted)
                 continue;
-            // Require an election timeout of health: a learner that has just started, or has applied more than it can
-            // hold, needs a few ticks to report that it is sick.
+            // The learner must be healthy for an election timeout: one that has just started, or has run out of room
+            // for its data, needs a few ticks to report that it is sick.
             var health = ClusterHealth.Of(raft, self)!;
             _healthyTicks[member.Id] = health.IsActive(member.Id)
                 ? Math.Min(_healthyTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks)

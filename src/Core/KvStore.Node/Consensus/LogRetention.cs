@@ -58,8 +58,8 @@ internal sealed class LogRetention
     private bool Leads => _raft.Role == RaftRole.Leader && _raft.Term == _electedIn;
 
     /// <summary>
-    /// A new leader does not know which member its predecessor kept the log for, so it assumes that every member needs
-    /// it.
+    /// Assumes that every member needs the retained log, because a new leader does not know for whom its predecessor
+    /// kept it.
     /// </summary>
     public void OnElected()
     {
@@ -184,7 +184,7 @@ internal sealed class LogRetention
 
     /// <summary>
     /// How many applied entries the only member of a cluster keeps; null if there are other members. Zero once the log
-    /// has lost its start, because a new member then needs a snapshot anyway.
+    /// has been compacted, because a new member then needs a snapshot anyway.
     /// </summary>
     private ulong? LoneEntriesMax()
     {

@@ -19,8 +19,8 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
 
     private (MemberId Member, Instant Since) _candidate;
 
-    // Two samples of the commit index, and the time of the next. A candidate must have reached Due, which is at least
-    // half an election timeout old.
+    // The last two samples of the commit index, and when to take the next. A successor must have reached the older one
+    // (Due), which is at least half an election timeout old.
     private (LogIndex Due, LogIndex Next, Instant At) _committed;
 
     // The last two leadership transfers that this member has seen, by any leader.
@@ -69,8 +69,8 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     {
         // Do not undo an operator's `move-leader` at once.
         var wasMovedRecently = _transfer.Term == raft.Term && now - _transfer.At < options.TransferHold;
-        // If the preferred member's link flaps, each new leader is elected, and each would hand over to that member
-        // again.
+        // Back off after two recent transfers: if the preferred member's link flaps, every newly elected leader would
+        // hand over to it again.
         var isFlapping = _transferBefore is { } before && now - before < 2 * options.TransferHold;
         return wasMovedRecently || isFlapping;
     }

@@ -10,8 +10,8 @@ namespace KvStore.Node;
 internal sealed class TxnGate(NodeOptions options, PublishedStore store)
 {
     /// <summary>
-    /// Checks any command against the memory limit for transactions. Entries that the store may still lack can enlarge
-    /// values by at most their own size, <paramref name="unappliedBytes"/>.
+    /// Checks a command against the memory limit for transactions; other commands always fit. Unapplied entries can
+    /// enlarge stored values by at most their own size, <paramref name="unappliedBytes"/>.
     /// </summary>
     public TxnFit FitOf(ReadOnlySpan<byte> command, long unappliedBytes)
     {
@@ -29,8 +29,8 @@ internal sealed class TxnGate(NodeOptions options, PublishedStore store)
         if (bytes > bytesMax)
             return TxnFit.TooLarge;
 
-        // Allow half the limit on top, so that a transaction close to the limit need not wait until no write is in
-        // flight.
+        // Let unapplied entries exceed the limit by half. Otherwise a transaction close to the limit would wait until
+        // no write is in flight.
         return bytes + unappliedBytes - bytesMax > bytesMax / 2 ? TxnFit.Unknown : TxnFit.Fits;
     }
 }
@@ -39,7 +39,7 @@ internal enum TxnFit
 {
     Fits,
 
-    /// <summary>The transaction can be measured only after more entries are applied.</summary>
+    /// <summary>Whether the transaction fits is known only after more entries are applied.</summary>
     Unknown,
 
     TooLarge,

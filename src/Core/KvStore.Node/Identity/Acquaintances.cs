@@ -69,8 +69,8 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// The random ID of the cluster's history, which a new founding, a restore or --force-new-cluster replaces; 0 until
-    /// it is known.
+    /// The random ID of the cluster's history (its life since it was founded, restored or forced by
+    /// --force-new-cluster); 0 until it is known.
     /// </summary>
     public ulong History => _own.History;
 
@@ -188,8 +188,8 @@ public sealed class Acquaintances
         var known = Find(_own, from.Value);
         if (peer is null)
         {
-            // Restored members run this release, or have run it. So a peer of an older release belongs to the cluster
-            // from before the restore.
+            // A member that was restored with this one has run a release that sends introductions. So a peer that sends
+            // none belongs to the cluster from before the restore.
             var shouldBeRestored = known is { IsRestoredToo: true, Directory: 0 };
             return shouldBeRestored ? PeerVerdict.OtherHistory : PeerVerdict.Admitted;
         }
@@ -199,8 +199,7 @@ public sealed class Acquaintances
         var restoresDiffer = IsOfAnotherRestore(peer, known, ofUs);
         if (IsRemoved(status, from.Value))
         {
-            // A restored member must not hear of a removal in another history: it would stop, and tell the operator to
-            // delete its data.
+            // Report no removal to a peer of another restore: it would stop, and tell the operator to delete its data.
             if (restoresDiffer)
                 return PeerVerdict.OtherHistory;
             return historiesDiffer ? PeerVerdict.Removed : PeerVerdict.Admitted;
@@ -225,13 +224,14 @@ public sealed class Acquaintances
         if (isBrief)
             return PeerVerdict.Admitted;
 
-        // Introductions from one run of the peer may arrive out of order, so compare only with an earlier run's index.
+        // Introductions from one process of the peer may arrive out of order, so compare only with an index from before
+        // its restart.
         var peerLogLacksEntries = known is not null && known.Run != peer.Run && known.Applied > peer.LogEnd;
         if (peerLogLacksEntries)
             return PeerVerdict.DirectoryIsOld;
 
-        // A joining member has no history to compare yet. A leftover member of another history may answer it, but does
-        // not list it as a member.
+        // A joining member has no history ID to compare yet. A leftover member of an earlier cluster may answer it, but
+        // does not list it as a member.
         var isJoining = _opened.IsNew && History == 0 && status.AppliedIndex == LogIndex.Zero;
         var isUnknownToPeer = peer.History != 0 && ofUs is not { IsListed: true };
         return isJoining && isUnknownToPeer ? PeerVerdict.NotYet : PeerVerdict.Admitted;
@@ -250,7 +250,8 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// True if this member has no leader, and so many voters are of another history or cluster that it cannot get one.
+    /// True if this member has no leader and cannot get one, because too many voters have another cluster ID or history
+    /// ID, or refuse its data.
     /// </summary>
     public bool IsOutvoted(NodeStatus status)
     {
@@ -286,8 +287,8 @@ public sealed class Acquaintances
             allAgree &= applied >= _opened.LogEnd;
         }
 
-        // Only a founding member in its first run has seen everything. Its initial log has entries, whereas a joining
-        // member's is empty.
+        // Only a founding member that has had no leader before this start has seen every entry. Its initial log has
+        // entries, whereas a joining member's is empty.
         var hasSeenAll = !_opened.HasHadLeader && _opened.LogEnd > LogIndex.Zero;
         return !anyIsOlder && (hasSeenAll || allAgree);
     }
@@ -311,9 +312,9 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// The peer knows this member with another data directory. True if this member's directory is the wrong one, so it
-    /// must stop. A restore is deliberate, and a cluster that has begun again with other members must not be stopped by
-    /// a leftover of the old one.
+    /// Decides who is wrong when the peer knows this member with another data directory. True if this member is, so it
+    /// must stop. A leftover peer of an old cluster must not stop a restored member, or a cluster that has begun again
+    /// with other members.
     /// </summary>
     private bool IsOwnDirectoryAtFault(Introduction peer) =>
         (History != 0 && History == peer.History) || (_own.RestoredAt == 0 && (History == 0 || _own.Others.Count == 0));
@@ -326,8 +327,8 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// True if this member was restored, and the peer is neither listed nor known to share its history. Raft would
-    /// follow such an unknown leader, but it may be a member of the cluster from before the restore.
+    /// True if this member was restored, and the peer is neither in its member list nor known to have its history ID.
+    /// Raft would follow such a leader, but it may belong to the cluster from before the restore.
     /// </summary>
     private bool IsStrangerToRestore(Introduction peer, NodeStatus status) =>
         _own.RestoredAt != 0 && !IsListed(status, peer.Member) && (History == 0 || peer.History != History);
@@ -356,8 +357,8 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// Forgets directory IDs that the peer contradicts. Before it took part, this member may have met a member with an
-    /// emptied directory; the peer knows the right IDs from the cluster's history.
+    /// Forgets directory IDs that the peer contradicts. Before this member took part in the cluster, it may have
+    /// learned the ID of an emptied directory; the peer knows the original one.
     /// </summary>
     private void ForgetConflictsWith(Introduction peer)
     {
@@ -476,7 +477,6 @@ public sealed class Acquaintances
     }
 }
 
-/// <summary>Whether a member accepts a peer's messages, or why not.</summary>
 public enum PeerVerdict
 {
     Admitted = 0,
@@ -485,12 +485,12 @@ public enum PeerVerdict
     NotYet,
 
     /// <summary>
-    /// This member or the peer was restored, founded again, or forced into a new cluster. Neither can tell which
-    /// history the operator wants.
+    /// This member or the peer was restored, founded again, or forced into a new cluster. Neither can tell whose data
+    /// the operator wants.
     /// </summary>
     OtherHistory,
 
-    /// <summary>--force-new-cluster has removed the peer from this history.</summary>
+    /// <summary>--force-new-cluster has removed the peer from this cluster.</summary>
     Removed,
 
     /// <summary>The peer ran with another data directory before.</summary>

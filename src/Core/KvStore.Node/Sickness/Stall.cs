@@ -14,9 +14,9 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
     public bool HasHealthyPeer { get; init; }
 
     /// <summary>
-    /// True if clients should move to another member. If none is better, moving only adds load, as when Kubernetes
-    /// lists everything again. A stalled Consensus lane always counts, because the member is then as useless as one
-    /// without a leader. Stalled commits never count, because they affect all members.
+    /// True if clients should move to another member. That needs a healthy peer, or moving only adds load (Kubernetes
+    /// lists everything again). Always true for a stalled Consensus lane, which is as bad as having no leader. Never
+    /// true for stalled commits, which affect all members.
     /// </summary>
     public bool SendsClientsAway => Kind == StallKind.Consensus || (HasHealthyPeer && Kind != StallKind.Commit);
 

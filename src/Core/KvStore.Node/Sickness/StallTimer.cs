@@ -22,7 +22,7 @@ internal sealed class StallTimer(NodeOptions options, TimeSpan extraAllowance)
     public TimeSpan? Stalled => _still - Allowance >= options.ElectionTimeout ? _still : null;
 
     /// <summary>
-    /// True if the part is late (half the time of a stall without progress), or was recently. So if all disks are
+    /// True if the part is late (without progress for half the stall limit), or was recently. So if all disks are
     /// equally slow, the leader hears that its followers are slow before it finds itself sick.
     /// </summary>
     public bool IsSlow => _sinceLate < options.ElectionTimeout * (_wasPromptSince ? 1 : SlowTimeouts);
@@ -30,8 +30,8 @@ internal sealed class StallTimer(NodeOptions options, TimeSpan extraAllowance)
     private bool IsLate => _still - Allowance >= options.ElectionTimeout / 2;
 
     /// <summary>
-    /// The extra time allowed, which grows with the steps counted so far: one later call, such as a sort or a batch
-    /// write, may do work for each step.
+    /// The extra time before a stall. It grows with the work counted so far, because one long call, such as a sort or a
+    /// batch write, may process all of it without reporting progress.
     /// </summary>
     private TimeSpan Allowance => extraAllowance + (options.StepAllowance * _last.Steps);
 

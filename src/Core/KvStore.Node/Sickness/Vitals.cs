@@ -69,8 +69,8 @@ internal sealed class Vitals
     public MemberHealth Health => _verdict.Health;
 
     /// <summary>
-    /// The current stall, or null. If ticks have stopped, it reports the Consensus lane: the ticking thread may be
-    /// stuck in that lane, and then makes no more verdicts.
+    /// The current stall, or null. If ticks have stopped, it blames the Consensus lane: the ticking thread, which
+    /// detects stalls, may be stuck in that lane.
     /// </summary>
     public Stall? StallAt(Instant now)
     {
@@ -121,8 +121,8 @@ internal sealed class Vitals
     private StallTimer Timer(StallKind kind) => _timers[(int)kind];
 
     /// <summary>
-    /// A stalled Watch lane or a backlog harms only this member's own clients. So it makes the member slow (not chosen
-    /// as leader), but not sick (no election).
+    /// Rates this member's health. A stalled Watch lane or a backlog harms only its own clients, so the member is then
+    /// slow (not preferred as leader), but not sick (replaced as leader).
     /// </summary>
     private MemberHealth JudgeHealth()
     {

@@ -7,8 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Finds the members that etcd's raft had at the last entry of its database. With other voters, a converted member
-/// would count a wrong majority.
+/// Finds the members that etcd's raft had at the last entry of its database. With a wrong set of voters, a converted
+/// member would count a wrong majority.
 /// </summary>
 /// <remarks>
 /// Since 3.6 the database is authoritative. In 3.5 it may still list removed members, and promoted ones as learners. So

@@ -16,7 +16,10 @@ public static class EtcdRemains
 {
     private const string OldName = "db.before-takeover";
 
-    /// <summary>Only this beginning identifies the note, because earlier releases continued it differently.</summary>
+    /// <summary>
+    /// The prefix that identifies the text note left in place of etcd's database. The rest of the text differs between
+    /// releases.
+    /// </summary>
     private const string NoteStart = "KvStore has taken over this directory";
 
     private const string Note =

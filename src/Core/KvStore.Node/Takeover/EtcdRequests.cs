@@ -113,8 +113,7 @@ internal static class EtcdRequests
             kind switch
             {
                 CommandKind.LeaseGrant => WithLeastTtl(fields, options),
-                // Respell the names in fields 1 and 2. Field 1 is the user; field 2 is a role, or a password that is
-                // not used.
+                // Escape invalid UTF-8 in field 1 (the user) and field 2 (a role, or an unused password).
                 CommandKind.UserAdd
                 or CommandKind.UserChangePassword
                 or CommandKind.UserGrantRole
@@ -140,8 +139,8 @@ internal static class EtcdRequests
     }
 
     /// <summary>
-    /// True for requests that need no translation: reads, a login (its token ends, as at any restart), a cancelled
-    /// downgrade, the downgrade test, and the cluster version, which the first leader sets.
+    /// True for requests that change nothing in KvStore: reads, a login (its token expires, as at any restart), a
+    /// cancelled downgrade, the downgrade test, and the cluster version, which the first leader sets.
     /// </summary>
     private static bool ChangesNothing(int field) =>
         field is 3 or 1012 or 1013 or 1102 or 1106 or 1107 or 1202 or 1300 or DowngradeField or 9900;

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Runs an action once, before this process writes its first vote or entry to the log. A takeover becomes final then
-/// (T-2). Owned by the Log lane.
+/// Runs an action once, before this process writes its first vote or entry to the log. A takeover of etcd's data
+/// directory becomes final then (T-2). Owned by the Log lane.
 /// </summary>
 /// <remarks>
 /// A higher term or commit index alone promises nothing, so it may be forgotten. Converted members that wait for the

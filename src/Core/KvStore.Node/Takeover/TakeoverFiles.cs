@@ -4,8 +4,8 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides whose data a directory has, and changes that (ADR 0040). The member's data is never moved, so no crash
-/// leaves a mixture.
+/// Decides whether a data directory belongs to etcd or KvStore, and makes the takeover (ADR 0040). The member's data is
+/// never moved, so no crash leaves a mixture.
 /// </summary>
 /// <remarks>
 /// <code>
@@ -126,20 +126,22 @@ public static class TakeoverFiles
         EtcdRemains.RetireDatabase(files, etcd);
     }
 
-    /// <summary>True if the member was converted, and has not yet found that a majority has the same state.</summary>
+    /// <summary>
+    /// True if the member was converted from etcd, and has not yet verified that a majority has the same state.
+    /// </summary>
     public static bool IsUncompared(IFileSystem files, NodeOptions given) =>
         IsConverted(files, given) && !files.Exists(ComparedOf(given));
 
     /// <summary>
-    /// True if the member's state comes from another member: it installed a snapshot before its comparison, or joined
-    /// later.
+    /// True if the member's state comes from another member, not from its own etcd data: it joined later, or installed
+    /// a snapshot before comparing its converted state with the others'.
     /// </summary>
     public static bool IsCopy(IFileSystem files, NodeOptions given) =>
         !IsConverted(files, given) || files.Exists(CopiedOf(given));
 
     /// <summary>
     /// Records that the member's state is copied from another member. Call this before a snapshot is installed. The
-    /// marker stays after the comparison, because another member may compare later.
+    /// marker file stays after this member has compared its state, because another member may compare later.
     /// </summary>
     public static void MarkCopied(IFileSystem files, NodeOptions given)
     {

@@ -24,14 +24,14 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     public long EventsSent { get; private set; }
 
     /// <summary>
-    /// The ranges of this pass. For a committed batch: all ranges with events. For a part of the history: only the
+    /// The ranges being delivered to: for a committed batch, all ranges with events; for past events, only the
     /// requested ranges.
     /// </summary>
     public IReadOnlyList<WatchedRange> Ranges => _ranges;
 
     /// <summary>
-    /// Starts a pass whose encoded events may take <paramref name="bytesMax"/> of memory. It is live if the events come
-    /// from a committed batch.
+    /// Starts delivering one sequence of events, whose encodings may take <paramref name="bytesMax"/> of memory.
+    /// <paramref name="isLive"/>: they come from a committed batch, not from the store.
     /// </summary>
     public void Begin(bool isLive, long bytesMax)
     {
@@ -51,7 +51,7 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
 
     /// <summary>
     /// Assigns the events to the ranges that contain them: all watched ranges, or only those already included. False if
-    /// the matches exceed the memory of a pass; the caller must then end the pass, and retry with fewer ranges.
+    /// the matches exceed the memory limit; the caller must then end the delivery, and retry with fewer ranges.
     /// </summary>
     public bool TryDistribute(ReadOnlySpan<KeyEvent> events, bool includeAll)
     {
@@ -83,8 +83,8 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     }
 
     /// <summary>
-    /// Sends a watcher the events of its range while the stream has credit. If the credit or the memory of the pass
-    /// ends first, returns false, and <paramref name="unsent"/> is the first revision that was not sent.
+    /// Sends a watcher the events of its range. If the stream's flow-control credit or the memory for encoding runs
+    /// out, returns false, and <paramref name="unsent"/> is the first revision that was not sent.
     /// </summary>
     public bool TryDeliver(
         WatchedRange range,
@@ -119,7 +119,9 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
         return false;
     }
 
-    /// <summary>True if the memory of the pass did not suffice for the first revision that a watcher needs.</summary>
+    /// <summary>
+    /// True if even the first revision that a watcher needs did not fit into the memory for encoding events.
+    /// </summary>
     public bool IsCutAtFirst(WatchedRange range, in Recipient watcher, EventSequence events) =>
         range.Run(events, watcher, _bytesMax) is { Count: 0 } run && run.CutAt != Revision.Zero;
 

@@ -3,15 +3,15 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// The encoded events of one delivery pass for one range and one combination of watcher options. They can be split
-/// between revisions without copying.
+/// The encoded events of one delivery for one range and one combination of watcher options. They can be split between
+/// revisions without copying.
 /// </summary>
 internal sealed class EventRun
 {
     /// <summary>The number of combinations of two filters and prev_kv, each on or off.</summary>
     public const int Variants = 8;
 
-    /// <summary>The memory of one event's slots in the three arrays of a run.</summary>
+    /// <summary>The bytes that one event takes in this class's three arrays.</summary>
     public const int SlotBytes = 32;
 
     private static readonly EventRun _empty = new([], [], [0]);
@@ -38,13 +38,13 @@ internal sealed class EventRun
     public int Count => _pieces.Length;
 
     /// <summary>
-    /// The first revision that was left out, because the pass had used up its memory. Zero if the run is complete.
+    /// The first revision that was left out, because the memory for encoding ran out. Zero if none was.
     /// </summary>
     public Revision CutAt { get; private init; }
 
     /// <summary>
-    /// The object that accounts for this run's memory while its frames wait for clients. It does not itself keep the
-    /// events alive.
+    /// The object that accounts for the memory of these events while their frames wait for clients. It does not keep
+    /// the events alive.
     /// </summary>
     public HeldRun Held(bool isLive) =>
         _held ??= new HeldRun(_offsets[^1] + (HeldRun.EventBytes * (Count + 1)), isLive);
@@ -139,7 +139,7 @@ internal sealed class EventRun
 
     public long Bytes(int from, int to) => _offsets[to] - _offsets[from];
 
-    /// <summary>A response with these events. All responses of a pass have the same header.</summary>
+    /// <summary>A response with these events. The header revision must be the same in every call.</summary>
     public WatchContent Content(int from, int to, Revision headerRevision)
     {
         if (_content is null || _contentFrom != from || _content.Events.Length != to - from)

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// The events of one delivery pass, in revision order. Each event is encoded when the first watcher needs it, and a
-/// second time if a watcher needs it with prev_kv. All watchers get the same bytes.
+/// The events that are delivered together, in revision order. Each event is encoded when the first watcher needs it,
+/// and a second time if a watcher needs it with prev_kv. All watchers get the same bytes.
 /// </summary>
 /// <remarks>
 /// Each event has its own array. So a frame that waits for a slow client keeps only the bytes in memory that its stream

@@ -38,7 +38,8 @@ internal sealed class HeldEvents
 internal sealed class HeldRun(long bytes, bool isLive)
 {
     /// <summary>
-    /// The overhead of one event: its array header and its slots in the run. The run object itself takes about as much.
+    /// The overhead of one event: its array header and its slots in an <see cref="EventRun"/>. The EventRun object
+    /// itself takes about as much.
     /// </summary>
     public const long EventBytes = 96;
 

@@ -49,8 +49,8 @@ public struct KeptCredit
     private bool _isAskedFor;
 
     /// <summary>
-    /// Adds to the collected credit. False if the lane has asked for credit; the caller must then post it in a Credit
-    /// message.
+    /// Adds to the collected credit. Returns false instead if the lane has asked for credit; the caller must then post
+    /// <paramref name="sent"/> in a Credit message.
     /// </summary>
     public bool TryKeep(WatchCredit sent)
     {

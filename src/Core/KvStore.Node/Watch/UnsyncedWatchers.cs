@@ -177,8 +177,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         }
 
         var sequence = new EventSequence(events, past);
-        // Only the first watcher has all the memory of the pass, so only it can prove that a revision is too large. The
-        // others get their chance in a later step.
+        // Only the first watcher has all the memory for encoding to itself, so only it can prove that a revision is too
+        // large. The others are checked in a later step.
         if (delivery.IsCutAtFirst(_slice[0].Range, new Recipient(_slice[0]), sequence))
             Overwhelmed = _slice[0];
         foreach (var watcher in _slice)
@@ -191,8 +191,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     }
 
     /// <summary>
-    /// Starts a pass for the selected watchers. False if they need too much memory together, which never happens for a
-    /// single watcher.
+    /// Starts a delivery to the selected watchers. False if they need too much memory together, which never happens for
+    /// a single watcher.
     /// </summary>
     private bool TryBegin(ReadOnlySpan<KeyEvent> events)
     {

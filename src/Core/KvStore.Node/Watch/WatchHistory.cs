@@ -85,7 +85,7 @@ public sealed class MvccWatchHistory(MvccStore store) : IWatchHistory
     }
 }
 
-/// <summary>Opens a view of the store for one delivery pass, but only if an event needs it, which is rare.</summary>
+/// <summary>Opens a view of the store while events are delivered, but only if one needs it, which is rare.</summary>
 internal sealed class PassHistory(IWatchHistory history) : IDisposable
 {
     private IWatchHistoryView? _view;

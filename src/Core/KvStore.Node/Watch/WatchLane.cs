@@ -65,9 +65,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     /// <summary>The state at the last tick. Any thread.</summary>
     public WatchStatistics Statistics => _statistics;
 
-    /// <summary>
-    /// Sets the lane of this handler, so that it can send messages to itself. Call this once, before the lanes start.
-    /// </summary>
+    /// <summary>Call this once, before the lanes start.</summary>
     public void Attach(ILane<WatchMessage> self) => _self = self;
 
     /// <summary>
@@ -78,7 +76,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     {
         var bytes = BytesOf(message);
         var before = Interlocked.Add(ref _requestBytes, bytes) - bytes;
-        // Posting as a shared thread never waits for a file, so the stream can still end if the store hangs.
+        // PostingThread.Shared never blocks on disk I/O, so the stream can still end if the store hangs.
         if ((bytes == 0 || before <= _options.RequestBytesMax) && _self!.TryPost(message, PostingThread.Shared))
             return true;
         Interlocked.Add(ref _requestBytes, -bytes);

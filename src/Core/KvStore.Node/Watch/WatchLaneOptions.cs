@@ -38,7 +38,7 @@ public sealed record WatchLaneOptions
     /// </summary>
     public long SliceBytesMax { get; init; } = 1 << 20;
 
-    /// <summary>The maximum number of unsynced watchers that share one step. etcd's number.</summary>
+    /// <summary>The maximum number of unsynced watchers that share one read of past events. etcd's number.</summary>
     public int SliceWatchersMax { get; init; } = 512;
 
     /// <summary>

@@ -71,7 +71,7 @@ internal sealed class WatchStream(
     private bool IsWithinLimits => _framesInFlight < options.StreamFramesMax && BytesInFlight < options.StreamBytesMax;
 
     /// <summary>
-    /// True if events may be sent; the last frame may exceed the limit by its own length. If false, the stream has
+    /// True if another frame of events may be sent, even if it overshoots the stream's limit. If false, the stream has
     /// ended, or a Credit message follows when its client reads.
     /// </summary>
     public bool TryGetCredit()
@@ -124,7 +124,7 @@ internal sealed class WatchStream(
             AskForCredit();
     }
 
-    /// <summary>Accounts for the memory of the run in the frame just written, until that frame is sent.</summary>
+    /// <summary>Accounts for the memory of the events in the frame just written, until that frame is sent.</summary>
     public void Hold(HeldRun run)
     {
         held.Hold(run);
@@ -133,7 +133,7 @@ internal sealed class WatchStream(
             return;
 
         _pastRuns++;
-        // The credit of past events must come at once, because other streams may wait for their memory.
+        // Have the sink report sent frames at once, because other streams may wait for the memory of these past events.
         if (_pastRuns == 1)
             AskForCredit();
     }

@@ -3,13 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// A range with at least one watcher, its synced watchers, and the events found for it in the current pass. Each event
-/// is looked up in the index only once, and all watchers of a range share the result.
+/// A range with at least one watcher, its synced watchers, and its events in the current delivery. Each event is looked
+/// up in the index only once, and all watchers of a range share the result.
 /// </summary>
 internal sealed class WatchedRange(KeyInterval range)
 {
     /// <summary>
-    /// The capacity of Hits is cut to this between passes, because thousands of ranges may each have such a list.
+    /// The capacity of Hits is cut to this after each delivery, because thousands of ranges may each have such a list.
     /// </summary>
     private const int KeptHitsMax = 64;
 
@@ -27,11 +27,11 @@ internal sealed class WatchedRange(KeyInterval range)
     public List<Recipient> Synced { get; } = [];
 
     /// <summary>
-    /// The number of the delivery pass that this range belongs to. It collects no events in other passes.
+    /// The number of the last delivery that included this range. The range collects no events in other deliveries.
     /// </summary>
     public long Pass { get; private set; }
 
-    /// <summary>The positions of this range's events in the current pass, in ascending order.</summary>
+    /// <summary>The positions of this range's events among those being delivered, in ascending order.</summary>
     public List<int> Hits { get; } = [];
 
     public void BeginPass(long pass)
@@ -41,7 +41,7 @@ internal sealed class WatchedRange(KeyInterval range)
         Array.Clear(_runs);
     }
 
-    /// <summary>Releases the events of a pass; otherwise they would stay in memory as long as the range.</summary>
+    /// <summary>Releases the delivered events; otherwise they would stay in memory as long as the range.</summary>
     public void EndPass()
     {
         Hits.Clear();
@@ -50,8 +50,8 @@ internal sealed class WatchedRange(KeyInterval range)
     }
 
     /// <summary>
-    /// The range's events in the current pass, encoded for this watcher's filters and prev_kv option. Created on first
-    /// use.
+    /// The range's events in the current delivery, encoded for this watcher's filters and prev_kv option. Created on
+    /// first use.
     /// </summary>
     public EventRun Run(EventSequence events, in Recipient watcher, long bytesMax) =>
         _runs[EventRun.Variant(watcher)] ??= EventRun.Of(

@@ -36,7 +36,6 @@ public enum SingleChangeKind : byte
     Update = 3,
 }
 
-/// <summary>Whether a membership change goes through joint consensus.</summary>
 public enum MembershipTransition : byte
 {
     /// <summary>

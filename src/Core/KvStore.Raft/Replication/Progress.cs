@@ -42,7 +42,6 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     /// <summary>The commit index that the peer will know if no message is lost.</summary>
     public LogIndex CommitSent { get; private set; }
 
-    /// <summary>The commit index that the peer has reported.</summary>
     public LogIndex CommitKnown { get; private set; }
 
     public ReplicationState State { get; private set; }
@@ -64,7 +63,6 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     /// <summary>True if the peer is not sick and has answered within the last few ticks.</summary>
     public bool IsPrompt => IsWorking && _silentTicks <= SilentTicksMax;
 
-    /// <summary>The latest heartbeat round that the peer has answered.</summary>
     public ulong RoundAnswered { get; private set; }
 
     public Inflights Inflights { get; } = inflights;
@@ -156,7 +154,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         _awaitsDisk = false;
         foreach (var (last, bytes) in sent)
         {
-            // Skip appends that are outdated, or that the peer acknowledged before this report.
+            // Skip appends that were read before the peer's state changed, or that it has already acknowledged.
             if (!_isDiskOutdated && last >= Next)
                 Sent(last, bytes, committed);
         }
@@ -268,7 +266,6 @@ public readonly record struct PeerStatus(
     /// <summary>True if the peer is not sick and has answered within the last few ticks.</summary>
     public bool IsPrompt { get; init; }
 
-    /// <summary>The health that the peer last reported.</summary>
     public MemberHealth Health { get; init; }
 }
 

@@ -20,9 +20,9 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     public MemberHealth HealthOfOthers { get; private set; }
 
     /// <summary>
-    /// True if this follower must refuse appends (RAFT-20). An apply backlog and a slow disk clear by themselves.
-    /// Uncommitted entries may not, because a new leader commits nothing until its whole log is stored here, so that
-    /// limit has an exception.
+    /// True if this follower must refuse appends (RAFT-20). An apply backlog and a slow disk clear by themselves. The
+    /// limit on uncommitted bytes has an exception, because a new leader may commit nothing until its whole log is
+    /// stored here.
     /// </summary>
     private bool IsFull =>
         core.TakesNoEntries
@@ -171,7 +171,6 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         Acknowledge(last);
     }
 
-    /// <summary>Skips existing entries, removes entries that do not match, and appends the rest.</summary>
     private void Store(ReadOnlySpan<LogEntry> entries)
     {
         var log = core.Log;

@@ -10,8 +10,8 @@ namespace KvStore.Raft;
 internal sealed class Leader(RaftCore core) : IRole
 {
     /// <summary>
-    /// A leader that is not sick accepts this many times a follower's apply backlog, so that a burst of large values is
-    /// not refused.
+    /// A leader that is not sick accepts proposals up to this multiple of <see cref="RaftOptions.BacklogBytesMax"/>, so
+    /// that a burst of large values is not refused.
     /// </summary>
     private const int BacklogFactor = 4;
 
@@ -238,8 +238,8 @@ internal sealed class Leader(RaftCore core) : IRole
         _peers.Change(core.Membership, core.Log.LastIndex);
         if (!Transferee.IsNone && !core.Membership.IsVoter(Transferee))
             AbortTransfer();
-        // This is the index of the change itself, not of a later entry. Only a commit index at or above a change is
-        // certain to be on the other members' disks.
+        // Wait for the index of the membership change itself, not of a later entry: members sync their commit index
+        // when it reaches a change, but may not sync a later one.
         _leavesAfter = core.Membership.IsVoter(core.Self)
             ? null
             : core.Log.LastMembershipWithin(core.Log.Applied, core.Log.Committed) ?? _membershipPending;
@@ -443,7 +443,7 @@ internal sealed class Leader(RaftCore core) : IRole
 
     private void NeedSnapshot(Progress peer)
     {
-        // Send no snapshot to a peer that is silent or sick: the snapshot would only stay open.
+        // Send no snapshot to a peer that is silent or sick: the transfer would not progress.
         if (!peer.IsWorking)
             return;
         core.Trace(TraceKind.PeerNeedsSnapshot, peer.Member.Value, peer.Next.Value);

@@ -101,7 +101,10 @@ public sealed class SnapshotImage
         pages.TruncateTo(length);
     }
 
-    /// <summary>Writes all buckets. It yields after each record, and only the last value is the layout.</summary>
+    /// <summary>
+    /// Writes all buckets, and yields after each record. The last value is the file's layout; the others are
+    /// placeholders.
+    /// </summary>
     private static IEnumerable<BoltLayout> Write(IOrderedStore store, BoltWriter file)
     {
         WriteAlarms(store, file);

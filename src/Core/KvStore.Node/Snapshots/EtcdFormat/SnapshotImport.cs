@@ -124,7 +124,7 @@ internal sealed class SnapshotImport
     }
 
     /// <summary>
-    /// Copies users or roles, and respells the names in the key and in the given fields with <see cref="NameText"/>.
+    /// Copies users or roles, and escapes invalid UTF-8 in the key and the given fields (<see cref="NameText"/>).
     /// </summary>
     private void CopyNamed(
         string bucket,

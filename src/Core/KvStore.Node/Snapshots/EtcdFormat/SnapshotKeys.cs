@@ -46,7 +46,7 @@ public sealed class SnapshotKeys
     /// <summary>
     /// The keys in a range that exist at a revision, sorted. As in a request, <paramref name="end"/> is empty for one
     /// key, and one zero byte for no end. <paramref name="at"/> must be from <see cref="Compacted"/> to
-    /// <see cref="Latest"/>. One pass collects at most <paramref name="passBytes"/> of keys.
+    /// <see cref="Latest"/>. Each scan of the file collects at most <paramref name="passBytes"/> of keys.
     /// </summary>
     public IEnumerable<SnapshotKey> Find(byte[] first, byte[] end, Revision at, bool isDescending, long passBytes)
     {
@@ -98,8 +98,8 @@ public sealed class SnapshotKeys
         long bytesMax
     )
     {
-        // The first excluded key only moves toward the start. So a key that is kept at the end has had all of its
-        // versions seen.
+        // The first key that did not fit. It only moves toward the start, so no version of a key that finally stays was
+        // skipped.
         SnapshotKey? excluded = null;
         var bytes = 0L;
         foreach (var version in versions)

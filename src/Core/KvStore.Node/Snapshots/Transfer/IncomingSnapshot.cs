@@ -20,7 +20,8 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     private uint _sum;
 
     /// <summary>
-    /// A running sum over the key index rows and the key-value records. It ends at zero if the two match.
+    /// A consistency check: key index rows and key-value records cancel out in this sum, so it ends at zero if they
+    /// match.
     /// </summary>
     private long _balance;
 
@@ -99,7 +100,7 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     }
 
     /// <summary>
-    /// Makes the store durable and complete. False if its data does not match the manifest, or could not be read at
+    /// Makes the store durable and complete. False if its data does not match the manifest, or would be unreadable at
     /// startup. Such a store must never become the member's store, because every later start would fail.
     /// </summary>
     /// <param name="current">This member's current revision. The snapshot must not be older.</param>

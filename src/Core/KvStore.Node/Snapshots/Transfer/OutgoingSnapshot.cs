@@ -157,7 +157,7 @@ internal sealed class OutgoingSnapshot : IDisposable
         if (_records.WrittenCount == 0)
             ReadRecords();
         var compresses = _sender.Knows(To, PeerFeatures.CompressedSnapshots);
-        // The last record may make a chunk longer than the pace allows. Split a much longer chunk, or it would fill the
+        // The last record may make a chunk exceed the target size. Split a much longer chunk, or it would fill the
         // link's queue.
         var rest = _records.WrittenCount - _recordsTaken;
         var length = compresses && rest > 2 * _pace.ChunkBytes ? _pace.ChunkBytes : rest;

@@ -20,8 +20,8 @@ internal sealed class SnapshotPace(NodeOptions options)
     private const int ChunkBytesMin = 1024;
 
     /// <summary>
-    /// Chunks grow by about this fraction in each round trip while the queue is empty. With twice as much, the delay
-    /// overshoots by half (found by a model).
+    /// Chunks grow by about this fraction in each round trip while the link's queue is empty. In a model, twice this
+    /// value made the delay overshoot its target by half.
     /// </summary>
     private const double GainMax = 0.5;
 
@@ -44,8 +44,8 @@ internal sealed class SnapshotPace(NodeOptions options)
         var gap = now - _acknowledgedAt;
         _acknowledgedAt = now;
         var least = Math.Min(ChunkBytesMin, options.SnapshotChunkBytes);
-        // Reset the baseline at the smallest chunk size too: a delay that remains then has another cause, and the
-        // member must still catch up.
+        // Also reset the shortest round trip at the smallest chunk size: the remaining delay is then not caused by the
+        // chunks, and must not throttle them.
         if (roundTrip < _shortest || _bytes <= least)
             _shortest = roundTrip;
         var queued = Math.Min((roundTrip - _shortest).TotalSeconds, gap.TotalSeconds * options.SnapshotWindowChunks);

@@ -49,8 +49,8 @@ internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSyst
     }
 
     /// <summary>
-    /// Ends the backoff when it expires, when free space has grown by a tenth, or when the log has made the snapshot
-    /// needless.
+    /// Ends the backoff when it expires, when free space has grown by a tenth, or when the member has caught up from
+    /// the log instead.
     /// </summary>
     public void Tick(Instant now, LogIndex applied)
     {
