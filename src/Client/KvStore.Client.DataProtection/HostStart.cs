@@ -8,7 +8,7 @@ namespace KvStore.Client.DataProtection;
 /// </summary>
 internal sealed class HostStart : IHostedLifecycleService
 {
-    /// <summary>Long enough to connect with TLS and log in.</summary>
+    /// <summary>The first read's timeout: long enough to connect with TLS and log in.</summary>
     private static readonly TimeSpan _readTimeMax = TimeSpan.FromSeconds(2);
 
     private int _isLimited;

@@ -24,7 +24,10 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix, HostStart
 
     public IReadOnlyCollection<XElement> GetAllElements() => ReadAll().ConvertAll(static stored => stored.Element);
 
-    /// <summary>The key gets a random suffix, because friendly names are optional and not unique.</summary>
+    /// <summary>
+    /// Stores the element under its friendly name plus a random suffix, because friendly names are optional and not
+    /// unique.
+    /// </summary>
     public void StoreElement(XElement element, string friendlyName)
     {
         var xml = element.ToString(SaveOptions.DisableFormatting);

@@ -23,9 +23,6 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
     private int _unavailable;
     private int _unreached;
 
-    /// <summary>The token for the next attempt.</summary>
-    /// <param name="sent">The token of the last attempt.</param>
-    /// <param name="cancellationToken">Ends the log-in.</param>
     public async ValueTask<string?> TokenAsync(string? sent, CancellationToken cancellationToken)
     {
         if (!_isTokenRefused)
@@ -45,7 +42,7 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
     {
         if (failure.Code == StatusCode.Canceled && cancellationToken.IsCancellationRequested)
         {
-            // An attempt without an endpoint was still waiting for a connection.
+            // If the failure names no endpoint, the attempt was still waiting for a connection.
             var canceled = Canceled(failure, neverSent: !_wasSent && failure.Endpoint is null);
             throw new OperationCanceledException(canceled.Message, canceled, cancellationToken);
         }
@@ -97,7 +94,10 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
             : TimeSpan.Zero;
     }
 
-    /// <summary>Whether to retry with a new token: only once, or repeatedly while users are changing.</summary>
+    /// <summary>
+    /// Whether to retry with a new auth token. Allowed once per call, but repeatedly after "auth revision is old"
+    /// errors.
+    /// </summary>
     private bool MayRenewToken(GrpcException failure, string? token)
     {
         if (!_mayRenew || !sender.Token.MayRetryAfter(failure.Message, token))

@@ -212,8 +212,8 @@ internal sealed class CallSender : IDisposable
                 }
                 catch (GrpcException failure)
                 {
-                    // Without a call timeout, an unreachable member is not retried, or a backup of it would hang for
-                    // ever.
+                    // Without a call timeout, do not retry an unreachable member: downloading its snapshot would hang
+                    // for ever.
                     var isStatusOfServer =
                         failure is { Code: StatusCode.Unavailable, InnerException: null }
                         && failure.Message != NotForLearners;
@@ -414,7 +414,10 @@ internal sealed class CallSender : IDisposable
         observed?.End(failure);
     }
 
-    /// <summary>Adds the endpoint for the log. A server's error omits it, because programs compare the text.</summary>
+    /// <summary>
+    /// The failure's message with the endpoint appended, for the log. A server's error omits the endpoint, because
+    /// programs compare its text.
+    /// </summary>
     private static string WithEndpoint(Exception failure) =>
         failure is GrpcException { Detail: null, Endpoint: { } endpoint } and not KvConfigurationException
             ? $"{failure.Message} (at {endpoint})"

@@ -20,12 +20,12 @@ internal sealed class CleanUps(KvClientOptions options)
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Limits the revocations being retried, so an outage cannot fill the memory. Further leases are left to expire. A
-    /// guess.
+    /// Maximum revocations being retried, so an outage cannot fill the memory. Further leases are left to expire. The
+    /// value is a guess.
     /// </summary>
     private const int LeasesMax = 10_000;
 
-    /// <summary>Keeps retries from flooding a cluster that has just recovered. A guess.</summary>
+    /// <summary>Keeps retries from flooding a cluster that has just recovered. The value is a guess.</summary>
     private const int ConcurrentRetriesMax = 16;
 
     private readonly ILogger _log = options.LoggerFactory?.CreateLogger(KvClient.TelemetryName) ?? NullLogger.Instance;
@@ -75,7 +75,6 @@ internal sealed class CleanUps(KvClientOptions options)
         }
     }
 
-    /// <summary>Waits for a clean-up, but at most five seconds.</summary>
     public async Task WaitAsync(Task cleanUp, LeaseId lease, CancellationToken cancellationToken = default)
     {
         using var late = new CancellationTokenSource(_waitMax, options.Time);
@@ -88,8 +87,8 @@ internal sealed class CleanUps(KvClientOptions options)
     }
 
     /// <summary>
-    /// Lets a write run for five more seconds after its caller cancels. Only its response tells what to clean up, and
-    /// an earlier clean-up could overtake the write.
+    /// Lets a write run for five more seconds after its caller cancels. Only its response tells what to clean up, and a
+    /// clean-up sent without waiting could arrive before the write.
     /// </summary>
     public async Task<T> LingerAsync<T>(Func<CancellationToken, Task<T>> write, CancellationToken caller)
     {

@@ -101,7 +101,8 @@ public sealed record KvClientOptions
     public bool FailsFast { get; init; } = true;
 
     /// <summary>
-    /// True: `kvctl top` omits this client's reads, like the console's. For programs that only monitor the cluster.
+    /// True: `kvctl top` does not count this client's reads. For programs that only monitor the cluster, such as the
+    /// console.
     /// </summary>
     public bool IsObserver { get; init; }
 

@@ -3,7 +3,7 @@ using KvStore.Protocol;
 
 namespace KvStore.Client;
 
-/// <summary>Tells all retry loops which errors are transient.</summary>
+/// <summary>Classifies errors as transient or permanent, for retry loops.</summary>
 public static class PassingErrors
 {
     /// <summary>

@@ -40,7 +40,7 @@ internal static class WriteOutcomes
     /// <summary>Whether this failure of one attempt proves that the attempt had no effect.</summary>
     public static bool IsRefusal(GrpcException failure, IMessage request)
     {
-        // An attempt gets its endpoint when it is handed to a connection.
+        // A failure without an endpoint was never handed to a connection.
         if (failure.NeverSent || failure.IsOfLogIn || failure.Endpoint is null)
             return true;
         var text = failure.Status.Message;

@@ -9,9 +9,7 @@ using KvStore.Wal;
 
 namespace KvStore.TestServer;
 
-/// <summary>
-/// The node and the services of the real server on a platform in memory, from one start to the next stop.
-/// </summary>
+/// <summary>One run of the real server's node and services, on an in-memory platform, from start to stop.</summary>
 internal sealed class MemoryMember : IAsyncDisposable
 {
     /// <summary>Log segments are preallocated. This size keeps them off the large object heap.</summary>
@@ -20,7 +18,7 @@ internal sealed class MemoryMember : IAsyncDisposable
     /// <summary>The lowest cost that bcrypt supports. The server's default would add 70 ms to each login.</summary>
     private const int BcryptCost = 4;
 
-    /// <summary>etcd's default.</summary>
+    /// <summary>The same lifetime as etcd's default.</summary>
     private static readonly TimeSpan _tokenLifetime = TimeSpan.FromMinutes(5);
 
     private readonly PooledLanes _lanes = new();
@@ -64,7 +62,8 @@ internal sealed class MemoryMember : IAsyncDisposable
                 Tokens = _tokens,
             },
         };
-        // etcd's default peer URL and token give etcd's default IDs. Nothing listens at this URL.
+        // With etcd's default peer URL and cluster token, the member and cluster IDs equal etcd's. Nothing listens at
+        // this URL.
         _node = KvNode.Start(
             platform,
             options,

@@ -17,7 +17,7 @@ internal sealed class PooledLanes : ILaneFactory
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
     );
 
-    /// <summary>Completes after <see cref="Stop"/>, or fails with the exception of a lane.</summary>
+    /// <summary>Completes after <see cref="Stop"/>, or fails with the exception of a message loop.</summary>
     public Task Ended { get; private set; } = Task.CompletedTask;
 
     public ILane<TMessage> Create<TMessage>(
@@ -37,14 +37,16 @@ internal sealed class PooledLanes : ILaneFactory
 
     public void After(TimeSpan delay, Action act) => _ = ActAfterAsync(delay, act);
 
-    /// <summary>Runs the work at once, because the disk in memory supports one thread at a time.</summary>
+    /// <summary>
+    /// Runs the work synchronously instead of in parallel, because the in-memory disk is not thread-safe.
+    /// </summary>
     public Action Beside(string name, Action work)
     {
         work();
         return static () => { };
     }
 
-    /// <summary>Waits until all lanes are empty. Throws the exception of a lane that has failed.</summary>
+    /// <summary>Waits until all message queues are empty. Rethrows the exception of a failed message loop.</summary>
     public Task UntilIdleAsync()
     {
         var idle = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -53,14 +55,15 @@ internal sealed class PooledLanes : ILaneFactory
         return Task.WhenAny(idle.Task, Ended).Unwrap();
     }
 
-    /// <summary>Ends the task when the waiting messages are handled. Later messages are lost.</summary>
+    /// <summary>Ends the message loops once the queued messages are handled. Later messages are lost.</summary>
     public void Stop() => _wakes.Writer.TryComplete();
 
     private async Task RunAsync()
     {
         await foreach (var _ in _wakes.Reader.ReadAllAsync().ConfigureAwait(false))
         {
-            // Count the waiters first: a later waiter's message may miss this round. That waiter wakes the loop again.
+            // Release only the waiters that are queued now: this iteration may miss a later waiter's message. That
+            // waiter wakes the loop again.
             var waiters = _idleWaiters.Count;
             HandleAll();
             for (; waiters > 0 && _idleWaiters.TryDequeue(out var idle); waiters--)

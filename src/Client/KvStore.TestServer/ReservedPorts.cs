@@ -11,8 +11,8 @@ namespace KvStore.TestServer;
 internal sealed class ReservedPorts : IDisposable
 {
     /// <summary>
-    /// Retries a bind for five seconds, because a child process that is just starting briefly keeps a closed socket
-    /// open.
+    /// Bind attempts, five seconds in total. A child process that is being started can briefly hold a socket that this
+    /// process has closed.
     /// </summary>
     private const int AttemptsMax = 500;
 

@@ -4,7 +4,7 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Removes the versions that a compaction made unreachable. Works in bounded batches on the Apply lane, between apply
+/// Removes the versions that a compaction made unreachable. Works in bounded batches on the Apply thread, between apply
 /// batches, and resumes after a restart.
 /// </summary>
 /// <remarks>
@@ -57,7 +57,7 @@ public sealed class CompactionSweep
     /// <summary>True if another compaction waits for the current sweep to finish.</summary>
     public bool IsBehind => _target > _state.Finished && _target < _state.Scheduled;
 
-    /// <summary>Removes a limited number of superseded versions, in one write to the store.</summary>
+    /// <summary>Removes a limited number of compacted versions, in one store write.</summary>
     public SweepProgress Next(int versionsMax)
     {
         Check.That(_writer.IsIdle, "the sweep runs between apply batches");
@@ -195,8 +195,8 @@ public enum SweepProgress
 }
 
 /// <summary>
-/// The versions that replaced an older one or are tombstones, in revision order. Only there can a compaction find
-/// something to remove, so the cost of a sweep depends on the removed versions, not on all stored ones.
+/// The versions that replaced an older one or are tombstones, in revision order. A compaction needs to visit only
+/// these, so its cost depends on the removed versions, not on all stored ones.
 /// </summary>
 internal sealed class SupersededQueue
 {

@@ -4,8 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// A cache of small key-value pairs that are read often; the store lookup is a tenth of such a read. It needs no
-/// invalidation, because the pair of a revision never changes. Any thread, no locks: entries are immutable.
+/// A cache of small key-value pairs that are read often. It saves the store lookup, a tenth of such a read's cost. It
+/// needs no invalidation, because the pair of a revision never changes. Thread-safe without locks: entries are
+/// immutable.
 /// </summary>
 /// <remarks>
 /// Each revision maps to one slot. A pair is cached only after two misses in a row in its slot. So reads that are
@@ -13,12 +14,13 @@ namespace KvStore.Mvcc;
 /// </remarks>
 internal sealed class FrequentPairs(int slots)
 {
-    /// <summary>Larger pairs are not cached, because the lookup is only a small part of their read.</summary>
+    /// <summary>
+    /// Larger pairs are not cached, because the lookup is only a small part of the cost of reading them.
+    /// </summary>
     public const int PairBytesMax = 1024;
 
     private Slot[]? _slots;
 
-    /// <summary>Appends the pair if it is cached.</summary>
     public bool TryCopy(ItemRevision revision, ByteWriter destination)
     {
         if (Volatile.Read(ref SlotOf(revision).Kept) is not { } kept || kept.Revision != revision)

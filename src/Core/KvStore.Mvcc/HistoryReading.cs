@@ -17,7 +17,10 @@ internal sealed class HistoryReading(
     bool withPrevious
 )
 {
-    /// <summary>Smaller than the blocks for new events, which would be mostly empty after a short read.</summary>
+    /// <summary>
+    /// The size of a memory block for past events. The larger blocks used for new events would stay mostly empty in a
+    /// short read.
+    /// </summary>
     private const int BlockBytes = 16 * 1024;
 
     private readonly EventBlocks _blocks = new(BlockBytes);

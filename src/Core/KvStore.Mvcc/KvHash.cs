@@ -24,7 +24,9 @@ public sealed class KvHash
     private readonly bool _anyKept;
     private ItemRevision _next;
 
-    /// <summary>The revision that a restore raised the store to. Zero if there is none, or once it is hashed.</summary>
+    /// <summary>
+    /// The revision to which a restore bumped the store. Zero if there was no bump, or once the bump is hashed.
+    /// </summary>
     private Revision _bump;
 
     internal KvHash(MvccView view, IOrderedStore store, Revision revision, Revision bump)

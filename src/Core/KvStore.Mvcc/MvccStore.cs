@@ -5,9 +5,9 @@ namespace KvStore.Mvcc;
 
 /// <summary>The key space in an ordered store: its index in memory, its writer and its published views.</summary>
 /// <remarks>
-/// Only the Apply lane may use <see cref="Writer"/> and <see cref="Sweep"/>. Any thread may use <see cref="OpenView"/>
-/// and the view. A snapshot replaces the store with a new instance; the old ordered store is closed when its last view
-/// is closed.
+/// Only the Apply thread may use <see cref="Writer"/> and <see cref="Sweep"/>. Any thread may use
+/// <see cref="OpenView"/> and the view. A snapshot replaces the store with a new instance; the old ordered store is
+/// closed when its last view is closed.
 /// </remarks>
 public sealed class MvccStore
 {
@@ -28,21 +28,19 @@ public sealed class MvccStore
     /// <summary>The index of the last applied entry when the store was opened; zero in an empty store.</summary>
     public LogIndex ConsistentIndex { get; }
 
-    /// <summary>The term of the entry at <see cref="ConsistentIndex"/>.</summary>
     public Term ConsistentTerm { get; }
 
-    /// <summary>The store's only writer. Apply lane only.</summary>
+    /// <summary>The store's only writer. Apply thread only.</summary>
     public MvccWriter Writer { get; }
 
-    /// <summary>Removes compacted versions. Apply lane only.</summary>
+    /// <summary>Removes compacted versions. Apply thread only.</summary>
     public CompactionSweep Sweep { get; }
 
     internal StoreState State => _state;
 
     /// <summary>
-    /// True if any view is open. Only the lane that owns the store may ask: the Apply lane, or the lane that took the
-    /// store over after it was replaced. When no view is open and no new one can be opened, the ordered store may be
-    /// closed.
+    /// True if any view is open. Only the store's owner may ask: the Apply thread, or the thread that took the store
+    /// over after it was replaced. When no view is open and no new one can be opened, the ordered store may be closed.
     /// </summary>
     public bool HasOpenViews
     {

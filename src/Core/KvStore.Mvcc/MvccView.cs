@@ -75,7 +75,8 @@ public sealed class MvccView : MvccReader, IDisposable
     public override void ExpectList() => _reads.ExpectList();
 
     /// <summary>
-    /// Call this before a range waits for its client. The view then pins no buffers, memtables or files of the store.
+    /// Releases the store scan, so the view pins no buffers, memtables or files. Call this before waiting for a slow
+    /// client.
     /// </summary>
     public void PauseList() => _reads.Pause();
 

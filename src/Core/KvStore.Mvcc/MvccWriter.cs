@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The only writer of the store, on the Apply lane. It collects transactions in one batch. <see cref="Commit"/> writes
-/// the batch to the store and publishes it, each in one step. As a reader, it sees its own uncommitted changes.
+/// The only writer of the store, on the Apply thread. It collects transactions in one batch. <see cref="Commit"/>
+/// writes the batch to the store and publishes it, each in one step. As a reader, it sees its own uncommitted changes.
 /// </summary>
 /// <remarks>
 /// A transaction cannot be undone. The caller must check everything that could refuse it before the first change. After
@@ -343,10 +343,10 @@ public sealed class MvccWriter : MvccReader
     }
 }
 
-/// <summary>The changes of one apply batch. Immutable; any lane may read it.</summary>
+/// <summary>The changes of one apply batch. Immutable and thread-safe.</summary>
 /// <param name="Before">The store's revision before the batch.</param>
 /// <param name="After">
-/// The store's revision after the batch; equal to <paramref name="Before"/> if no key changed.
+///  The store's revision after the batch; equal to <paramref name="Before"/> if no key changed.
 /// </param>
 /// <param name="Events">The changes of (Before, After], in revision order.</param>
 public sealed record CommittedBatch(Revision Before, Revision After, ReadOnlyMemory<KeyEvent> Events);

@@ -112,7 +112,8 @@ internal sealed class StoreLoading
     {
         if (_stragglers.Count == 0)
             return root;
-        // No reader can see the tree yet, so the loader's batch continues and nothing is retired.
+        // No reader can see the tree yet, so reuse the loader's batch number: nodes then change in place instead of
+        // being copied.
         var tree = new IndexTree(_slabs, new RetiredList(), root, batch: 0);
         foreach (var (key, record) in _stragglers)
         {

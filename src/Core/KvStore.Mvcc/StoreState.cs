@@ -4,7 +4,7 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The state that the writer and the sweep share. Apply lane only, except for the published versions.
+/// The state that the writer and the compaction sweep share. Apply thread only, except for the published versions.
 /// </summary>
 internal sealed class StoreState
 {

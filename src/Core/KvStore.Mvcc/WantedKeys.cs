@@ -30,7 +30,6 @@ public sealed class WantedKeys
 
     public bool Contains(ReadOnlySpan<byte> key)
     {
-        // Finds the first range that begins after the key.
         int low = 0,
             high = _ranges.Count;
         while (low < high)

@@ -8,9 +8,9 @@ using KvStore.Protocol.Snapshots;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The replicated state. Every member applies the same committed entries in the order of the log and gets the same
-/// result. The result depends only on the state and the entry (M3). Time affects only the primary's lease clock, which
-/// is not part of the state. Apply lane only.
+/// The replicated state. Every member applies the same committed entries in log order and gets the same result, which
+/// depends only on the state and the entry (M3). Time affects only the leader's lease clock, which is not part of the
+/// state. Apply thread only.
 /// </summary>
 /// <remarks>
 /// Invariants. A-1: entries are applied once, without a gap; entries at or below the consistent index are skipped. A-2:
@@ -251,7 +251,7 @@ public sealed class Applier
             return new Reply { Error = EtcdErrors.MalformedRequest };
         _response.Body.Clear();
         var error = _cluster.ApplyMembership(change, _response.Body);
-        // With --force-new-cluster, the operator has chosen whose data is right. Clear the CORRUPT alarm that has no
+        // With --force-new-cluster, the operator has chosen whose data is right. Clear the CORRUPT alarm that names no
         // member; it would keep new members from getting that data (C15).
         if (error is null && change.Forced)
             _alarms.Clear(new Alarm(AlarmKind.Corrupt, MemberId.None));
@@ -270,7 +270,7 @@ public sealed class Applier
 public readonly record struct AppliedState(LogIndex Index, Term Term);
 
 /// <summary>
-/// The limits and choices of the state machine. They affect only whether and when a reply is sent, never the state.
+/// The options of the state machine. They affect only whether and when a reply is sent, never the state.
 /// </summary>
 public sealed record ApplierOptions
 {
@@ -284,9 +284,9 @@ public sealed record ApplierOptions
     public const int ResponseBytesDefault = RequestSizes.AnswerBytesMax;
 
     /// <summary>
-    /// The maximum size of one response body in bytes. Otherwise a transaction with 128 ranges could need more memory
-    /// than the member has, on a lane that must not fail. The largest value that can be stored can also be read. By
-    /// default, a gRPC client accepts much less (4 MiB; etcd's own client 2 GiB).
+    /// The maximum size of one response body in bytes. Without it, a transaction with 128 ranges could exhaust memory
+    /// on the Apply thread, which must not fail. The default fits the largest storable value. gRPC clients accept much
+    /// less by default (4 MiB; etcd's own client 2 GiB).
     /// </summary>
     public int ResponseBytesMax { get; init; } = ResponseBytesDefault;
 

@@ -127,7 +127,7 @@ public static class CommandWriter
         destination.WriteMessageField((int)kind, encoded);
     }
 
-    /// <summary>The command with which the primary revokes an expired lease. No call waits for it.</summary>
+    /// <summary>The command with which the leader revokes an expired lease. No call waits for it.</summary>
     public static byte[] LeaseRevoke(LeaseId lease)
     {
         var encoded = new ByteWriter(16);
@@ -135,7 +135,7 @@ public static class CommandWriter
         return WithoutCaller(CommandKind.LeaseRevoke, encoded);
     }
 
-    /// <summary>The command with which the primary records checkpoints. No call waits for it.</summary>
+    /// <summary>The command with which the leader records leases' remaining TTLs. No call waits for it.</summary>
     public static byte[] LeaseCheckpoints(ReadOnlySpan<LeaseCheckpointDue> checkpoints)
     {
         var encoded = new ByteWriter(24 * checkpoints.Length);

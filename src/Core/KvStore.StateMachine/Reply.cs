@@ -33,7 +33,6 @@ public readonly record struct Reply
     /// <summary>True if the entry was already applied before (a replay after a restart) and was skipped.</summary>
     public bool Skipped { get; init; }
 
-    /// <summary>A successful reply without a body.</summary>
     public static Reply Done(RequestId request) => new() { Request = request };
 
     public static Reply Refused(RequestId request, EtcdError error) => new() { Request = request, Error = error };

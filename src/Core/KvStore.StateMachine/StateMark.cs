@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The state other than the keys, captured at a log entry that asks for it. All members capture it at the same entry,
-/// so they can be compared under load. Only in memory. Immutable.
+/// A capture of all state except the keys, for comparing members. All members take it at the log entry that requests
+/// it, so they can be compared under load. Only in memory. Immutable.
 /// </summary>
 public sealed record StateMark(
     ulong Id,
@@ -19,14 +19,18 @@ public sealed record StateMark(
 )
 {
     /// <summary>
-    /// This many marks are kept, because each member of a large cluster may request a comparison at the same time.
+    /// How many state captures are kept. Each member of a large cluster may request a comparison at the same time.
     /// </summary>
     private const int KeptMax = 8;
 
-    /// <summary>Limits the leases in all earlier marks to 8 MB. Leases are the only state that a mark copies.</summary>
+    /// <summary>
+    /// Limits the leases in all earlier state captures to 8 MB. Leases are the only state that a capture copies.
+    /// </summary>
     private const int EarlierLeasesMax = 500_000;
 
-    /// <summary>Appends this mark to the earlier marks, dropping the oldest ones to stay within the limits.</summary>
+    /// <summary>
+    /// Appends this state capture to the earlier ones, dropping the oldest to stay within the limits.
+    /// </summary>
     internal ImmutableArray<StateMark> After(ImmutableArray<StateMark> earlier)
     {
         while (earlier.Length >= KeptMax || earlier.Sum(static mark => mark.Leases.Count) > EarlierLeasesMax)

@@ -11,29 +11,29 @@ namespace KvStore.StateMachine;
 public static class StateTables
 {
     /// <summary>
-    /// The key continues with the lease id (8 bytes big-endian). The value is a <c>leasepb.Lease</c>.
+    /// The key prefix of leases, followed by the id (8 bytes big-endian). The value is a <c>leasepb.Lease</c>.
     /// </summary>
     public static ReadOnlySpan<byte> Leases => "l"u8;
 
-    /// <summary>The key continues with the user's name. The value is an <c>authpb.User</c>.</summary>
+    /// <summary>The key prefix of users, followed by the name. The value is an <c>authpb.User</c>.</summary>
     public static ReadOnlySpan<byte> Users => "au"u8;
 
-    /// <summary>The key continues with the role's name. The value is an <c>authpb.Role</c>.</summary>
+    /// <summary>The key prefix of roles, followed by the name. The value is an <c>authpb.Role</c>.</summary>
     public static ReadOnlySpan<byte> Roles => "ar"u8;
 
-    /// <summary>The complete key. The value is: enabled (one byte), revision (8 bytes big-endian).</summary>
+    /// <summary>The key of the auth state. The value is: enabled (one byte), revision (8 bytes big-endian).</summary>
     public static ReadOnlySpan<byte> AuthState => "as"u8;
 
     /// <summary>
-    /// The key continues with the limited prefix. The value is a <c>kvstore.limits.Limit</c>. These records are in the
-    /// auth table so that releases without limits refuse the store. They would ignore a new table, and accept writes
-    /// that other members refuse.
+    /// The key prefix of limits, followed by the limited prefix. The value is a <c>kvstore.limits.Limit</c>. These
+    /// records are in the auth table so that releases without limits refuse the store. Those releases would ignore a
+    /// new table, and accept writes that other members refuse.
     /// </summary>
     public static ReadOnlySpan<byte> Limits => "aq"u8;
 
     /// <summary>
-    /// The key continues with the id of a missing lease (<see cref="PutOrphan"/>), and has no value. etcd's file has no
-    /// such records.
+    /// The key prefix of missing leases (<see cref="PutOrphan"/>), followed by the id. The value is empty. etcd's file
+    /// has no such records.
     /// </summary>
     public static ReadOnlySpan<byte> Orphans => "o"u8;
 

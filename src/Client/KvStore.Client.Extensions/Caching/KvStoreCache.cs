@@ -103,14 +103,15 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         }
         catch (GrpcException ended) when (ended.Code == StatusCode.NotFound)
         {
-            // The entry has just been replaced or has just expired. It existed when it was read.
+            // The entry was replaced or expired just after the read. Return it anyway.
         }
 
         return entry;
     }
 
     /// <summary>
-    /// If both kinds of absolute expiration are set, the relative one applies, as in Microsoft's distributed caches.
+    /// Builds the entry and its lease's TTL. AbsoluteExpirationRelativeToNow overrides AbsoluteExpiration, as in
+    /// Microsoft's distributed caches.
     /// </summary>
     private (CacheEntry Entry, TimeSpan? TimeToLive) Plan(
         ReadOnlySequence<byte> value,
@@ -134,7 +135,7 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         );
     }
 
-    // Puts and deletes outlive a cancellation, because only their responses name the old lease to revoke.
+    // Puts and deletes continue after a cancellation, because only their responses name the old lease to revoke.
 
     private async Task PutAsync(KvBytes name, CacheEntry entry, LeaseId lease, CancellationToken token)
     {

@@ -28,9 +28,9 @@ public sealed record KvStoreConfigurationOptions
     public TimeSpan RetryPause { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Called after each failure to load or watch the keys, by any thread. An interrupted watch counts as failed after
-    /// 10 s. The configuration does not change, and the watch is started again. An exception from this callback is
-    /// logged and has no other effect.
+    /// Called on any thread after each failure to load or watch the keys. An interrupted watch counts as failed after
+    /// 10 s. The configuration does not change, and the watch is restarted. Exceptions from this callback are only
+    /// logged.
     /// </summary>
     public Action<Exception>? OnFailure { get; init; }
 }

@@ -94,7 +94,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         if (_closing.IsCancellationRequested)
             return;
         _closing.Cancel();
-        // Do not wait for the watch task: a reload listener on that task may be our caller, or wait for it.
+        // Do not wait for the watch task. It could deadlock: a reload listener running on that task may call Dispose,
+        // or wait for its caller.
         lock (_gate)
             _followerStop?.Dispose();
         _ownClient?.Dispose();
@@ -188,8 +189,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         _client.Kv.GetRangeAsync(KeyRange.Prefix(_options.Prefix), cancellationToken: cancellationToken);
 
     /// <summary>
-    /// Returns an error if the store's revision went back, otherwise null. A watch that ended during the outage cannot
-    /// detect this.
+    /// Returns an error if the store's revision went back, as after a restore; otherwise null. The watch cannot detect
+    /// this if it ended while the store was down.
     /// </summary>
     private CompactedException? Replacement(RangeResult held)
     {
@@ -197,7 +198,6 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             return held.Revision < _seen ? new CompactedException(held.Revision, _seen) : null;
     }
 
-    /// <summary>Replaces the configuration by these keys, and returns their revision.</summary>
     private Revision Replace(RangeResult held)
     {
         _keys.Clear();
@@ -218,7 +218,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         var stop = _followerStop.Token;
         _follower = Task.Run(async () =>
         {
-            // Wait for the previous watch task here, not in Load, which a reload listener on that task may have called.
+            // Wait for the previous watch task here. In Load it could deadlock: a reload listener running on that task
+            // may call Load.
             await previous.ConfigureAwait(false);
             await FollowAsync(loaded, stop).ConfigureAwait(false);
         });
@@ -234,8 +235,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
                 if (loaded is not { } revision)
                 {
                     var held = await ReadAsync(stop).ConfigureAwait(false);
-                    // Report a replaced store, unless a reload cancelled this task: this read may then just be
-                    // outdated.
+                    // Report that the store's revision went back, unless a reload cancelled this task: this read may
+                    // then just be outdated.
                     if (!isReported && Replacement(held) is { } replaced && !stop.IsCancellationRequested)
                         Report(replaced, isNew: true);
                     lock (_gate)

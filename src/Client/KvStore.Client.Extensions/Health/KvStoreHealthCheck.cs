@@ -43,7 +43,7 @@ internal sealed class KvStoreHealthCheck(IKvClient client) : IHealthCheck
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.PermissionDenied)
         {
-            // This still shows health, because "permission denied" also needs a leader and a majority.
+            // The cluster is healthy: it needs a leader and a majority even to answer "permission denied".
         }
     }
 

@@ -7,7 +7,7 @@ namespace Microsoft.Extensions.DependencyInjection;
 /// <summary>Adds the cluster to an application's health checks.</summary>
 public static class KvStoreHealthChecks
 {
-    /// <summary>Longer than a leader election takes.</summary>
+    /// <summary>The default timeout, longer than a leader election.</summary>
     private static readonly TimeSpan _timeoutDefault = TimeSpan.FromSeconds(5);
 
     /// <summary>

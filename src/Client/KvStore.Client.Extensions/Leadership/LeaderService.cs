@@ -120,7 +120,7 @@ public abstract class LeaderService : BackgroundService
     }
 
     /// <summary>
-    /// Cancels the term once the leader's key is deleted, because the next candidate then leads. The session notices a
+    /// Cancels the leader's work once its key is deleted, because the next candidate then leads. The session notices a
     /// revoked lease only at its next renewal, and never notices a deleted key.
     /// </summary>
     private async Task CancelWhenDeletedAsync(ILeadership leadership, CancellationTokenSource term)
@@ -133,7 +133,7 @@ public abstract class LeaderService : BackgroundService
         catch (Exception ended)
             when (ended is OperationCanceledException or GrpcException && term.IsCancellationRequested)
         {
-            // The term has ended for another reason.
+            // The leadership has already ended for another reason.
         }
         finally
         {
@@ -162,7 +162,7 @@ public abstract class LeaderService : BackgroundService
         }
         catch (CompactedException)
         {
-            // The next read finds the missed changes.
+            // The watch missed changes; the next read sees their result.
         }
         catch (GrpcException transient) when (transient.MayResume())
         {

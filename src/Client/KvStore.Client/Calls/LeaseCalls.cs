@@ -158,12 +158,11 @@ public sealed class LeaseCalls : ILeaseCalls
                 try
                 {
                     answer = await RenewWithinAsync(stream, id, period, cancellationToken).ConfigureAwait(false);
-                    // After a timeout, double it for the next member: the whole cluster may be slow.
+                    // After a timeout, give the next member twice as long: the whole cluster may be slow.
                     period = answer is null && period > TimeSpan.Zero ? LongTimes.Pause(2 * period) : period;
                 }
                 catch (GrpcException refused) when (!isRefused && _sender.Token.MayRetryAfter(refused.Message, token))
                 {
-                    // The token is replaced only once.
                     isRefused = true;
                     token = await TokenAsync(
                             () => _sender.Token.RenewAsync(token, cancellationToken),

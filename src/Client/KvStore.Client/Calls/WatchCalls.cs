@@ -29,8 +29,8 @@ public sealed class WatchCalls : IWatchCalls
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
-        // Skip KeyWatch, which allocates two tasks per batch to survive a cancelled read. Here, cancelling ends the
-        // watch.
+        // Do not use KeyWatch: it allocates two tasks per batch to survive a cancelled read, but here cancelling ends
+        // the watch.
         var isConfirmed = false;
         var watcher = Open(range, options);
         await foreach (var answer in watcher.ReadAllAsync(cancellationToken).ConfigureAwait(false))

@@ -101,7 +101,7 @@ public static class Elections
         }
         catch (CompactedException)
         {
-            // The next read finds the missed changes.
+            // The watch missed changes; the next read sees their result.
         }
     }
 }

@@ -53,7 +53,8 @@ internal sealed class QueuePlace
     }
 
     /// <summary>
-    /// Frees the key for the next lock or campaign, and allows deleting it at this creation revision.
+    /// Ends the reservation, so the next lock or campaign can use the key. The key with this creation revision may now
+    /// be deleted.
     /// </summary>
     public void Release(long created)
     {
@@ -80,7 +81,8 @@ internal sealed class QueuePlace
     }
 
     /// <summary>
-    /// Allows deleting a stray key. False if a lock or campaign has reserved the key, and so will hold or delete it.
+    /// Marks a key that a late put created for deletion. False if a lock or campaign has reserved the key, and so will
+    /// hold or delete it.
     /// </summary>
     public bool TryCondemn(long created)
     {
@@ -88,13 +90,15 @@ internal sealed class QueuePlace
         {
             if (!_isTaken)
                 _condemnedUpTo = Math.Max(_condemnedUpTo, created);
-            // While the key is reserved, even an old revision is unsafe to delete: after a restore, the new key has
-            // one.
+            // Never delete a reserved key, even if its creation revision looks old: after a restore, new keys get low
+            // revisions again.
             return !_isTaken;
         }
     }
 
-    /// <summary>True for the first caller, which must start the watch that deletes stray keys .</summary>
+    /// <summary>
+    /// True for the first caller only. It must start the watch that deletes the key if a delayed put creates it.
+    /// </summary>
     public bool TryGuard()
     {
         lock (_lock)

@@ -116,7 +116,7 @@ public sealed class Session : IKvSession
         CancellationToken cancellationToken
     ) => await Elections.CampaignAsync(this, election, value, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Reserves the session's only place in a queue. Null if it is already taken.</summary>
+    /// <summary>Reserves the session's key in a lock or election queue. Null if it is already reserved.</summary>
     internal QueuePlace? TryEnter(KvBytes queueName)
     {
         lock (_places)
@@ -130,7 +130,9 @@ public sealed class Session : IKvSession
         }
     }
 
-    /// <summary>Drops a place once its key is unused and has no requests in flight.</summary>
+    /// <summary>
+    /// Stops tracking the session's key in a lock or election queue, if it is unused and has no requests in flight.
+    /// </summary>
     internal void Forget(KvBytes queueName, QueuePlace place)
     {
         lock (_places)
@@ -140,7 +142,10 @@ public sealed class Session : IKvSession
         }
     }
 
-    /// <summary>Waits for a clean-up, unless renewals timed out: the outage has then lasted long already.</summary>
+    /// <summary>
+    /// Waits for a lock release or lease revocation. Returns at once if renewals timed out, because the outage is
+    /// already long.
+    /// </summary>
     internal Task WaitForAsync(Task cleanUp) =>
         Ended is { IsCompletedSuccessfully: true, Result: SessionEnd.NotRenewed }
             ? Task.CompletedTask

@@ -19,8 +19,8 @@ namespace KvStore.Client;
 internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSession)
 {
     /// <summary>
-    /// Limits retries after errors other than outages, such as a busy member or an oversized response. Enough for a
-    /// reset stream. A guess.
+    /// Maximum retries after errors that are not outages (a busy member, an oversized response). The value is a guess,
+    /// meant to survive a stream reset.
     /// </summary>
     private const int PersistentRetriesMax = 4;
 
@@ -28,7 +28,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     private readonly KeyRange _queueKeys = KeyRange.Prefix(PrefixOf(name));
     private QueuePlace _place = null!;
 
-    // The last seen revisions of the session's key. Zero until its put is answered.
+    // The last seen create and mod revisions of the session's key. Zero until its put is answered.
     private long _created;
     private long _modified;
 
@@ -38,7 +38,6 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             .. Encoding.ASCII.GetBytes(session.Lease.Value.ToString("x", CultureInfo.InvariantCulture)),
         ]);
 
-    /// <summary>The prefix of all keys in a queue.</summary>
     public static KvBytes PrefixOf(KvBytes name) => KvBytes.FromBytes([.. name.Span, (byte)'/']);
 
     /// <summary>
@@ -122,7 +121,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         }
     }
 
-    /// <summary>Leaves the queue. In an outage, this goes on in the background. Call it once.</summary>
+    /// <summary>Leaves the queue. In an outage, the key's deletion continues in the background. Call it once.</summary>
     public Task LeaveAsync() => session.WaitForAsync(DeleteAsync());
 
     public PlaceLostException Gone(Exception? inner = null) =>
@@ -152,7 +151,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         {
             Compare = { Condition.Missing(Key).Compare },
             Success = { Put(value), first },
-            // A retry finds the existing key.
+            // If an earlier attempt created the key, read it instead.
             Failure = { Operation.Get(Key).Request, first },
         };
         while (true)
@@ -188,7 +187,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             _ = Task.Run(GuardAsync);
     }
 
-    /// <summary>Deletes the unused key whenever a late put creates it .</summary>
+    /// <summary>
+    /// Watches the session's key, and deletes it whenever a delayed put creates it while no lock or campaign uses it
+    ///
+    /// </summary>
     private async Task GuardAsync()
     {
         for (var backoffs = 0; !session.Lost.IsCancellationRequested; backoffs++)
@@ -210,15 +212,16 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     }
 
     /// <summary>
-    /// Leaves the queue, unless the session exists only for this lock: the caller then revokes the lease and waits for
-    /// that.
+    /// Leaves the queue. Does nothing if the session exists only for this lock, because the caller then revokes the
+    /// whole lease.
     /// </summary>
     private Task LeaveAfterFailureAsync() => ownsSession ? Task.CompletedTask : LeaveAsync();
 
     private async Task DeleteAsync()
     {
         _place.Release(_created);
-        // Delete even if we sent no put: GuardAsync skips stray keys while the place is taken.
+        // Delete even if we sent no put: an earlier, delayed put may have created the key, and GuardAsync skips it
+        // while it is reserved.
         if (_created != 0 || _place.IsGuarded)
         {
             // Retry even refusals while the session lives, because nothing else would delete the key.
@@ -336,7 +339,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         }
         catch (CompactedException)
         {
-            // The caller checks the queue again afterwards.
+            // The watch missed changes. The caller reads the queue again anyway.
         }
     }
 

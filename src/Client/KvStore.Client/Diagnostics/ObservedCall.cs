@@ -50,8 +50,8 @@ internal sealed class ObservedCall
 
     public void EndAttempt(GrpcException failure)
     {
-        // Record no unsent attempt. An endpoint may look connected, yet refuse the new connection that the attempt
-        // needs.
+        // Do not record an attempt that was never sent. Even an endpoint that looks connected may refuse a new
+        // connection.
         if (failure.NeverSent)
             _sentAt = null;
         EndAttempt(failure.Code);

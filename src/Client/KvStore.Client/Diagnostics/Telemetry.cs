@@ -17,7 +17,9 @@ internal sealed class Telemetry
 
     private static readonly Meter _sharedMeter = new(KvClient.TelemetryName);
 
-    /// <summary>OpenTelemetry's buckets for databases, and one below a millisecond, where most reads are.</summary>
+    /// <summary>
+    /// OpenTelemetry's histogram buckets for databases, plus one below a millisecond, because most reads are that fast.
+    /// </summary>
     private static readonly InstrumentAdvice<double> _durationBuckets = new()
     {
         HistogramBucketBoundaries = [0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10],

@@ -9,7 +9,7 @@ namespace KvStore.Client;
 /// </summary>
 internal sealed class CreateRequests(Action<WatchCreateRequest> send)
 {
-    /// <summary>Far above the watch IDs that servers choose.</summary>
+    /// <summary>The first watch ID that the client chooses: far above those that servers choose.</summary>
     private const long FirstId = 1L << 32;
 
     private readonly Queue<MemberWatch> _unsent = [];

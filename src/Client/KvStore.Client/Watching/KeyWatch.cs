@@ -77,7 +77,7 @@ public sealed class KeyWatch : IKeyWatch
         }
         catch (Exception ended) when (ended is OperationCanceledException or GrpcException or ObjectDisposedException)
         {
-            // The pending read ends with the watch.
+            // Expected: ending the watch fails its pending read.
         }
 
         await _answers.DisposeAsync().ConfigureAwait(false);

@@ -8,7 +8,8 @@ namespace KvStore.Client;
 internal sealed class ProgressRequests
 {
     /// <summary>
-    /// Caps the count of pending requests, which would only grow, because members drop and merge requests. A guess.
+    /// Caps the count of unanswered progress requests. Members drop and merge requests, so the count would otherwise
+    /// grow for ever. The value is a guess.
     /// </summary>
     private const int OpenMax = 16;
 

@@ -18,14 +18,14 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     public const long NoWatch = -1;
 
     /// <summary>
-    /// Token refusals that a watch survives. Above one, because another stream may have just fetched the same refused
-    /// token.
+    /// How often a watch's auth token may be refused. One retry is not enough: another stream may have just fetched the
+    /// same refused token.
     /// </summary>
     private const int TokenRefusalsMax = 3;
 
     /// <summary>
-    /// Progress requests are retried, because etcd drops them while any watch of the stream is behind. It catches
-    /// watches up every 100 ms.
+    /// The first backoff before a progress request is resent. etcd drops these requests while any watch of the stream
+    /// is behind, and syncs such watches every 100 ms.
     /// </summary>
     private static readonly TimeSpan _progressBackoff = TimeSpan.FromMilliseconds(250);
 
@@ -76,8 +76,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     }
 
     /// <summary>
-    /// Moves all watches to other streams. Each first awaits a progress notification, because a quiet watch's start
-    /// revision may be compacted.
+    /// Moves all watches to other streams. Each first awaits a progress notification to advance its resume revision,
+    /// which for a quiet watch may be compacted.
     /// </summary>
     public void Retire()
     {
@@ -245,7 +245,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     {
         if (_isRetiring)
         {
-            // A reader that has asked for progress gets it from the next stream.
+            // Move the watch without delivering this notification. If its reader asked for progress, the new stream
+            // answers.
             watch.Follow(answer);
             Remove(watch);
             _streams.Assign(watch);
@@ -279,8 +280,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                     continue;
             }
 
-            // Read the current revision, to move only watches that start after it. Other watches do not block, and
-            // their start may be compacted.
+            // Read the current revision, and move only watches that start after it. The others do not block progress,
+            // and could fail if moved, because their start revision may be compacted.
             var current = await _streams.Revisions.CurrentAsync(blocked).ConfigureAwait(false);
             lock (_streams.Gate)
             {
@@ -330,15 +331,15 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         )
         {
             Endpoint = last?.Endpoint,
-            // A stream does not know which endpoint answered it.
+            // A stream's error does not name its endpoint, so list all endpoints.
             Detail = last is { NeverSent: false, Endpoint: null }
                 ? $"{string.Join(" or ", sender.Reachability.Endpoints)}: {last.Message}"
                 : sender.Reachability.Describe(last),
         };
 
     /// <summary>
-    /// Fails all watches. But an oversized message does not name its watch, so the watches are then bisected onto new
-    /// streams until the culprit is alone.
+    /// Fails all watches, unless a message was too large. That error does not name its watch, so the watches are split
+    /// in halves onto new streams until the culprit is alone.
     /// </summary>
     private void OnFailed(Exception failure)
     {
@@ -429,7 +430,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
             catch (Exception ended)
                 when (ended is GrpcException or OperationCanceledException or InvalidOperationException)
             {
-                // The reading loop gets the error, after all earlier responses.
+                // Ignore the write error: the reading loop gets it too, after all earlier responses.
             }
         }
 

@@ -16,14 +16,14 @@ namespace KvStore.Client;
 internal sealed class SharedStreams(CallSender sender)
 {
     /// <summary>
-    /// Maximum streams that accept new watches, counted separately with and without a required leader. Enough to use
-    /// all members, and far below any stream limit.
+    /// Maximum streams that accept new watches; streams that require a leader are counted separately. Enough to use all
+    /// members, and far below any server's stream limit.
     /// </summary>
     private const int StreamsMax = 4;
 
     /// <summary>
-    /// Maximum streams that accept no new watches, after a token expiry or a split. Beyond it, the oldest stream's
-    /// watches are moved.
+    /// Maximum streams that are closed to new watches (their token expired, or an oversized message split a stream).
+    /// Beyond it, the oldest stream's watches move to other streams.
     /// </summary>
     private const int SealedMax = 2 * StreamsMax;
 
@@ -31,8 +31,8 @@ internal sealed class SharedStreams(CallSender sender)
     private const long WatchBytesMax = 4 * 1024 * 1024;
 
     /// <summary>
-    /// The buffer limit of all watches. Above it, each watch buffers at most <see cref="ScarceBytesMax"/> plus one
-    /// response. A guess.
+    /// The total buffer limit of all watches; the value is a guess. Above it, each watch buffers at most
+    /// <see cref="ScarceBytesMax"/> plus one response.
     /// </summary>
     private const long BytesMax = 64 * 1024 * 1024;
 
@@ -42,7 +42,8 @@ internal sealed class SharedStreams(CallSender sender)
     private const int OverheadBytes = 512;
 
     /// <summary>
-    /// Throttles the warning about a replaced store, whose watches all end at about the same time. A guess.
+    /// The minimum time between "store replaced" warnings, because all watches detect a replacement at about the same
+    /// time. The value is a guess.
     /// </summary>
     private static readonly TimeSpan _warningPeriod = TimeSpan.FromSeconds(10);
 
@@ -65,7 +66,8 @@ internal sealed class SharedStreams(CallSender sender)
     {
         lock (Gate)
         {
-            // The start revision may be in the future, so trust only revisions that a read has returned.
+            // Record a revision that the store certainly reached. The start revision may be in the future, so cap it at
+            // the highest that a read returned.
             watch.Seen = Math.Min(Math.Max(watch.Request.StartRevision, 1) - 1, Revisions.HighestRead);
             if (!watch.IsEnded)
                 Assign(watch);
@@ -128,19 +130,17 @@ internal sealed class SharedStreams(CallSender sender)
     }
 
     /// <summary>
-    /// Closes the streams with this token to new watches. A stream cannot change its token, but its existing watches
-    /// outlive the expiry.
+    /// Stops assigning new watches to streams that use the refused token. A stream cannot change its token, but its
+    /// existing watches keep running after the token expires.
     /// </summary>
     public void Seal(RefusedToken refused) => _open.FindAll(stream => stream.HasToken(refused.Token)).ForEach(Seal);
 
-    /// <summary>Drops a stream that has no watches left.</summary>
     public void Forget(SharedStream stream)
     {
         _open.Remove(stream);
         _sealed.Remove(stream);
     }
 
-    /// <summary>Buffers a complete response, or pauses the watch if its buffer is full.</summary>
     public void Deliver(Subscription watch, WatchResponse answer)
     {
         var isFull = watch.WaitingBytes >= (_waitingBytes < BytesMax ? WatchBytesMax : ScarceBytesMax);

@@ -43,7 +43,7 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
 
     public bool WantsProgress { get; set; }
 
-    /// <summary>Refusals of tokens since the last confirmation.</summary>
+    /// <summary>How often the auth token was refused since a member last confirmed the watch.</summary>
     public int TokenRefusals { get; set; }
 
     /// <summary>When the outage began. Null if a member has confirmed the watch since.</summary>
@@ -54,8 +54,8 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
     {
         if (answer.Canceled)
             return true;
-        // Ignore a confirmation that echoes the start revision, as etcd's proxy may: the store need not have reached
-        // it.
+        // Record the store's revision, except from a confirmation that echoes the start revision (etcd's proxy may do
+        // so): the store may not have reached it.
         if (!answer.Created || answer.Header.Revision != request.StartRevision)
             Seen = Math.Max(Seen, answer.Header.Revision);
         if (answer.Created)
@@ -106,7 +106,8 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
 internal readonly record struct WaitingAnswer(WatchResponse Answer, long NextRevision, int Bytes);
 
 /// <summary>
-/// A watch on one connection of a stream. It awaits its confirmation even after its subscription has ended.
+/// The server-side watch of a subscription on one connection. It awaits its confirmation even after the subscription
+/// has ended.
 /// </summary>
 internal sealed class MemberWatch(Subscription owner)
 {

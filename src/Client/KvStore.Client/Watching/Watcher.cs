@@ -80,7 +80,6 @@ public sealed class Watcher
         return Task.CompletedTask;
     }
 
-    /// <summary>The error for an answer with `canceled`.</summary>
     internal Exception ErrorOf(WatchResponse answer)
     {
         if (ReplacedStore.IsCancellation(answer))

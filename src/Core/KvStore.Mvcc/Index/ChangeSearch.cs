@@ -10,20 +10,23 @@ namespace KvStore.Mvcc;
 internal sealed class ChangeSearch
 {
     /// <summary>
-    /// Keys to visit per revision that a scan would read. A visit costs less than a tenth of such a read.
+    /// The search may visit this many index keys for each revision that a scan would read instead. A visit costs less
+    /// than a tenth of such a read.
     /// </summary>
     private const int KeysPerRevision = 16;
 
     /// <summary>
-    /// This many keys may always be visited, however few the revisions, because one revision may have many changes.
+    /// The minimum budget of index keys to visit, even for few revisions: one revision may have many changes.
     /// </summary>
     private const int KeysMin = 1 << 10;
 
-    /// <summary>Visiting this many keys takes a few milliseconds, during which live events wait.</summary>
+    /// <summary>
+    /// The most index keys that a search visits. This takes a few milliseconds, and delays new watch events meanwhile.
+    /// </summary>
     private const int KeysMax = 1 << 16;
 
     /// <summary>
-    /// Collecting more changes is wasteful: each read repeats the search, and returns at most a few hundred.
+    /// The search gives up above this many changes: each read repeats the search, yet returns at most a few hundred.
     /// </summary>
     private const int ChangesMax = 1 << 12;
 

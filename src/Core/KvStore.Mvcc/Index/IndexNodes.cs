@@ -77,10 +77,7 @@ internal struct Inner
     }
 }
 
-/// <summary>
-/// A leaf of the tree: keys and their newest versions. It does not change after a version that contains it is
-/// published.
-/// </summary>
+/// <summary>A leaf of the tree: keys and their newest versions. Immutable once published.</summary>
 internal struct Leaf
 {
     public Slots Slots;

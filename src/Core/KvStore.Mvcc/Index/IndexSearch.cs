@@ -4,13 +4,11 @@ namespace KvStore.Mvcc;
 
 /// <summary>
 /// Searches in the index tree. Allowed on any thread that holds the tree's <see cref="IndexVersion"/>, and on the Apply
-/// lane for its unpublished tree.
+/// thread for its unpublished tree.
 /// </summary>
 internal static class IndexSearch
 {
-    /// <summary>
-    /// Use this as main revision for the latest state: then only the newest version of each key counts.
-    /// </summary>
+    /// <summary>The main revision that means "latest": only the newest version of each key is read.</summary>
     public const long Latest = long.MaxValue;
 
     /// <summary>

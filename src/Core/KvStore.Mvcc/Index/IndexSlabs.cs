@@ -28,7 +28,7 @@ internal sealed class IndexSlabs
 /// use.
 /// </summary>
 /// <remarks>
-/// Only one thread (the Apply lane) allocates and frees. Any thread may read the structs that it reaches through a
+/// Only the Apply thread allocates and frees. Any thread may read the structs that it reaches through a
 /// published version. The table of chunks only grows, and is replaced before the first number in a new chunk is
 /// published.
 /// </remarks>
@@ -96,7 +96,7 @@ internal sealed class Slab<T>
 }
 
 /// <summary>
-/// One version of a key, 48 bytes. Only two links ever change, and only on the Apply lane. <see cref="Next"/> changes
+/// One version of a key, 48 bytes. Only two links ever change, and only on the Apply thread. <see cref="Next"/> changes
 /// when a newer version is added. <see cref="Previous"/> changes when compaction removes the older version, which no
 /// reader can reach by then.
 /// </summary>

@@ -3,7 +3,7 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The writer's tree: the next version of the index. A change copies the nodes on the path to it. Apply lane only.
+/// The writer's tree: the next version of the index. A change copies the nodes on the path to it. Apply thread only.
 /// </summary>
 /// <remarks>
 /// I-1: only the batch that created a node changes it in place, because readers may see every other node.
@@ -80,7 +80,9 @@ internal sealed class IndexTree
         return leaf.Slots.Keys[slot];
     }
 
-    /// <summary>Removes a key whose newest version is a tombstone, and retires its bytes.</summary>
+    /// <summary>
+    /// Removes a key whose newest version is a tombstone. Its bytes are freed once no view can see them.
+    /// </summary>
     public void Remove(ReadOnlySpan<byte> key)
     {
         Root = Root with { Node = Own(Root.Node, Root.Height) };

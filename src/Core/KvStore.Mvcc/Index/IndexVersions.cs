@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Publishes versions of the index, and frees memory that only closed versions could see. Any thread may call
-/// <see cref="Hold"/>; everything else runs on the Apply lane.
+/// Publishes versions of the index, and frees memory that no open view can reach any more. Any thread may call
+/// <see cref="Hold"/>; everything else runs on the Apply thread.
 /// </summary>
 internal sealed class IndexVersions
 {
@@ -32,7 +32,7 @@ internal sealed class IndexVersions
         _held.Add(_published);
     }
 
-    /// <summary>The newest published version. Apply lane only.</summary>
+    /// <summary>The newest published version. Apply thread only.</summary>
     public IndexVersion Published => _published;
 
     /// <summary>The oldest version that a view may still read, according to the last <see cref="Reclaim"/>.</summary>
@@ -40,7 +40,7 @@ internal sealed class IndexVersions
 
     public int HeldCount => _held.Count;
 
-    /// <summary>Returns the newest version and holds it for the caller. Any thread.</summary>
+    /// <summary>Returns the newest version and holds it for the caller. Thread-safe.</summary>
     public IndexVersion Hold()
     {
         while (true)
@@ -98,8 +98,8 @@ internal sealed class IndexVersions
 }
 
 /// <summary>
-/// A published state of the store, with the number of its holders: every open view, and the publication itself until
-/// the next one.
+/// A published state of the store, with a reference count: one for each open view, plus one while it is the newest
+/// state.
 /// </summary>
 internal sealed class IndexVersion
 {
@@ -123,7 +123,7 @@ internal sealed class IndexVersion
     public Revision Compacted { get; }
 
     /// <summary>
-    /// Nodes, records and keys that newer versions no longer use, but this or an older version may. Apply lane only.
+    /// Nodes, records and keys that newer versions no longer use, but this or an older version may. Apply thread only.
     /// </summary>
     public RetiredList Retired { get; }
 
@@ -136,7 +136,8 @@ internal sealed class IndexVersion
     public bool IsHeld => Volatile.Read(ref _holders) > 0;
 
     /// <summary>
-    /// Any thread. False if the version is no longer held: it may be freed at any moment, and a newer one is published.
+    /// Takes a reference to this version. False if it has none left: it may then be freed at any moment, and a newer
+    /// version is published. Thread-safe.
     /// </summary>
     public bool TryHold()
     {

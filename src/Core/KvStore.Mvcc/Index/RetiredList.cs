@@ -1,8 +1,8 @@
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Nodes, records and keys that the tree no longer uses, and that wait to be freed. Each has the first batch whose
-/// readers may see it (0: any batch).
+/// Nodes, records and keys that the tree no longer uses, and that wait to be freed. Each item records the oldest index
+/// version (batch number) whose readers may see it; 0 means any.
 /// </summary>
 internal sealed class RetiredList
 {

@@ -81,7 +81,6 @@ internal struct Slots
         return low;
     }
 
-    /// <summary>In an inner node: the slot of the child that contains the key.</summary>
     public readonly int ChildSlot(ReadOnlySpan<byte> key, KeyBytes bytes)
     {
         var slot = LowerBound(key, bytes, out var found);
@@ -142,7 +141,6 @@ internal struct Slots
         destination.Count += (short)copied;
     }
 
-    /// <summary>Recomputes <see cref="Skip"/> and <see cref="Prefixes"/> from the keys.</summary>
     public void Refresh(KeyBytes bytes) => SetPrefixes(SharedLength(bytes), bytes);
 
     public static ulong PrefixOf(ReadOnlySpan<byte> key, int skip)

@@ -26,7 +26,6 @@ public static class KeyValueWire
         destination.WriteInt64Field(LeaseField, version.Lease.Value);
     }
 
-    /// <summary>The size of a pair without its value, in bytes.</summary>
     public static int SizeOfKeyOnly(ReadOnlySpan<byte> key, in KeyVersion version) =>
         SizeOfBytes(key)
         + SizeOfNumber(version.Created.Value)

@@ -33,8 +33,8 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     private IStoreScan? _scan;
 
     /// <summary>
-    /// Call this before reading a long list. The next read opens a scan at once, and the scan's blocks do not replace
-    /// those of single reads in the store's cache.
+    /// Call this before reading many pairs. The next read opens a scan at once, and the scan does not evict the blocks
+    /// of single reads from the store's cache.
     /// </summary>
     public void ExpectList() => _isListNext = true;
 
@@ -93,7 +93,7 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
             return true;
         }
 
-        // The scan has passed the pair or is too far from it, so the next pairs are searched for again.
+        // The scan has passed the pair or is too far from it, so fall back to point lookups.
         EndScan();
         return false;
     }

@@ -15,13 +15,13 @@ namespace KvStore.Mvcc;
 internal static class StoreKeys
 {
     /// <summary>
-    /// The revision table sorts before all other tables. Each batch writes the highest revisions and rows of later
-    /// tables. So the key range of a new store file never covers old values, and merging files does not rewrite them
-    /// (ADR 0002).
+    /// The revision table's prefix, which sorts before all other tables. A batch writes only the highest revisions and
+    /// rows of later tables. So a new SST file never overlaps old values, and RocksDB's compaction does not rewrite
+    /// them (ADR 0002).
     /// </summary>
     public const byte RevisionTable = (byte)'R';
 
-    /// <summary>The revision table in stores of version 0.1.0, which are not supported.</summary>
+    /// <summary>The revision table's prefix in version 0.1.0, whose stores are not supported.</summary>
     public const byte FormerRevisionTable = (byte)'r';
     public const byte KeyTable = (byte)'k';
     public const int RevisionBytes = 16;

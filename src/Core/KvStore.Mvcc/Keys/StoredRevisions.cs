@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Reads and writes revisions and compaction marks in a store that no member is using: a copy from which a snapshot is
-/// read, or a store into which a snapshot is restored. One thread.
+/// Reads and writes revisions and compaction records in a store that no member is using: the source of a snapshot, or
+/// the target of a restore. Not thread-safe.
 /// </summary>
 public static class StoredRevisions
 {
@@ -15,7 +15,6 @@ public static class StoredRevisions
     /// </summary>
     public static readonly Revision RevisionMax = new(long.MaxValue / 2);
 
-    /// <summary>The prefix of the revision table's keys.</summary>
     public static ReadOnlySpan<byte> Prefix => [StoreKeys.RevisionTable];
 
     /// <exception cref="StorageException">
@@ -31,7 +30,6 @@ public static class StoredRevisions
             );
     }
 
-    /// <summary>The revisions in order, each with its pair in wire form.</summary>
     public static IStoreScan Scan(IOrderedStore store) =>
         store.Scan([StoreKeys.RevisionTable], [StoreKeys.RevisionTable + 1]);
 
@@ -39,7 +37,6 @@ public static class StoredRevisions
 
     public static bool IsPair(ReadOnlySpan<byte> storeKey) => storeKey[0] == StoreKeys.RevisionTable;
 
-    /// <summary>The compacted revision, if this row is the record of a scheduled compaction; otherwise null.</summary>
     public static Revision? CompactionOf(ReadOnlySpan<byte> storeKey, ReadOnlySpan<byte> value) =>
         storeKey.SequenceEqual(MetaRecords.ScheduledKey)
             ? new Revision(System.Buffers.Binary.BinaryPrimitives.ReadInt64BigEndian(value))
@@ -71,7 +68,7 @@ public static class StoredRevisions
             MetaRecords.PutRevision(batch, MetaRecords.FinishedKey, finished);
     }
 
-    /// <summary>The revision that a restore raised the store to (<see cref="PutBump"/>), or zero.</summary>
+    /// <summary>The revision to which a restore bumped the store (<see cref="PutBump"/>), or zero.</summary>
     public static Revision ReadBump(IOrderedStore store) => MetaRecords.ReadRevision(store, MetaRecords.BumpKey);
 
     /// <summary>

@@ -46,7 +46,6 @@ internal sealed class AlarmApplier
         }
     }
 
-    /// <summary>Clears an alarm. False if it was not active.</summary>
     public bool Clear(Alarm alarm)
     {
         if (!Table.Contains(alarm))

@@ -62,7 +62,8 @@ internal sealed class AuthApplier
                 return TxnFields.TryRead(command.Operation, out var txn)
                     ? Table.AccessOf(caller).Check(txn, leases)
                     : null;
-            // The primary revokes expired leases itself. Only such a command has no request id.
+            // Check only revocations by clients. The leader's revocations of expired leases are the only ones without a
+            // request id.
             case CommandKind.LeaseRevoke when !command.Request.IsNone:
                 return LeaseApplier.TryReadId(command.Operation, out var lease)
                     ? Table.AccessOf(caller).CheckLeaseWrite(lease, leases)
@@ -107,8 +108,8 @@ internal sealed class AuthApplier
     }
 
     /// <summary>
-    /// Sets the auth revision and password hashes that members are to share. Skipped if the revision is already higher:
-    /// users changed after the members were compared, and an old password must not return.
+    /// Overwrites the auth revision and password hashes, so that all members have the same ones. Skipped if the
+    /// revision is already higher: users changed after the members were compared, and an old password must not return.
     /// </summary>
     public void Align(AuthAlignment alignment)
     {
@@ -294,7 +295,10 @@ internal sealed class AuthApplier
     private static bool IsSameRange(Permission permission, ByteString key, ByteString end) =>
         permission.Key == key && permission.RangeEnd == end;
 
-    /// <summary>False for an empty range, which other code could mistake for the whole key space (#15619).</summary>
+    /// <summary>
+    /// True if the permission covers at least one key. Other code could mistake an empty range for the whole key space
+    /// (etcd #15619).
+    /// </summary>
     private static bool IsRange(Permission permission)
     {
         if (permission.Key.IsEmpty)

@@ -59,7 +59,6 @@ internal sealed class ClusterApplier
         return null;
     }
 
-    /// <summary>Applies raft's own entry, which ends a joint membership.</summary>
     public void LeaveJoint()
     {
         var settled = State.Members.LeaveJoint();

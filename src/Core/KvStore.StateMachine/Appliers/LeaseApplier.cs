@@ -36,7 +36,7 @@ internal sealed class LeaseApplier
             return error;
         if (_leases.Contains(grant.Lease))
             return EtcdErrors.LeaseExists;
-        // The proposer has already raised the TTL to the cluster's minimum. A command without a TTL is accepted anyway.
+        // The proposer has already raised the TTL to the cluster's minimum. If the command still has none, use 1 s.
         var ttl = Math.Max(grant.TtlSeconds, 1);
         _leases.Grant(grant.Lease, ttl, now);
         LeaseRecords.Put(_writer.Batch, grant.Lease, ttl, 0);

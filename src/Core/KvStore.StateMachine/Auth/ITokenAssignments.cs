@@ -1,9 +1,9 @@
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Stores the tokens that the log assigns on this member. They are kept only in memory and expire, without the state
-/// machine's knowledge. The Apply lane calls this, so it must not block. A member that has applied fewer entries does
-/// not know the newest tokens yet.
+/// Stores the auth tokens that applied Authenticate commands assign. They are kept only in this member's memory, and
+/// expire without the state machine's knowledge. Called on the Apply thread, so it must not block. A lagging member
+/// does not know the newest tokens yet.
 /// </summary>
 public interface ITokenAssignments
 {

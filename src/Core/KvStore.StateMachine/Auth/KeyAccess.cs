@@ -22,7 +22,6 @@ public readonly struct KeyAccess
         _refusal = refusal;
     }
 
-    /// <summary>True if the end of a range is one zero byte: the range then has no upper bound.</summary>
     public static bool IsOpen(ReadOnlySpan<byte> end) => end.Length == 1 && end[0] == 0;
 
     public EtcdError? CheckRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
@@ -73,7 +72,6 @@ public readonly struct KeyAccess
     /// </summary>
     public EtcdError? CheckLeaseWrite(LeaseId lease, Lessor leases) => MayAll ? null : leases.CheckWrite(lease, this);
 
-    /// <summary>Checks that the caller may see the keys of a lease.</summary>
     public EtcdError? CheckLeaseRead(LeaseId lease, Lessor leases)
     {
         if (MayAll)
@@ -172,7 +170,6 @@ internal sealed class RangePermissions
 
     private RangePermissions(Range[] ranges) => _ranges = ranges;
 
-    /// <summary>Merges the permissions for which <paramref name="counts"/> is true.</summary>
     public static RangePermissions Of(IEnumerable<Permission> permissions, Func<Permission, bool> counts)
     {
         var sorted = permissions.Where(counts).Select(Range.Of).ToArray();

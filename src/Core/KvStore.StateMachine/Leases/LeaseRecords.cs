@@ -16,7 +16,6 @@ internal static class LeaseRecords
     private const byte OrphanTable = (byte)'o';
     private const int KeyBytes = 9;
 
-    /// <summary>Records a lease that imported keys refer to, but that does not exist.</summary>
     public static void PutOrphan(StoreBatch batch, LeaseId lease)
     {
         Span<byte> key = stackalloc byte[KeyBytes];

@@ -49,7 +49,8 @@ public sealed record LessorOptions
     public bool Checkpoints { get; init; } = true;
 
     /// <summary>
-    /// How long to wait before an expired lease is returned again if its revocation has not been applied. etcd's value.
+    /// How long to wait before an expired lease is reported again if its revocation has not been applied. The default
+    /// is etcd's.
     /// </summary>
     public TimeSpan RevokeRetry { get; init; } = TimeSpan.FromSeconds(3);
 }

@@ -68,7 +68,7 @@ internal struct LeaseSlot
     public AttachedKeys? Keys;
 
     /// <summary>
-    /// The time when the lease expires; <see cref="long.MaxValue"/> on a member that is not the primary.
+    /// When the lease expires; <see cref="long.MaxValue"/> unless this member is the primary (the leader).
     /// </summary>
     public long ExpiryTicks;
 
@@ -102,9 +102,6 @@ internal sealed class LeaseQueue
 
     public bool TryPeek(out long ticks) => _items.TryPeek(out _, out ticks);
 
-    /// <summary>
-    /// Removes and returns the first item if its time is not later than <paramref name="untilTicks"/>.
-    /// </summary>
     public bool TryTake(long untilTicks, out LeaseId lease, out long ticks)
     {
         if (_items.TryPeek(out lease, out ticks) && ticks <= untilTicks)

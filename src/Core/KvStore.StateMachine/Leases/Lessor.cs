@@ -4,9 +4,9 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The leases. One part is replicated and changes only when entries are applied: the existing leases, their TTL, their
-/// last checkpoint and their attached keys. The other part is the clock of the primary, which is the leader. Only the
-/// primary decides that a lease has expired, and proposes its revocation. Apply lane only; the caller passes the time.
+/// The leases. The existing leases, their TTL, their last checkpoint and their attached keys are replicated, and change
+/// only when entries are applied. The clock runs only on the primary (the leader), which decides that a lease has
+/// expired and proposes its revocation. Apply thread only; the caller passes the time.
 /// </summary>
 /// <remarks>
 /// Invariants. LS-1: a lease never expires before its TTL has passed since its last answered renewal, even if the
@@ -25,8 +25,8 @@ namespace KvStore.StateMachine;
 public sealed class Lessor
 {
     /// <summary>
-    /// Leases with at least this many bytes of keys are tracked; they are few, so searching them is fast. Any member
-    /// has the memory to revoke a smaller lease.
+    /// Leases with at least this many bytes of keys are listed separately, to find the largest quickly. Smaller leases
+    /// need no tracking: any member has the memory to revoke them.
     /// </summary>
     private const long LargeKeyBytesMin = 1 << 20;
 
@@ -154,8 +154,8 @@ public sealed class Lessor
             return RenewOutcome.Expired;
         // Extend the lease even if the answer must wait for a checkpoint, so that it does not expire meanwhile.
         slot.ExpiryTicks = Math.Max(slot.ExpiryTicks, (now + TimeSpan.FromSeconds(slot.TtlSeconds)).Ticks);
-        // A proposed checkpoint could be applied after this renewal and undo it. So the renewal needs a later
-        // checkpoint of 0 first.
+        // A proposed checkpoint could be applied after this renewal and undo it. So a checkpoint of 0 (full TTL) must
+        // be applied first.
         if (slot.CheckpointedSeconds > 0 || slot.CheckpointProposed)
             return RenewOutcome.CheckpointFirst;
         ScheduleCheckpoint(ref slot, now);
@@ -204,7 +204,6 @@ public sealed class Lessor
         return found;
     }
 
-    /// <summary>Fills the span with the checkpoints to propose, and returns their number.</summary>
     public int CheckpointsDue(Instant now, Span<LeaseCheckpointDue> destination)
     {
         if (!IsPrimary)
@@ -294,7 +293,7 @@ public sealed class Lessor
             _checkpoints.Rebuild(QueuedCheckpoints());
     }
 
-    /// <summary>Records a checkpoint, which only the next primary uses. False if the lease no longer exists.</summary>
+    /// <summary>Records a lease's remaining TTL, for the next leader. False if the lease no longer exists.</summary>
     internal bool SetCheckpoint(LeaseId lease, long remainingSeconds)
     {
         if (!_leases.TryFind(lease, out var index))
@@ -368,8 +367,8 @@ public sealed class Lessor
             var slot = _leases[index];
             if (slot.Id.IsNone)
                 continue;
-            // An expired lease that waits for a retry of its revocation keeps the retry time, so that it is not
-            // returned earlier.
+            // An expired lease whose revocation awaits a retry keeps the retry time, so that it is not revoked again
+            // too early.
             var ticks = Math.Max(slot.QueuedTicks, slot.ExpiryTicks);
             _leases[index].QueuedTicks = ticks;
             yield return (slot.Id, ticks);

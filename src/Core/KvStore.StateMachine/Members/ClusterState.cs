@@ -61,7 +61,6 @@ internal static class ClusterRecords
         batch.Put(key, member.ToRecord().ToByteArray());
     }
 
-    /// <summary>Writes the differences between two member tables.</summary>
     public static void PutChanges(StoreBatch batch, MemberTable before, MemberTable after)
     {
         Span<byte> key = stackalloc byte[KeyBytes];

@@ -62,8 +62,8 @@ public static class RangeEvaluator
         || (range.SortOrder == SortOrders.Ascend && range.SortTarget == SortTargets.Key);
 
     /// <summary>
-    /// True if the result needs sorting. A sort target without a sort order counts here, although
-    /// <see cref="IsKeyOrder"/> is true for it.
+    /// True if the result needs sorting. That includes a sort target without a sort order, for which
+    /// <see cref="IsKeyOrder"/> is also true.
     /// </summary>
     internal static bool IsSorted(in RangeFields range) =>
         range.SortTarget != SortTargets.Key || range.SortOrder == SortOrders.Descend;
@@ -105,8 +105,8 @@ public static class RangeEvaluator
     }
 
     /// <summary>
-    /// Writes one pair. A pair without its value comes from the index. It has its lease, as in etcd 3.6; that etcd
-    /// 3.7.1 leaves the lease out is a regression there.
+    /// Writes one pair. For keys_only, it is built from the index and includes the lease, as in etcd 3.6 (etcd 3.7.1
+    /// omits the lease, which is a regression).
     /// </summary>
     internal static void WritePair(
         MvccReader reader,

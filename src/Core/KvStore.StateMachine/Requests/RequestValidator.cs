@@ -11,7 +11,7 @@ public static class RequestValidator
 {
     /// <summary>
     /// The maximum depth of nested transactions. The maximum number of operations also limits the depth, but it is an
-    /// option of each member, while the stack size of the Apply lane is fixed. Real clients need two or three levels.
+    /// option of each member, while the stack size of the Apply thread is fixed. Real clients need two or three levels.
     /// </summary>
     public const int NestedTxnsMax = 64;
 
@@ -64,11 +64,12 @@ public static class RequestValidator
     public static EtcdError? Check(in LeaseGrantFields grant) =>
         grant.TtlSeconds > LeaseRules.TtlSecondsMax ? EtcdErrors.LeaseTtlTooLarge : null;
 
-    /// <summary>etcd returns "unknown method", with code Unknown, for an unknown action.</summary>
+    /// <summary>Refuses an unknown action with "unknown method" and code Unknown, as etcd does.</summary>
     public static EtcdError? CheckAlarmAction(int action) => action is >= 0 and <= 2 ? null : EtcdErrors.UnknownMethod;
 
     /// <summary>
-    /// An unknown kind may be an alarm of a later version. In etcd, raising one stops all members (M21).
+    /// Refuses an unknown alarm kind, which may belong to a later version. In etcd, raising one stops all members
+    /// (M21).
     /// </summary>
     public static EtcdError? CheckAlarmKind(int kind) =>
         Enum.IsDefined((AlarmKind)kind) ? null : EtcdErrors.InvalidAlarm;

@@ -157,7 +157,6 @@ internal sealed class WrittenKeys
         _deletes.Insert(first, (from, to));
     }
 
-    // The first range whose end is above the key.
     private int FirstEndingAfter(byte[] key)
     {
         int low = 0,

@@ -19,10 +19,8 @@ internal sealed class TxnPath
     /// <summary>The number of evaluated comparisons. Each reads the key space.</summary>
     public int Compares { get; private set; }
 
-    /// <summary>The number of ranges in the chosen branches.</summary>
     public int Ranges { get; private set; }
 
-    /// <summary>The number of puts and deletes in the chosen branches.</summary>
     public int Writes { get; private set; }
 
     /// <summary>False if a message in a chosen branch is invalid, or if there are too many levels.</summary>

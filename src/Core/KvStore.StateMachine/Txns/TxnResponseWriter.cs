@@ -25,7 +25,6 @@ internal static class TxnResponseWriter
         LengthPrefix.End(body, starts.Op);
     }
 
-    /// <summary>Writes the header of an inner response, which has only the revision.</summary>
     public static void WriteHeader(ByteWriter body, Revision revision)
     {
         var start = LengthPrefix.Begin(body, HeaderField);
@@ -33,6 +32,5 @@ internal static class TxnResponseWriter
         LengthPrefix.End(body, start);
     }
 
-    /// <summary>Writes the header of a nested transaction's response, which is present but empty.</summary>
     public static void WriteEmptyHeader(ByteWriter body) => body.WriteMessageField(HeaderField, default);
 }

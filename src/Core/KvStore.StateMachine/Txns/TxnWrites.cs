@@ -11,8 +11,8 @@ namespace KvStore.StateMachine;
 public static class TxnWrites
 {
     /// <summary>
-    /// The size of one put's or delete's store rows. Its event and index record are left out, like the extra copies of
-    /// a value, which take about as much.
+    /// The size of one put's or delete's store rows. The estimate omits its event and index record, and also a value's
+    /// extra copies in memory; the two overheads are similar.
     /// </summary>
     private const int OperationBytes = 160;
 
