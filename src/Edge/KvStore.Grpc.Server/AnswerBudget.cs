@@ -24,8 +24,8 @@ public sealed class AnswerBudget
     private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long a call waits before slow answers are evicted for it. With the next check and the two seconds of
-    /// <see cref="UnreadAnswer"/>, this fits into etcdctl's timeout of five seconds.
+    /// How long a call waits for memory before slow answers are evicted for it. Adding the next periodic check and
+    /// <see cref="UnreadAnswer"/>'s two seconds of resets, it stays within etcdctl's 5 s timeout.
     /// </summary>
     private static readonly TimeSpan _waitBeforeEviction = _checkInterval / 2;
 
@@ -71,7 +71,6 @@ public sealed class AnswerBudget
     /// </summary>
     internal long CommandBytesFree => Math.Max((2 * Math.Min(_bytesMax, long.MaxValue / 2)) - HeldBytes, 0);
 
-    /// <summary>How many answers wait for memory.</summary>
     public int Waiting
     {
         get
@@ -115,7 +114,6 @@ public sealed class AnswerBudget
         }
     }
 
-    /// <summary>Counts an answer; null if it has to wait.</summary>
     internal HeldAnswer? TryTake(long bytes, Holder holder)
     {
         lock (_lock)
@@ -124,7 +122,6 @@ public sealed class AnswerBudget
                 : null;
     }
 
-    /// <summary>Waits until the answer fits; null if that takes longer than <paramref name="limit"/>.</summary>
     internal async ValueTask<HeldAnswer?> TakeAsync(
         long bytes,
         Holder holder,
@@ -160,7 +157,6 @@ public sealed class AnswerBudget
         }
     }
 
-    /// <summary>Corrects the size of an answer when it becomes known.</summary>
     internal void Resize(HeldAnswer answer, long bytes)
     {
         lock (_lock)
@@ -244,7 +240,8 @@ public sealed class AnswerBudget
                 continue;
             if (!MayEnter(waiter.Bytes, waiter.Holder, othersWait))
             {
-                // No reader is evicted for a call of a slow connection, so other calls need not queue behind that call.
+                // Nothing is evicted for a call whose own connection has a slow answer, so other calls need not queue
+                // behind it.
                 othersWait =
                     othersWait
                     || !SlowAnswers().Any(answer => Equals(answer.Holder.Connection, waiter.Holder.Connection));

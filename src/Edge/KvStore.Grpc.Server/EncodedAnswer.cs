@@ -18,7 +18,9 @@ public class EncodedAnswer
 
     public ReadOnlyMemory<byte> Body { get; set; }
 
-    /// <summary>Written after the body: many pieces that several answers share.</summary>
+    /// <summary>
+    /// Further pieces of the message, written after <see cref="Body"/>. Several answers may share them.
+    /// </summary>
     public ReadOnlyMemory<ReadOnlyMemory<byte>> Rest { get; set; }
 
     public long RestBytes { get; set; }

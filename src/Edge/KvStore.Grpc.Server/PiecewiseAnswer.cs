@@ -7,8 +7,8 @@ namespace KvStore.Grpc.Server;
 public abstract class PiecewiseAnswer(int pieceBytes) : EncodedAnswer
 {
     /// <summary>
-    /// A fast client gets a whole piece per chunk, because each chunk waits for a thread: milliseconds on a busy
-    /// member.
+    /// The largest chunk for a fast client: a whole piece, because each write waits for a thread, for milliseconds on a
+    /// busy member.
     /// </summary>
     internal int ChunkBytesMax => pieceBytes;
 

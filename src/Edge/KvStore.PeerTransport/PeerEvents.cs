@@ -40,6 +40,5 @@ public sealed record PeerEvents
     /// <summary>A peer says that it cannot connect to this member.</summary>
     public Action<MemberId>? OnOwnUrlUnreachable { get; init; }
 
-    /// <summary>A measured round trip to a peer.</summary>
     public Action<MemberId, TimeSpan>? OnRoundTrip { get; init; }
 }

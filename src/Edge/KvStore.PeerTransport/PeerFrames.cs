@@ -79,7 +79,6 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
         }
     }
 
-    /// <summary>Takes the next frame if it has arrived completely.</summary>
     private bool TryTake(out long announced)
     {
         announced = 0;
@@ -128,7 +127,7 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
         _end = arrived;
     }
 
-    /// <summary>Returns the empty buffer to the pool. The result false means that there are no more frames.</summary>
+    /// <summary>Returns the empty buffer to the pool. Always returns false, for "no more frames".</summary>
     private bool Release()
     {
         if (_buffer.Length > 0)

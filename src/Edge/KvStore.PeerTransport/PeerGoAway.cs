@@ -12,7 +12,6 @@ internal static class PeerGoAway
     /// <summary>Enough for a status code and a sentence.</summary>
     public const int BytesMax = 4096;
 
-    /// <summary>The encoded message with its prefix.</summary>
     public static byte[] Encode(in GrpcStatus status)
     {
         var text = Encoding.UTF8.GetBytes(status.Message);

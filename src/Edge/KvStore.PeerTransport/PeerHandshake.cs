@@ -19,8 +19,8 @@ public sealed record PeerHandshake(
 )
 {
     /// <summary>
-    /// Increase it when frames change so that an older member would misread them. A test of the codec contains their
-    /// bytes.
+    /// Increase it when frames change so that an older member would misread them. A codec test pins the current
+    /// encoding.
     /// </summary>
     public const int ProtocolVersion = 2;
 

@@ -23,8 +23,8 @@ internal sealed class PeerLink : IAsyncDisposable
     private Task _running = Task.CompletedTask;
 
     /// <summary>
-    /// True from a call-back until a probe reaches the peer's URL. Not reported by itself, because the cause may be
-    /// transient.
+    /// True from a call-back until a probe reaches the peer's URL. This alone is not reported as one-way connectivity,
+    /// because the cause may be transient.
     /// </summary>
     private volatile bool _hasCalledBack;
 
@@ -59,7 +59,7 @@ internal sealed class PeerLink : IAsyncDisposable
 
     public PeerEvents Events => _transport.Events;
 
-    /// <summary>How long the stream for votes and log entries has been connected; null if it is not.</summary>
+    /// <summary>How long the stream for log entries has been connected; null if it is not.</summary>
     public TimeSpan? ConnectedFor => _streams[(int)PeerChannel.Log].ConnectedFor;
 
     /// <summary>True if the peer has a connection to this member, on which it can be asked to call back.</summary>
@@ -120,7 +120,6 @@ internal sealed class PeerLink : IAsyncDisposable
         _probeDue.Writer.TryWrite(true);
     }
 
-    /// <summary>Called when the peer asks us to connect, because it cannot dial this member.</summary>
     public void OnCallBackRequest(string purpose) => _dialer.OnRequest(purpose);
 
     public async ValueTask DisposeAsync()
@@ -209,10 +208,10 @@ internal sealed class PeerLink : IAsyncDisposable
             ? stall.Message
             : failure.Message;
 
-    /// <summary>Sends one probe. Returns the failure, or null if the peer answered.</summary>
     private async Task<GrpcException?> TryProbeAsync(bool isCarried, CancellationToken stop)
     {
-        // Probes carry the full introduction to keep the peer's gate up to date, because streams rarely reconnect.
+        // Send the full introduction, so that the peer's IPeerGate (admission check) stays up to date; streams rarely
+        // reconnect.
         var headers = Headers(Options.Gate?.Introduce());
         if (isCarried && Counters.IsOneWay)
             headers.Add(PeerHandshake.OneWayHeader, "true");

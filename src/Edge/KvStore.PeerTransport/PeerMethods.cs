@@ -19,7 +19,7 @@ internal static class PeerMethods
 
     public const string StreamProtocol = "kvstore-peer";
 
-    /// <summary>A call that the other member answers. A header names it.</summary>
+    /// <summary>A request to another member. The `kv-method` header selects its handler.</summary>
     public static readonly RpcMethod Call = new(Service, "Call", RpcShape.Unary);
 
     /// <summary>An empty call that measures the round trip.</summary>

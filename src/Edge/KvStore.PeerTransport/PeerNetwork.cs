@@ -80,8 +80,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     }
 
     /// <summary>
-    /// Refuses new streams from removed members that are still known here, so that a restarted one never reports a
-    /// connection. Their open streams and calls continue until <see cref="RemovePeer"/>. Call this before
+    /// Refuses new streams from members that were removed but are still peers here, so that a restarted one never
+    /// reports itself connected. Their open streams and calls continue until <see cref="RemovePeer"/>. Call this before
     /// <see cref="Start"/>.
     /// </summary>
     public void RefuseStreamsOf(Func<MemberId, bool> isRemoved) => IsLeaving = isRemoved;

@@ -19,8 +19,8 @@ namespace KvStore.PeerTransport;
 /// </summary>
 internal sealed class PeerReceiver(PeerNetwork transport)
 {
-    // The delay before a frame is offered to a full inbox again. Short, because an append waits behind it; the lane
-    // handles thousands of messages in that time.
+    // The delay before a frame is offered to a full inbox again. Short, because a Raft append waits behind it; the
+    // inbox's thread handles thousands of messages in that time.
     private static readonly TimeSpan _inboxRetryDelay = TimeSpan.FromMilliseconds(1);
 
     private readonly ConcurrentDictionary<string, (PeerCallHandler Handler, bool IsOpenToStrangers)> _handlers = new(
@@ -42,7 +42,6 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             .AddMethod(EncodedMethod.Of(PeerMethods.Probe), AnswerProbeAsync)
             .Build();
 
-    /// <summary>Ends the streams of a removed member.</summary>
     public void CutOff(MemberId member)
     {
         foreach (var (key, ended) in _open)
@@ -52,7 +51,6 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         }
     }
 
-    /// <summary>Accepts a stream and delivers its frames until one side ends it.</summary>
     public async Task ReceiveAsync(HttpContext http, CancellationToken stopping)
     {
         var upgrade = http.Features.Get<IHttpUpgradeFeature>();
@@ -317,7 +315,6 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         return await entry.Handler(from, request, cancelled).ConfigureAwait(false);
     }
 
-    /// <summary>The caller's handshake; throws if the caller is refused.</summary>
     private async ValueTask<PeerHandshake> AcceptAsync(
         Func<string, string?> header,
         EndPoint? remote,
@@ -347,8 +344,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
                 : await gate.AdmitAsync(read!.From, read.Introduction, cancellationToken).ConfigureAwait(false);
         }
 
-        // Check removal after the gate, because a member from another history of the cluster may have a removed
-        // member's ID.
+        // Check removal after IPeerGate: a member from another incarnation of the cluster (such as before a restore)
+        // may have a removed member's ID.
         if (verdict.IsOK && transport.WasRemoved(read!.From))
             verdict = new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText);
         if (!verdict.IsOK)

@@ -158,7 +158,8 @@ internal sealed class PeerStream
                 .ConfigureAwait(false);
             if (await _callBack.TakeAsync().ConfigureAwait(false) is { } calledBack)
                 return calledBack;
-            // The parts of a snapshot do not become outdated, so they wait for the connection.
+            // If connecting stalls and no call-back can be requested, drop the queue. Snapshot parts stay: they do not
+            // become outdated.
             if (stalls.TryRead(out var stall) && !_callBack.TryAsk() && _channel != PeerChannel.Snapshot)
                 OnLost(stall.Status, wasAccepted: false);
         }
@@ -234,7 +235,7 @@ internal sealed class PeerStream
             }
             catch (Exception failure) when (failure is GrpcException or OperationCanceledException)
             {
-                // The link's probes report the reason.
+                // Retry. PeerLink's periodic probes report why dialling fails.
             }
         }
 
@@ -256,8 +257,8 @@ internal sealed class PeerStream
         {
             while (await _queue.WaitAsync(waiting.Token).ConfigureAwait(false))
             {
-                // This code runs on the lane that made the frame. The lane writes small frames itself; for large ones,
-                // another thread takes over.
+                // This runs on the thread that queued the frame. That thread writes small frames itself; for large
+                // ones, a pool thread takes over.
                 if (_queue.Bytes > _link.Options.LaneBytesMax)
                     await Task.Yield();
                 await SendWaitingAsync(stream, over.Token).ConfigureAwait(false);

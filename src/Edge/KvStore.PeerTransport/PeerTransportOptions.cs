@@ -68,12 +68,14 @@ public sealed record PeerTransportOptions
     public int BatchBytes { get; init; } = 64 * 1024;
 
     /// <summary>
-    /// The lane that sends a frame writes up to this many bytes itself instead of waking a thread. Copying or
-    /// encrypting them takes about as long as waking it.
+    /// The thread that queues a frame writes up to this many bytes itself instead of waking another. Copying or
+    /// encrypting them takes about as long as the wake-up.
     /// </summary>
     public int LaneBytesMax { get; init; } = 16 * 1024;
 
-    /// <summary>Maximum size of a call to another member (#22147). Calls contain only some names and numbers.</summary>
+    /// <summary>
+    /// Maximum request size of a call to another member (etcd #22147). Calls contain only some names and numbers.
+    /// </summary>
     public int CallBytesMax { get; init; } = 1024 * 1024;
 
     /// <summary>

@@ -2,12 +2,10 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Proxy;
 
-/// <summary>Settings and limits of a <see cref="GrpcProxy"/>.</summary>
 public sealed record GrpcProxyOptions
 {
     public required IReadOnlyList<EndpointName> Endpoints { get; init; }
 
-    /// <summary>Options for connections to members.</summary>
     public required GrpcChannelOptions Channel { get; init; }
 
     /// <summary>Logs a fixed message and an error. Called on any thread; must not throw.</summary>
@@ -31,14 +29,15 @@ public sealed record GrpcProxyOptions
     public bool OrdersReads { get; init; }
 
     /// <summary>
-    /// KvStore accepts 4,096 open calls per connection; further calls would queue behind watches and locks.
+    /// Above this many open calls, another connection is opened. KvStore accepts 4,096 per connection; further calls
+    /// would queue behind watches and locks.
     /// </summary>
     public int CallsPerConnectionMax { get; init; } = 1000;
 
-    /// <summary>As in etcd. Each write scans all cache entries.</summary>
+    /// <summary>Maximum number of cached reads, as in etcd. Each write scans them all.</summary>
     public int CacheEntriesMax { get; init; } = 2048;
 
-    /// <summary>Counts requests, tokens and responses. A guess.</summary>
+    /// <summary>Maximum cache size, including requests, tokens and responses. The default is a guess.</summary>
     public long CacheBytesMax { get; init; } = 64 * 1024 * 1024;
 
     /// <summary>
@@ -46,10 +45,12 @@ public sealed record GrpcProxyOptions
     /// </summary>
     public TimeSpan CacheAgeMax { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Across all clients. Each unshared watcher needs its own call to a member.</summary>
+    /// <summary>
+    /// Maximum number of watchers of all clients. Each needs its own stream to a member, unless it can share one.
+    /// </summary>
     public int WatchersMax { get; init; } = 100_000;
 
-    /// <summary>Total key bytes of all watchers. Otherwise each could hold a maximum-size request.</summary>
+    /// <summary>Limit on the key bytes of all watchers. Without it, each could hold a maximum-size request.</summary>
     public long WatchKeyBytesMax { get; init; } = 64 * 1024 * 1024;
 
     /// <summary>
@@ -57,7 +58,10 @@ public sealed record GrpcProxyOptions
     /// </summary>
     public long WatchStreamBytesMax { get; init; } = 4 * 1024 * 1024;
 
-    /// <summary>All clients' response buffers together. Above it, watchers pause much earlier. A guess.</summary>
+    /// <summary>
+    /// Limit for all clients' response buffers together. Above it, each buffer's limit drops to 64 KiB. The default is
+    /// a guess.
+    /// </summary>
     public long WatchBytesMax { get; init; } = 256 * 1024 * 1024;
 
     /// <summary>

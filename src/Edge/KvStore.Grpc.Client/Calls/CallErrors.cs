@@ -13,11 +13,14 @@ internal static class CallErrors
     private const string Unreadable =
         "grpc: failed to unmarshal the received message: proto: cannot parse invalid wire-format data";
 
-    /// <summary>Grpc.Net.Client's text for an answer without a status. Its code is that of a cancelled call.</summary>
+    /// <summary>
+    /// Grpc.Net.Client's text for an answer without a status. Its code, Cancelled, does not identify this case.
+    /// </summary>
     private const string NoStatus = "No grpc-status found on response.";
 
     /// <summary>
-    /// Grpc.Net.Client's text for an answer far above the size limit. Its code is that of a server's refusal.
+    /// Grpc.Net.Client's text for an answer far above the size limit. Its code, ResourceExhausted, is also used by
+    /// servers.
     /// </summary>
     private const string Oversize = "Received message exceeds the maximum configured message size.";
 
@@ -36,7 +39,6 @@ internal static class CallErrors
             var cause => TransportErrors.Translate(cause, deadline, endpoint: "", previous),
         };
 
-    /// <summary>Parses an answer. An invalid one fails the call.</summary>
     public static T Read<T>(Func<ReadOnlyMemory<byte>, T> read, ReadOnlyMemory<byte> answer) =>
         Read(static (bytes, given) => given(bytes), answer, read);
 

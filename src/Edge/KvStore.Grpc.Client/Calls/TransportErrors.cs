@@ -46,7 +46,6 @@ internal static class TransportErrors
         };
     }
 
-    /// <summary>The error if no connection to the endpoint could be made.</summary>
     public static GrpcException Unreachable(Exception failure, Endpoint endpoint)
     {
         var text =

@@ -68,7 +68,6 @@ internal static class UnaryCall
         }
     }
 
-    /// <summary>Refuses a message that is too large, with the error of Go's client.</summary>
     internal static void CheckLength(int length, int lengthMax)
     {
         if (length > lengthMax)
@@ -107,7 +106,7 @@ internal static class UnaryCall
     {
         if (failure.Code != StatusCode.Unavailable)
             return false;
-        // Nothing was sent, so the other endpoints of this round get the request under every rule.
+        // Nothing was sent, so try the remaining endpoints of this round, whatever the RepeatRule.
         if (failure.NeverSent && attempts % channel.Pool.Count != 0)
             return true;
         return rule == RepeatRule.IfUnavailable

@@ -28,8 +28,8 @@ internal sealed class Endpoint : IDisposable
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// How much longer than <see cref="PingTimer"/> the HTTP handler waits for the answer to a ping. The answer may be
-    /// behind a megabyte, which takes this long at 64 kbit/s.
+    /// How much longer than <see cref="PingTimer"/> the HTTP handler waits for a ping's acknowledgement, which may
+    /// queue behind a megabyte of data: two minutes at 64 kbit/s.
     /// </summary>
     private static readonly TimeSpan _pingQueueTimeMax = TimeSpan.FromMinutes(2);
 

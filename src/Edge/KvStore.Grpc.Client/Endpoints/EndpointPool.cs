@@ -52,9 +52,9 @@ internal sealed class EndpointPool : IDisposable
     }
 
     /// <summary>
-    /// As <see cref="NextAsync"/>. A stream has no deadline, so a caller that retries by itself
-    /// (<see cref="GrpcChannelOptions.BacksOff"/>) also gets a failure when all endpoints fail or stall. It can then
-    /// check its own time limit. The attempts go on, and its next call joins them.
+    /// As <see cref="NextAsync"/>, but with <see cref="GrpcChannelOptions.BacksOff"/> it also throws when all endpoints
+    /// fail or stall. A stream has no deadline, so this lets the caller check its own time limit. The connection
+    /// attempts continue for its next call.
     /// </summary>
     public async ValueTask<Endpoint> NextForStreamAsync(CancellationToken cancellationToken)
     {
@@ -122,7 +122,7 @@ internal sealed class EndpointPool : IDisposable
         }
         catch (OperationCanceledException ended) when (StallOf(ordered) is { } stall)
         {
-            // Attach the stall, so that a timed-out call can say which step was slow.
+            // Attach the stalled attempt's error, so that a timed-out call can name the slow connection step.
             throw new OperationCanceledException(ended.Message, stall, ended.CancellationToken);
         }
     }

@@ -24,7 +24,7 @@ internal sealed class SilenceMonitor(
     private const int Steps = 6;
     private const int StepsToProbe = 3;
 
-    /// <summary>Keeps a tiny limit from becoming a busy loop.</summary>
+    /// <summary>The shortest check interval, so that a tiny silence timeout does not cause a busy loop.</summary>
     private static readonly TimeSpan _stepMin = TimeSpan.FromMilliseconds(10);
 
     private readonly TimeSpan _step = limit / Steps > _stepMin ? limit / Steps : _stepMin;
@@ -96,14 +96,14 @@ internal sealed class SilenceMonitor(
         var probes = probed.Select(static each => new SilenceProbe(each)).ToList();
         try
         {
-            // The first probe is not sent while all streams of its connection are in use. A server that accepts a
-            // connection is alive, but slow.
+            // The connection is proven dead if its server answers only on the second connection, or accepts none while
+            // another server answers. The first probe is not sent while all streams of its connection are in use.
             bool IsProven() =>
                 (first.IsSent && probes[0].IsAnswered)
                 || (!probes[0].IsSent && probes.Exists(static probe => probe.IsAnswered));
 
-            // Require the proof twice, because a server that has just woken up answers on both connections, in any
-            // order.
+            // Require the proof on two checks in a row: a server that has just woken up answers on both connections, in
+            // any order.
             for (var wasProven = false; await LastsAsync(quiet, 1).ConfigureAwait(false); wasProven = IsProven())
             {
                 if (wasProven && IsProven())
@@ -125,7 +125,8 @@ internal sealed class SilenceMonitor(
     }
 
     /// <summary>
-    /// Probes failed servers again, because one may recover while the second connection takes long to fail.
+    /// Probes the other servers again if their probes failed. One may recover while the second connection to the silent
+    /// server is still timing out.
     /// </summary>
     private static void RetryFailedProbes(List<SilenceProbe> probes, Endpoint[] probed)
     {

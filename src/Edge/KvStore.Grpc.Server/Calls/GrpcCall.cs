@@ -212,8 +212,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         _middleware.Options.OnUnhandledException?.Invoke(this, exception);
         if (MayHaveEffect)
             return OutcomeUnknown;
-        // The container or the process's options limit the heap. Only this call fails; its client can ask for less
-        // data.
+        // The heap has a limit, from the container or the process's options. Reaching it fails only this call; the
+        // client can ask for less data.
         return exception is OutOfMemoryException
             ? new GrpcStatus(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory)
             : new GrpcStatus(StatusCode.Internal, GrpcTexts.InternalError);
@@ -297,7 +297,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             : ValueTask.FromResult(true);
 
     /// <summary>
-    /// Charges a command's large answer to the budget as soon as it exists. Any thread, while the handler waits.
+    /// Charges a command's large answer to the memory budget as soon as it exists. Thread-safe while the handler awaits
+    /// the command.
     /// </summary>
     public void HoldCommandAnswer(long bytes)
     {

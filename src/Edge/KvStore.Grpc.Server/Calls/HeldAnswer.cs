@@ -22,7 +22,9 @@ internal sealed class HeldAnswer(Holder holder, TimeProvider time)
     public TimeSpan Stall =>
         Volatile.Read(ref _waitsSince) is var since && since != NotWaiting ? time.GetElapsedTime(since) : TimeSpan.Zero;
 
-    /// <summary>The total time that the answer has waited for its client, minus the allowed time.</summary>
+    /// <summary>
+    /// The total time that the answer has waited for its client, minus the allowances given to <see cref="OnTaken"/>.
+    /// </summary>
     public TimeSpan Lag => TimeSpan.FromTicks(Volatile.Read(ref _lagTicks)) + Stall;
 
     /// <summary>Called when the answer starts to wait for the client.</summary>

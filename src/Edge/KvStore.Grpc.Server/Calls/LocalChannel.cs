@@ -99,7 +99,9 @@ public sealed class LocalChannel : IAsyncDisposable
     /// <summary>As <see cref="GrpcCall.MayHaveEffect"/>, for a failure on the caller's side of the channel.</summary>
     public bool MayHaveEffect => _handler.Call is { MayHaveEffect: true };
 
-    /// <summary>Writes the converted answer to the client, while its memory is still charged to the call.</summary>
+    /// <summary>
+    /// Writes the answer, converted to the client's protocol, while its memory is still charged to the call.
+    /// </summary>
     public async ValueTask PassOnAsync(
         PipeWriter reader,
         ReadOnlyMemory<byte> body,

@@ -86,7 +86,6 @@ internal sealed class LocalExchange
         _budget = budget;
     }
 
-    /// <summary>Passes the caller's messages to the handler until the caller ends the requests.</summary>
     public async Task TakeRequestAsync(HttpContent content)
     {
         try
@@ -103,7 +102,6 @@ internal sealed class LocalExchange
         }
     }
 
-    /// <summary>Called when the handler has ended and no longer reads or writes.</summary>
     public async ValueTask CompleteServerAsync()
     {
         _begun.TrySetResult();

@@ -10,8 +10,8 @@ namespace KvStore.Grpc.Server;
 /// </summary>
 public static class RequestFeatures
 {
-    // No cast: it would search the thirty interfaces of Kestrel's request. A feature is always stored under its own
-    // type.
+    // No checked cast, which would search the thirty interfaces of Kestrel's request. A feature is always stored under
+    // its own type.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static T? Find<T>(this IFeatureCollection features)
         where T : class => Unsafe.As<T>(features[typeof(T)]);

@@ -13,7 +13,9 @@ namespace KvStore.Grpc.Server;
 /// </remarks>
 internal sealed class UnreadAnswer(HttpContext http)
 {
-    /// <summary>Stream resets, one a second, before the whole connection is closed. It may carry other calls.</summary>
+    /// <summary>
+    /// How often the stream is reset, once a second, before closing the whole connection, which may carry other calls.
+    /// </summary>
     private const int ResetsMax = 2;
 
     private int _resets;

@@ -42,7 +42,6 @@ internal sealed class CallBacklog(int max, TimeProvider time)
             waiting.TrySetResult();
     }
 
-    /// <summary>Completes when more calls may be read.</summary>
     public async ValueTask UntilRoomAsync(CancellationToken cancellationToken)
     {
         var room = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

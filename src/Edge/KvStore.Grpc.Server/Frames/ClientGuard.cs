@@ -27,7 +27,6 @@ internal sealed class ClientGuard : IDuplexPipe
 
     public PipeWriter Output { get; }
 
-    /// <summary>Installs the guard on a connection if client pings are limited.</summary>
     public static void Use(ConnectionContext connection, GrpcKestrelOptions options)
     {
         if (options.ClientPingTimeMin is not { } timeMin)
@@ -49,6 +48,5 @@ internal sealed class ClientGuard : IDuplexPipe
         );
     }
 
-    /// <summary>Called when a request starts to run on a thread.</summary>
     public static void OnBegun(IFeatureCollection request) => request.Find<CallBacklog>()?.OnBegun();
 }

@@ -1,6 +1,8 @@
 namespace KvStore.Grpc.Server;
 
-/// <summary>Counts the bytes of one answer that are in frames. One thread adds, one waits.</summary>
+/// <summary>
+/// Counts the bytes of one answer that Kestrel has put into HTTP/2 DATA frames. One thread adds, one waits.
+/// </summary>
 internal sealed class FramedAnswer
 {
     private readonly Lock _lock = new();

@@ -15,8 +15,8 @@ internal sealed class FramedAnswers
     private ConcurrentDictionary<int, FramedAnswer>? _followed;
 
     /// <summary>
-    /// Starts to follow an answer. Call it before the first byte of the body, and <see cref="Leave"/> at the end. Null
-    /// if the frames of this connection are not visible.
+    /// Starts counting an answer's bytes in DATA frames. Call it before the first byte of the body, and
+    /// <see cref="Leave"/> at the end. Null if this connection's frames are not tracked.
     /// </summary>
     public static FramedAnswer? Follow(HttpContext http)
     {

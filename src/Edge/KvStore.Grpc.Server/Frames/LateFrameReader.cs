@@ -17,8 +17,8 @@ internal sealed class LateFrameReader(PipeReader input, LateFrames frames) : Pip
     private const int PayloadBytesMax = 16 * 1024;
 
     /// <summary>
-    /// The most bytes checked ahead: what Kestrel reads at once. A frame checked earlier could become late while it
-    /// waits.
+    /// The most bytes checked ahead of Kestrel, equal to its read size. If a frame were checked earlier, its call could
+    /// end before Kestrel reads it.
     /// </summary>
     private const int BatchBytes = 4096;
 

@@ -19,7 +19,9 @@ internal sealed class LateFrameWriter(PipeWriter output, LateFrames frames) : Pi
     /// <summary>Null while Kestrel writes into the connection's buffer.</summary>
     private byte[]? _ownBuffer;
 
-    /// <summary>The bytes of the current frame header that were sent before copying began.</summary>
+    /// <summary>
+    /// How many bytes of the current frame header were sent before Kestrel was switched to <see cref="_ownBuffer"/>.
+    /// </summary>
     private int _sentHeadBytes;
 
     private bool _dropsPayload;
@@ -40,7 +42,7 @@ internal sealed class LateFrameWriter(PipeWriter output, LateFrames frames) : Pi
 
         if (_ownBuffer is null)
         {
-            // A partly written frame predates the need to copy, so it is passed on unchanged.
+            // A frame that Kestrel began before the switch to our buffer is passed on unchanged.
             _sentHeadBytes = _walker.HeadBytesSeen;
             _dropsPayload = false;
         }

@@ -35,7 +35,9 @@ internal sealed class LateFrames
     private readonly HashSet<int> _recentResets = [];
     private int _lastStream;
 
-    /// <summary>The inserted stream, while the CONTINUATION frames of late trailers are expected; else 0.</summary>
+    /// <summary>
+    /// The stream inserted to carry an ended call's trailers, while their CONTINUATION frames are expected; else 0.
+    /// </summary>
     private int _trailersStream;
 
     private int _ownSettings;
@@ -47,8 +49,8 @@ internal sealed class LateFrames
     public bool IsOutputUnchanged => Volatile.Read(ref _ownSettings) == 0 && Numbers.AreSame;
 
     /// <summary>
-    /// The header `content-length: 1` (RFC 7541, section 6.2.2). With it, Kestrel refuses a request without a body even
-    /// if the client has put a method and a path into its trailers.
+    /// The header `content-length: 1` in HPACK (RFC 7541, section 6.2.2). Late trailers are passed on as a request
+    /// without a body, so this makes Kestrel refuse it even if it has a method and a path.
     /// </summary>
     private static ReadOnlySpan<byte> UnmetLength => [0x0f, 0x0d, 1, (byte)'1'];
 
@@ -99,7 +101,7 @@ internal sealed class LateFrames
         else
         {
             Follow(frame);
-            // Kestrel ignores priorities, except that a stream must not depend on its own number.
+            // PRIORITY frames keep their stream number: Kestrel only checks that a stream does not depend on itself.
             var stream = frame.Type == FrameHead.Priority ? frame.Stream : Numbers.ToServer(frame.Stream);
             Write(frame with { Stream = stream }, payload, output);
         }
@@ -147,7 +149,7 @@ internal sealed class LateFrames
     {
         if (frame.EndsStream && _recentResets.Remove(frame.Stream))
         {
-            // Lets Kestrel free the stream now. It ignores the reset if it has forgotten the stream.
+            // Inject RST_STREAM, so that Kestrel frees the stream now. It is ignored if the stream is already freed.
             Span<byte> code = stackalloc byte[sizeof(int)];
             BinaryPrimitives.WriteInt32BigEndian(code, StreamClosedError);
             new FrameHead(code.Length, FrameHead.Reset, 0, Numbers.ToServer(frame.Stream)).WriteTo(output);

@@ -15,7 +15,8 @@ namespace KvStore.Grpc.Server;
 internal sealed class UploadPings(PipeWriter output, TimeProvider time) : PipeWriter
 {
     /// <summary>
-    /// Pings begin after this many unanswered bytes. A smaller request is waiting for something else, such as a lock.
+    /// Pings begin after this many bytes were received with nothing sent back. A smaller request is not uploading but
+    /// waiting, such as for a lock.
     /// </summary>
     private const int UnansweredBytesMin = 4096;
 

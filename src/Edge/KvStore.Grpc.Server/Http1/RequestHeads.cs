@@ -24,7 +24,7 @@ internal sealed class RequestHeads
     private Part _next = Part.RequestLine;
     private long _bodyBytes;
 
-    // What is known of the current request line and headers.
+    // State of the request being scanned.
     private bool _needsLength;
     private bool _hasLength;
     private bool _hasHostInTarget;
@@ -41,8 +41,8 @@ internal sealed class RequestHeads
     /// <summary>
     /// Scans up to the first line that needs a correction, or else up to a line that is not complete.
     /// </summary>
-    /// <param name="bytes">What follows the bytes and the corrected line of the last call.</param>
-    /// <param name="unchanged">The number of bytes before that line.</param>
+    /// <param name="bytes">The input after everything that the last call scanned or replaced.</param>
+    /// <param name="unchanged">The number of bytes before the line where the scan stopped.</param>
     public (long LineBytes, byte[] Replacement)? Scan(in ReadOnlySequence<byte> bytes, out long unchanged)
     {
         var reader = new SequenceReader<byte>(bytes);

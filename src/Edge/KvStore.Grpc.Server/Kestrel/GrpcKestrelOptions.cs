@@ -9,8 +9,8 @@ public sealed record GrpcKestrelOptions
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Time limit for the headers of a request (slow-loris; #22143). etcd 3.7 allows 5 minutes, which no normal client
-    /// needs.
+    /// Time limit for the headers of a request, against slow-loris attacks (etcd #22143). etcd 3.7 allows 5 minutes,
+    /// which no normal client needs.
     /// </summary>
     public TimeSpan HeadersTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
@@ -102,7 +102,7 @@ public sealed record GrpcKestrelOptions
     public TimeSpan CloseTime { get; init; }
 
     /// <summary>
-    /// False for a port that answers only probes: a gRPC client then fails to connect, and uses another endpoint.
+    /// False for a port that serves only health checks: a gRPC client then fails to connect, and uses another endpoint.
     /// </summary>
     public bool SpeaksHttp2 { get; init; } = true;
 

@@ -216,10 +216,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         }
     }
 
-    /// <summary>How one handshake failed.</summary>
     private sealed class Attempt
     {
-        /// <summary>Why the validation callback refused the certificate, or null.</summary>
         public string? Refusal { get; set; }
 
         /// <summary>

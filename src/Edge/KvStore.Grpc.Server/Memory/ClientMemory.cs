@@ -34,7 +34,7 @@ public sealed class ClientMemory
     private long _closingBytes;
     private int _freeBlocks;
 
-    /// <param name="bytesMax">The first limit.</param>
+    /// <param name="bytesMax">The initial memory limit.</param>
     /// <param name="time">The clock for <paramref name="onClosed"/>.</param>
     /// <param name="onClosed">
     /// Called with the number of connections closed so far, at most as often as <see cref="LogThrottle"/> allows.
@@ -58,7 +58,7 @@ public sealed class ClientMemory
     /// </summary>
     public Func<long> LargeBytes { get; init; } = static () => 0;
 
-    /// <summary>Called each time that the connections have taken half a megabyte more.</summary>
+    /// <summary>Called each time the connections have allocated another half megabyte.</summary>
     public Action OnGrown { get; init; } = static () => { };
 
     /// <summary>
@@ -218,8 +218,8 @@ public sealed class ClientMemory
     }
 
     /// <summary>
-    /// Closes the largest connection and returns its size. Runs on the allocating thread, because a flood also delays
-    /// the thread pool.
+    /// Closes the connection that holds the most memory, and returns that amount. Runs on the allocating thread,
+    /// because a flood of requests also delays the thread pool.
     /// </summary>
     private long CloseLargest(long above, long smallBytes)
     {

@@ -27,7 +27,7 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     /// </summary>
     private const int FullSocketBytes = 64 << 10;
 
-    /// <summary>A header is in memory twice: as received bytes, and as UTF-16.</summary>
+    /// <summary>A header byte is in memory as received (1 byte) and as UTF-16 (2 bytes).</summary>
     private const int BytesPerHeaderByte = 3;
 
     /// <summary>The byte count after disposal: so negative that no later change makes it positive.</summary>
@@ -49,8 +49,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     private int _unsentCalls;
     private bool _outputWaits;
 
-    // Lingering streams, whose calls have ended but whose requests have not: counted now, counted at the last check,
-    // and no longer counted.
+    // Streams whose call has ended but which the client has not closed: those charged now, those already charged at the
+    // last ForgetSpareCalls, and those no longer charged.
     private int _lingering;
     private int _olderLingering;
     private int _forgottenLingering;
@@ -211,8 +211,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// Stops counting unused pooled streams, and half of the streams whose calls have not begun, which Kestrel may have
-    /// refused.
+    /// Stops counting the memory of Kestrel's unused pooled streams. Also halves the count of streams whose calls have
+    /// not begun, because Kestrel may have refused them.
     /// </summary>
     internal void ForgetSpareCalls()
     {
@@ -268,7 +268,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// Pools ended streams up to the limit, and returns the memory freed by the rest. Call under the lock.
+    /// Records that Kestrel pools ended streams, up to its limit, and returns the memory freed by the rest. Call under
+    /// the lock.
     /// </summary>
     private long ReturnStreams(int count)
     {

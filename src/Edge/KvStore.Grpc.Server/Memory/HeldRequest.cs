@@ -23,7 +23,6 @@ public sealed class HeldRequest : IDisposable
         _held.OnOffered();
     }
 
-    /// <summary>Called when the whole request has arrived.</summary>
     public void OnArrived() => _held.OnTaken();
 
     public void Dispose() => _budget.GiveBack(_held);

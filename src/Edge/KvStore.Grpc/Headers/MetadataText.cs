@@ -3,10 +3,9 @@ using System.Text;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Decodes text from header values. The server passes them on with one character per byte (Latin-1). So a value that is
-/// not UTF-8 neither breaks the connection nor changes. Code that needs text decodes the value here and gets false if
-/// it is invalid (Ada Logics 2022: invalid
-/// UTF-8 in `client-api-version`).
+/// Decodes header values as UTF-8; false if invalid. The server passes them on with one character per byte (Latin-1),
+/// so invalid UTF-8 neither breaks the connection nor is altered (Ada Logics' 2022 audit of etcd:
+/// `client-api-version`).
 /// </summary>
 public static class MetadataText
 {

@@ -38,7 +38,7 @@ public class GrpcException : Exception
     public string? Endpoint { get; set; }
 
     /// <summary>
-    /// A readable description of an outage's endpoints and causes. Null if the status says everything.
+    /// For an outage, readable text that lists the endpoints and why they failed. Null if the status says everything.
     /// </summary>
     public string? Detail { get; init; }
 

@@ -18,7 +18,9 @@ public static class GrpcTexts
     public const string TruncatedMessage = "unexpected EOF";
     public const string InternalError = "internal error";
 
-    /// <summary>Our own text: Go's server would crash in this case.</summary>
+    /// <summary>
+    /// The error when a call runs out of memory. Not one of Go's texts: its server would crash instead.
+    /// </summary>
     public const string OutOfMemory = "the server does not have enough memory for this call";
 
     public static GrpcStatus TooLarge(long length, long max) =>

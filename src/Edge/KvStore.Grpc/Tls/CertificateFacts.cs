@@ -69,7 +69,6 @@ internal sealed class CertificateFacts
 
     public ReadOnlyMemory<byte> AuthorityKeyId { get; private set; }
 
-    /// <summary>Whether there is a critical extension that this code does not know.</summary>
     public bool HasUnknownCritical { get; private set; }
 
     public bool IsSelfIssued => Subject.Span.SequenceEqual(Issuer.Span);

@@ -11,7 +11,7 @@ internal static class DistinguishedName
     private const string CommonNameOid = "2.5.4.3";
 
     /// <summary>
-    /// The last common name, as in Go's x509; null if there is none. A set may also contain other values.
+    /// The last common name, as in Go's x509; null if there is none. Multi-valued RDNs are searched too.
     /// </summary>
     /// <exception cref="AsnContentException">The data is not a name, or a value in it is not text.</exception>
     public static string? CommonName(ReadOnlyMemory<byte> der)

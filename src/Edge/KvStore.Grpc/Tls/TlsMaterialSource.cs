@@ -12,7 +12,8 @@ namespace KvStore.Grpc;
 public sealed class TlsMaterialSource
 {
     /// <summary>
-    /// How long a handshake waits for the files before it uses the old certificates. Health probes wait a few seconds.
+    /// How long a handshake waits for the files before it uses the old certificates. Short, because health probes time
+    /// out after a few seconds.
     /// </summary>
     private static readonly TimeSpan _certificatesTimeMax = TimeSpan.FromSeconds(1);
 

@@ -22,9 +22,6 @@ internal sealed class TrustedCertificates
         }
     }
 
-    /// <summary>
-    /// <exception cref="InvalidDataException">Go could not parse one of the certificates.</exception>
-    /// </summary>
     /// <exception cref="InvalidDataException">One of them is not a certificate that Go can parse.</exception>
     public static TrustedCertificates Of(X509Certificate2Collection certificates) =>
         new(certificates.Select(static certificate => CertificateFacts.Read(certificate.RawDataMemory)));

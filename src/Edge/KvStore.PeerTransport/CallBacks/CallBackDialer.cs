@@ -68,7 +68,8 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
     }
 
     /// <summary>
-    /// Dials the peer, and retries until the peer's own timeout, because the peer does not ask again earlier.
+    /// Dials the peer, retrying for as long as the peer waits for this call-back, because it does not ask again before
+    /// then.
     /// </summary>
     private async Task<Stream> DialAsync(GrpcChannel connection, string purpose, CancellationToken ended)
     {

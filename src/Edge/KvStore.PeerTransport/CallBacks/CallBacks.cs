@@ -26,7 +26,7 @@ internal sealed class CallBacks(PeerTransportOptions options)
     /// </summary>
     public const string ForCalls = "calls";
 
-    /// <summary>The queue holds one request for each purpose.</summary>
+    /// <summary>The capacity of the call-back request queue: one for each channel, and one for calls.</summary>
     private const int RequestsMax = 4;
 
     /// <summary>

@@ -31,8 +31,8 @@ internal static class CallFrames
     public static Channel<byte[]> NewQueue() => Channel.CreateBounded<byte[]>(QueuedMax);
 
     /// <summary>
-    /// Writes the frames of the queue until cancelled, or until a write fails. The reader of the stream notices that,
-    /// too.
+    /// Writes the queued frames until cancelled or a write fails. A failure is not thrown, because the stream's reader
+    /// sees it too.
     /// </summary>
     public static async Task WriteAllAsync(Channel<byte[]> queue, Stream stream, CancellationToken cancellationToken)
     {
@@ -51,7 +51,6 @@ internal static class CallFrames
         }
     }
 
-    /// <summary>A frame of only headers.</summary>
     public static byte[] Headers(Metadata headers)
     {
         var text = TextOf(headers);

@@ -52,7 +52,6 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         }
     }
 
-    /// <summary>Sends one of the proxy's own requests.</summary>
     public async Task<T> AskAsync<T>(
         string path,
         IMessage request,
@@ -103,7 +102,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
     private async ValueTask<CallOptions> OptionsOfAsync(CallerHeaders caller, CancellationToken cancellationToken)
     {
         var headers = caller.ToHeaders();
-        // Members ignore the name in the certificate of a call with this header.
+        // This header makes members ignore our certificate's common name, so that clients do not act as that user.
         if (await _certificate.MayHaveNameAsync(cancellationToken).ConfigureAwait(false))
             headers.Add("grpcgateway-accept", "*/*");
         return new CallOptions { Headers = headers };
@@ -164,7 +163,6 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
             ? answers.ParseFrom(stream.Current.Span)
             : throw Failures.NoAnswer();
 
-    /// <summary>Sends the requests and reads one response, within the time limit.</summary>
     public async Task<T> ExchangeAsync<T>(
         IEnumerable<IMessage> requests,
         MessageParser<T> answers,

@@ -94,7 +94,8 @@ public sealed class TcpGateway(TcpGatewayOptions options)
                 return;
             }
 
-            // The kernel of a frozen member accepts connections. Only a greeting without an answer shows it.
+            // A frozen member's kernel still accepts connections, so detect it by an unanswered TLS or HTTP/2
+            // handshake.
             using var greeting = new Greeting(
                 () => OnFailed(target, "no answer"),
                 _greetingTimeMax + roundTrip,
@@ -123,7 +124,6 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         }
     }
 
-    /// <summary>Null if no endpoint can be reached.</summary>
     private async Task<Connected?> ConnectAsync(CancellationToken closing)
     {
         var inTurn = _targets.InTurn();
@@ -146,10 +146,11 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         }
         catch (Exception failure) when (failure is SocketException or SlowDialException)
         {
-            // The reason is reported for each endpoint.
+            // Each endpoint's failure is reported separately.
         }
 
-        // An endpoint that was overtaken despite its head start would delay the next connections, too.
+        // Mark endpoints that lost the race despite their head start as failed, or they would delay the next
+        // connections too.
         foreach (var (target, attempt) in inTurn.Zip(newest).TakeWhile(tried => tried.First != connected?.Target))
         {
             if (attempt is not null)
@@ -195,7 +196,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         CancellationToken ending
     )
     {
-        // A direction that always has data must not keep the other one from starting.
+        // Yield, so that a direction that always has data cannot keep the other from starting.
         await Task.Yield();
         to.NoDelay = true;
         SilentConnections.Probe(from, _probeAfter);
@@ -226,7 +227,7 @@ public sealed record TcpGatewayOptions
     /// <summary>How long an endpoint that failed is tried only after all others.</summary>
     public required TimeSpan RetryDelay { get; init; }
 
-    /// <summary>Each connection needs two file descriptors.</summary>
+    /// <summary>Maximum number of client connections. Each needs two file descriptors.</summary>
     public required int ConnectionsMax { get; init; }
 
     public required Action<ProxyTarget, string> OnDeactivated { get; init; }

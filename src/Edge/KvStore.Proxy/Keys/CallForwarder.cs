@@ -61,7 +61,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     }
 
     /// <summary>
-    /// Serves a range. While slow clients hold too much memory, drops a large response and reads it again once it fits.
+    /// Serves a Range call. If slow clients leave no memory for a large response, drops it, waits for memory and
+    /// repeats the read.
     /// </summary>
     public async Task<byte[]> RangeAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
     {
@@ -100,8 +101,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     }
 
     /// <summary>
-    /// With OrdersReads, makes the reads of streams and transactions linearizable. They are not cached, and a stream
-    /// shows its revision only at its end, too late for a retry.
+    /// With OrdersReads, makes RangeStream calls and reads in transactions linearizable. They are not cached, and a
+    /// stream shows its revision only at its end, too late for a retry.
     /// </summary>
     private byte[] InOrder(string path, byte[] request)
     {
@@ -120,7 +121,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     /// </summary>
     private async Task<byte[]> CompareInOrderAsync(GrpcCall call, TxnRequest txn, CancellationToken cancellationToken)
     {
-        // Read a compared key: the comparison needs the same permission.
+        // Read one of the compared keys, so that the caller needs no extra permission.
         if (txn.Compare.Count > 0)
             txn.Success.Add(
                 new RequestOp

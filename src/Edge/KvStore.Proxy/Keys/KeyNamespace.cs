@@ -165,7 +165,7 @@ internal sealed class KeyNamespace(ByteString prefix)
         }
     }
 
-    // A lease may have keys of other namespaces too.
+    // Drops the lease's keys that belong to other namespaces.
     private void Leave(LeaseTimeToLiveResponse lease)
     {
         var own = lease.Keys.Where(key => key.Span.StartsWith(prefix.Span)).Select(key => Leave(key)).ToList();

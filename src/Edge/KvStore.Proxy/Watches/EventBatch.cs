@@ -18,7 +18,7 @@ internal sealed class EventBatch(List<WatchResponse> fragments)
 
     public int Count => fragments.Sum(static fragment => fragment.Events.Count);
 
-    /// <summary>The responses, without a watch ID and without the events below a revision.</summary>
+    /// <summary>The encoded responses with the events from this revision on, without a watch ID.</summary>
     public List<byte[]> From(long revision)
     {
         if (revision <= FirstRevision)

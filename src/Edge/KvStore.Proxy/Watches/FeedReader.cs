@@ -70,7 +70,8 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     }
 
     /// <summary>
-    /// The header of a linearizable read of a watched key. Retries during an outage. Null if refused.
+    /// Gets the cluster's current header by a linearizable read of the watched key. Retries during an outage. Null if
+    /// refused.
     /// </summary>
     public async Task<ResponseHeader?> CurrentAsync(
         WatchCreateRequest watched,
@@ -138,7 +139,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
 
     private async Task ReadAsync(Feed feed, UpstreamCall call, CancellationToken ending)
     {
-        // Yield, so a busy feed does not block the task that opened it.
+        // Yield, so that a busy watch does not block the task that opened it.
         await Task.Yield();
         var fragments = new List<WatchResponse>();
         while (!ending.IsCancellationRequested)

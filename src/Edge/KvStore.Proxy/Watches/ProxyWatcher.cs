@@ -15,10 +15,10 @@ internal sealed class ProxyWatcher(long id, WatchClient client, Topic topic)
     /// <summary>The encoded watch ID field. Watchers share the bytes of a response's other fields.</summary>
     public byte[] EncodedId { get; } = new WatchResponse { WatchId = id }.ToByteArray();
 
-    /// <summary>Null while the watcher is paused.</summary>
+    /// <summary>The watch at a member that supplies the events; null while this watcher is paused.</summary>
     public Feed? Feed { get; set; }
 
-    /// <summary>All events below this revision were sent, and no others.</summary>
+    /// <summary>The next revision to send: all earlier events were sent, and no later ones.</summary>
     public required long Next { get; set; }
 
     /// <summary>
@@ -58,7 +58,7 @@ internal sealed class Feed(Topic topic, long createdRevision)
     /// <summary>The member's revision when it created the watch.</summary>
     public long CreatedRevision => createdRevision;
 
-    /// <summary>The feed has yet to deliver all events from this revision on.</summary>
+    /// <summary>The next revision that this watch will deliver.</summary>
     public required long Next { get; set; }
 
     public HashSet<ProxyWatcher> Watchers { get; } = [];

@@ -14,11 +14,10 @@ namespace KvStore.Proxy;
 /// <param name="options">The limits.</param>
 internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions options)
 {
-    /// <summary>Object overhead per response.</summary>
     private const int OverheadBytes = 128;
 
     /// <summary>
-    /// One queue's limit while all queues together are over theirs. Equals the web server's buffer per stream.
+    /// Each queue's limit while the total of all queues exceeds WatchBytesMax. Equals Kestrel's buffer per stream.
     /// </summary>
     private const int ScarceBytesMax = 64 * 1024;
 

@@ -85,8 +85,8 @@ internal sealed class WatchClient(ResponseQueue queue)
     }
 
     /// <summary>
-    /// Sends one stream-wide progress notification, or one per watcher if no revision fits all: feeds advance
-    /// independently.
+    /// Sends one stream-wide progress notification, or one per watcher if no revision is correct for all, because their
+    /// watches at members advance independently.
     /// </summary>
     private void SendProgress()
     {

@@ -49,8 +49,8 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     public WatchClient Open() => new(new ResponseQueue(_waitingBytes, options));
 
     /// <summary>
-    /// Answers a request that a member has accepted. Returns the feed to read, or null if the member's watch is not
-    /// needed.
+    /// Adds a client's watcher after a member has created its watch. Returns that watch as a feed to read, or null if
+    /// it is not needed.
     /// </summary>
     public Feed? Create(WatchClient client, WatchCreateRequest request, Topic topic, ResponseHeader created)
     {
@@ -115,7 +115,9 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    /// <summary>Ends a paused watcher, because the store's revision fell below what it has seen.</summary>
+    /// <summary>
+    /// Ends a paused watcher because the store was replaced: its revision is below one that the watcher has seen.
+    /// </summary>
     public void OnReplaced(ProxyWatcher watcher, ResponseHeader current)
     {
         lock (_lock)
@@ -159,7 +161,6 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    /// <summary>Handles a requested or periodic progress notification.</summary>
     public void OnProgress(Feed feed, WatchResponse progress)
     {
         lock (_lock)
@@ -201,7 +202,9 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    /// <summary>Pauses the watchers of an ended feed. A failure also ends their client streams.</summary>
+    /// <summary>
+    /// Pauses the watchers whose watch at a member has ended. A failure also ends their client streams.
+    /// </summary>
     public void OnEnded(Feed feed, Exception? failure)
     {
         lock (_lock)
@@ -255,8 +258,8 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     }
 
     /// <summary>
-    /// Moves a caught-up watcher to the topic's shared feed (P-2). A feed that replays history is not shared, because
-    /// it would delay other watchers.
+    /// Moves a caught-up watcher to the member watch that equal requests share (invariant P-2 above). A watch that is
+    /// replaying old events is not shared, because it would delay other watchers.
     /// </summary>
     private void Share(Feed feed, bool isCurrent)
     {
@@ -318,11 +321,11 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     }
 }
 
-/// <param name="Watchers">Of all clients.</param>
+/// <param name="Watchers">The number of watchers of all clients.</param>
 /// <param name="Paused">Watchers that wait for their client or for a member.</param>
 /// <param name="WatchesSaved">How many more watches the members would have without sharing.</param>
 /// <param name="EventsSaved">How many more events the members would have sent without sharing.</param>
-/// <param name="WaitingBytes">In all queues.</param>
+/// <param name="WaitingBytes">The bytes in all response queues.</param>
 internal readonly record struct WatchFigures(
     int Watchers,
     int Paused,

@@ -141,8 +141,8 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     }
 
     /// <summary>
-    /// Resumes a watcher. If the member's revision is lower than before, a linearizable read tells a lagging member
-    /// from a replaced store.
+    /// Resumes a watcher. If the member's revision is lower than before, a linearizable read shows whether the member
+    /// lags or the store was replaced.
     /// </summary>
     private async Task<WatchResponse> ResumeAsync(ProxyWatcher watcher, CallerHeaders caller, CancellationToken ending)
     {
