@@ -7,8 +7,8 @@ namespace KvStore.Api;
 public sealed record ApiOptions
 {
     /// <summary>
-    /// The etcd API level in StatusResponse and /version. Clients parse it, so it is purely numeric. Kubernetes
-    /// requests progress only from 3.5.13 on.
+    /// The etcd version in StatusResponse and /version. Clients parse it, so it is purely numeric. Kubernetes requests
+    /// watch progress only from 3.5.13 on.
     /// </summary>
     public string EtcdVersion { get; init; } = "3.7.1";
 
@@ -91,7 +91,7 @@ public sealed record ApiOptions
     /// </summary>
     public int WatchFlushBytes { get; init; } = 64 * 1024;
 
-    /// <summary>Backoff before a message is posted again to a full lane.</summary>
+    /// <summary>Backoff before a message is posted again to a node thread whose inbox is full.</summary>
     public TimeSpan LaneRetryInterval { get; init; } = TimeSpan.FromMilliseconds(1);
 
     public MemoryOptions Memory { get; init; } = new();

@@ -7,8 +7,8 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Answers HTTP requests as etcd does: the JSON gateway, /health, /livez, /readyz, /version, /metrics and /debug/vars.
-/// <paramref name="variables"/> is null without /debug/vars, and <paramref name="gateway"/> with
-/// --enable-grpc-gateway=false. <paramref name="answers"/> limits the memory of unread responses.
+/// A null <paramref name="variables"/> or <paramref name="gateway"/> (--enable-grpc-gateway=false) turns those paths
+/// off. <paramref name="answers"/> limits the memory of unread responses.
 /// </summary>
 public sealed class HttpEndpoints(
     EtcdServices services,
@@ -29,7 +29,6 @@ public sealed class HttpEndpoints(
         .. HealthEndpoint.ReadinessChecks.Select(name => "/readyz/" + name),
     ];
 
-    /// <summary>Answers requests on the client ports.</summary>
     public Task AnswerAsync(HttpContext http)
     {
         if (CleanPaths.TryRedirect(http))

@@ -21,7 +21,7 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
 
     private static readonly TimeSpan _intervalMin = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The minimum time between two uploads, unless the changes fill an object.</summary>
+    /// <summary>The minimum time between two uploads, unless enough changes wait to fill an archive object.</summary>
     public required TimeSpan Interval { get; init; }
 
     /// <summary>The maximum disk space for changes that wait for upload.</summary>
@@ -29,7 +29,6 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
 
     public ulong UrlHash => BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(Url.Text)));
 
-    /// <summary>Null: the member has no archive.</summary>
     public static ArchiveSettings? Read(Settings settings)
     {
         var url = settings.Get(ArchiveUrlFlag);
@@ -91,8 +90,8 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
             UrlHash = UrlHash,
             IsInDirectory = Url.LocalPath is not null,
         };
-        // A follower takes over the upload if the archive has not advanced between two checks, so they must span two
-        // uploads.
+        // Keep checks at least two upload intervals apart: a follower takes over the upload if the archive has not
+        // advanced between two checks.
         return options with
         {
             CheckInterval = options.CheckInterval > 2 * Interval ? options.CheckInterval : 2 * Interval,

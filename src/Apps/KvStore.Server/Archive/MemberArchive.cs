@@ -31,7 +31,6 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
 
     public ChangeFeed Feed { get; } = new(settings.Options(memory), queue, static () => DateTime.UtcNow);
 
-    /// <summary>Null if the member has no archive.</summary>
     public static MemberArchive? Of(ServerOptions options, ILogger logger)
     {
         var queue = QueueDirectory.Of(
@@ -137,7 +136,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         );
         if (_archiver?.HasUnarchivedChanges == true && Feed.History != 0)
             logger.Warn("stopped before the archive was known to have this member's last changes");
-        // A thread that hangs in the archive's store still uses the objects below.
+        // Dispose nothing if a thread hangs in the archive's store: it still uses the objects below.
         if (!haveEnded)
             return;
         _archiver?.Dispose();

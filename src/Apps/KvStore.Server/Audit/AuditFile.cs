@@ -58,7 +58,8 @@ internal sealed class AuditFile : IAuditFile
             if (current is { Exists: true, Length: > 0 } && current.Length + lines.Length > _rotation.FileBytesMax)
                 Rotate();
             using var file = Open();
-            // An empty file may be new: after a rotation, or because an operator has moved the old one.
+            // Sync the directory entry again if the file is empty: it may be new, after a rotation or an operator's
+            // move.
             _isNameSynced &= file.Length > 0;
             AppendWhole(file, lines);
         }

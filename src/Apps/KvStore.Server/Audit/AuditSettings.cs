@@ -13,7 +13,6 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
 
     public bool IsStandardOutput => NamesStandardOutput(File);
 
-    /// <summary>Null: the audit trail is off.</summary>
     public static AuditSettings? Read(Settings settings, IReadOnlyList<string> logOutputs)
     {
         var file = settings.Get(AuditLogFlag);

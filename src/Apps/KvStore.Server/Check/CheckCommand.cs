@@ -43,7 +43,7 @@ internal static class CheckCommand
                 return;
             }
 
-            // As in systemd, the file is read first, with the rights of root.
+            // As systemd does, read the environment file as root, before switching to the user.
             var given = file is null ? variables : ReadVariables(file, report);
             if (user is not null)
                 SwitchToUser(user);

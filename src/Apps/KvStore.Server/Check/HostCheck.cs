@@ -6,7 +6,8 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Checks the directories, files and addresses of a member, which may be running. <paramref name="unitFile"/> is the
-/// operator's file for the unit of deploy/systemd. It need not exist, and is null unless that unit starts the member.
+/// path of the operator's overrides for the systemd unit in deploy/systemd. The file need not exist; the path is null
+/// unless that unit starts the member.
 /// </summary>
 internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckReport report)
 {
@@ -117,7 +118,7 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
         catch (StartException failed)
             when (failed.InnerException is SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse })
         {
-            // This isn't ideal: while the member runs, every port in use counts as its own.
+            // Ignore a port in use if the member is running. This isn't ideal: another process may hold the port.
             if (!MemberLocks.AreHeld(_files, _given))
                 throw;
         }

@@ -12,7 +12,7 @@ namespace KvStore.Server;
 internal sealed class ConfigFile
 {
     /// <summary>
-    /// These keys accept any text, so they need their own check for trailing separators from spreadsheets.
+    /// Keys that accept any text, so they need a check for a trailing separator, as left by a spreadsheet export.
     /// </summary>
     private static readonly string[] _anyText = ["name", "data-dir", "wal-dir", "initial-cluster-token"];
 
@@ -121,7 +121,8 @@ internal sealed class ConfigFile
                     $"{key} is also in line {earlier.Key.Line}, as {earlier.Key.Text}, with another value; remove one of them"
                 )
             );
-        // etcd's sample file has keys without values. One below the operator's own line would restore the default.
+        // Record an error if a key is repeated without a value, as in etcd's sample file: that would restore the
+        // default.
         if (
             key.ToLowerInvariant() is "data-dir" or "wal-dir" or "name"
             && IsEmpty(entry.Value)

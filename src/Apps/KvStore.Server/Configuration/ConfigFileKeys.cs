@@ -91,7 +91,6 @@ internal static class ConfigFileKeys
         return path != name && FlagOf(name) is not null ? "move it out of the block, to the start of a line" : null;
     }
 
-    /// <summary>The key that sets the flag of this name, or null.</summary>
     public static string? KeyOfFlag(string name) =>
         ServerOptions.Flags.Find(name) is { FileKey.Length: > 0 } flag ? flag.FileKey : null;
 

@@ -30,7 +30,6 @@ internal sealed record DiscoverySettings
 
     public required string Password { get; init; }
 
-    /// <summary>Null without --discovery-endpoints.</summary>
     public static DiscoverySettings? Read(Settings settings)
     {
         if (!settings.HasValue(DiscoveryEndpointsFlag))
@@ -41,7 +40,8 @@ internal sealed record DiscoverySettings
         {
             Endpoints = [.. settings.Get(DiscoveryEndpointsFlag).Select(WithScheme).Select(ReadEndpoint)],
             Token = settings.Get(DiscoveryTokenFlag),
-            // The flag's default is only the time after which a further attempt starts beside a slow one.
+            // Unless the flag is set, use the channel's longer timeout. After the flag's default time, a second
+            // connection attempt starts in parallel.
             DialTimeout = settings.IsSet(DiscoveryDialTimeoutFlag)
                 ? ReadTime(settings, DiscoveryDialTimeoutFlag)
                 : GrpcChannelOptions.ConnectTimeoutDefault,

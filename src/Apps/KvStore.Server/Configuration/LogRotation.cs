@@ -25,7 +25,6 @@ internal sealed record LogRotation
 
     public bool Compresses { get; init; }
 
-    /// <summary>Null when --enable-log-rotation is off.</summary>
     public static LogRotation? Read(Settings settings, IReadOnlyList<string> outputs)
     {
         if (!settings.Get(EnableLogRotationFlag))

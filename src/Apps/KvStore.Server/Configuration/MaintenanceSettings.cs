@@ -4,7 +4,6 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>The settings of automatic compaction and corruption checks.</summary>
 internal sealed record MaintenanceSettings
 {
     /// <summary>Automatic compaction keeps revisions for this long. Zero: no compaction by time.</summary>

@@ -24,7 +24,6 @@ internal abstract class ServerFlag(string name)
 
     public abstract Option Option { get; }
 
-    /// <summary>The default in --help.</summary>
     public string Default => Option.HelpName!;
 
     public string Help => Option.Description!;
@@ -35,8 +34,8 @@ internal abstract class ServerFlag(string name)
 internal sealed class ServerFlag<T> : ServerFlag
 {
     /// <summary>
-    /// The default value is <paramref name="standard"/>. The help says what the flag does, then its special values.
-    /// <paramref name="read"/> returns a value or an error text.
+    /// Declares a flag with the default <paramref name="standard"/>. <paramref name="help"/> describes its effect, then
+    /// its special values. <paramref name="read"/> parses a text into a value or an error.
     /// </summary>
     public ServerFlag(string name, string standard, string help, Func<string, (T Value, string? Problem)> read)
         : base(name) =>

@@ -317,7 +317,6 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string> V2DeprecationFlag = Member.Text("v2-deprecation", "write-only", "Stage of the removal of the v2 store.", inert: "KvStore has no v2 store");
 
     public static readonly ServerFlag<string> ConfigFileFlag = Member.Text("config-file", "", "YAML file with all settings, in etcd's format. Flags and environment variables are then ignored.", key: "");
-    /// <summary>The configuration file. Null: the settings are from flags and variables.</summary>
     public string? ConfigFilePath { get; } = Settings.ConfigFilePath;
 
     // This flag is read into Auth.
@@ -327,6 +326,5 @@ internal sealed record ServerOptions(Settings Settings)
     public required MemoryBudget Memory { get; init; }
     // csharpier-ignore-end
 
-    /// <summary>The member starts despite these warnings.</summary>
     public IReadOnlyList<string> Warnings { get; } = Settings.Warnings;
 }

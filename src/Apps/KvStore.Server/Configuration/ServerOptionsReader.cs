@@ -5,7 +5,6 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>Reads the options from the settings, by the rules of etcd's configuration reference.</summary>
 internal static class ServerOptionsReader
 {
     private const long DefaultQuotaBytes = 2L * 1024 * 1024 * 1024;
@@ -298,9 +297,9 @@ internal static class ServerOptionsReader
     }
 
     /// <summary>
-    /// False if this member is alone, or discovery finds the others. As in etcd, the default of --initial-cluster
-    /// adapts to --name, even if given explicitly. An empty value without discovery is an error, because the member
-    /// would found its own cluster.
+    /// True if the members come from --initial-cluster; false with discovery or for a lone member. As in etcd, the
+    /// flag's default adapts to --name, even if given explicitly. An empty value without discovery is an error, because
+    /// the member would found its own cluster.
     /// </summary>
     private static bool ListsMembers(Settings settings, string name) =>
         settings.IsSet(InitialClusterFlag)
@@ -356,8 +355,8 @@ internal static class ServerOptionsReader
         var endpoints = new List<ServerUrl>();
         foreach (var endpoint in settings.Get(flag).Select(url => ServerUrl.Parse(flag.Name, url)))
         {
-            // A URL may be listed twice: a template with the machine's address and 127.0.0.1 can produce the same one.
-            // With port 0, each is a new port.
+            // Skip duplicate URLs, which a template with the machine's address and 127.0.0.1 can produce. Port 0 is
+            // never a duplicate.
             if (
                 (endpoint.IsUnix || endpoint.Port > 0)
                 && endpoints.Exists(other => other.Scheme == endpoint.Scheme && other.HasSameAddress(endpoint))

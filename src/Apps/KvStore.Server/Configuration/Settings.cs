@@ -18,7 +18,6 @@ internal sealed class Settings
     /// <summary>The member starts despite these warnings.</summary>
     public IReadOnlyList<string> Warnings => _warnings;
 
-    /// <summary>Null without a configuration file.</summary>
     public string? ConfigFilePath { get; private set; }
 
     public FeatureGates Gates { get; private set; } = FeatureGates.Read("", out _);
@@ -106,7 +105,6 @@ internal sealed class Settings
     /// </summary>
     public string WordOrDefault(ServerFlag<string> flag) => Word(flag) is { Length: > 0 } word ? word : flag.Default;
 
-    /// <summary>The unparsed value.</summary>
     public string TextOf(ServerFlag flag) => _values.TryGetValue(flag.Name, out var value) ? value.Text : flag.Default;
 
     /// <summary>

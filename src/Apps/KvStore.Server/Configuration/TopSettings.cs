@@ -6,7 +6,7 @@ namespace KvStore.Server;
 
 internal static class TopSettings
 {
-    /// <summary>Four times the size of the per-processor blocks that the buffer may be filling at once.</summary>
+    /// <summary>The smallest --top-buffer-bytes: four times what the processors' open blocks take together.</summary>
     private const int BufferBytesMin = 1 << 20;
 
     /// <summary>A report on a full buffer of this size takes about a second.</summary>

@@ -12,7 +12,6 @@ internal sealed record TracingSettings(Uri Collector, string ServiceName, string
 {
     private const long Million = 1_000_000;
 
-    /// <summary>Null: tracing is off.</summary>
     public static TracingSettings? Read(Settings settings)
     {
         if (!settings.Get(EnableDistributedTracingFlag))

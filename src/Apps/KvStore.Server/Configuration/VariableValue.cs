@@ -11,7 +11,7 @@ internal static class VariableValue
         var value = written.Trim();
         if (value is ['"', .., '"'] or ['\'', .., '\''])
             value = value[1..^1];
-        // If the member was started with the uncleaned value before, its data is in a directory with that name.
+        // Keep the uncleaned value if it names an existing directory: an earlier start may have put the data there.
         return new[] { written, written.Trim() }.FirstOrDefault(former => former != value && IsDirectory(former))
             ?? value;
     }

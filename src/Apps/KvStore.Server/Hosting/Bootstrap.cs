@@ -127,7 +127,10 @@ internal static class Bootstrap
         }
     }
 
-    /// <summary>An election timeout is at least ten round trips, and a question takes four.</summary>
+    /// <summary>
+    /// Raises the timeout to the election timeout, for distant members. That is at least ten round trips, and asking a
+    /// member takes four.
+    /// </summary>
     private static TimeSpan ForDistance(TimeSpan timeout, ServerOptions options) =>
         options.ElectionTimeout > timeout ? options.ElectionTimeout : timeout;
 

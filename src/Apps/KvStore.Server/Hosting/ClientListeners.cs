@@ -86,8 +86,8 @@ internal sealed class ClientListeners : IAsyncDisposable
     public static GrpcKestrelOptions Limits(ServerOptions options, string flag) =>
         options.Memory.Limit(new GrpcKestrelOptions()) with
         {
-            // The ping limit counts only gRPC calls as activity. On other ports, it would close connections that carry
-            // plain HTTP requests.
+            // Limit client pings only on the gRPC port. The limit counts only gRPC calls as activity, so elsewhere it
+            // would close plain HTTP connections.
             ClientPingTimeMin = flag == ClientUrls ? options.ClientPingTimeMin : null,
             KeepAliveInterval = options.KeepAliveInterval,
             KeepAliveTimeout = options.KeepAliveTimeout,

@@ -21,9 +21,9 @@ internal sealed class ClientStartup(
     /// </summary>
     private const int StrandedTimeouts = 3;
 
-    /// <summary>If the ports cannot be opened, the exception goes to <paramref name="ending"/>.</summary>
+    /// <summary>Opens the client ports, and waits until the member is ready.</summary>
     /// <param name="ending">
-    ///  Gets the exception if the ports cannot be opened. <see cref="MemberProcess"/> logs it.
+    /// Gets the exception if the ports cannot be opened. <see cref="MemberProcess"/> logs it.
     /// </param>
     /// <param name="stopping">Ends the wait without an error.</param>
     public async Task RunAsync(TaskCompletionSource<int> ending, CancellationToken stopping)
@@ -65,8 +65,8 @@ internal sealed class ClientStartup(
     }
 
     /// <summary>
-    /// False if the member must keep waiting for a leader. A restored member normally waits for the other members to
-    /// start. So does a member that was just converted from etcd, while etcd serves the clients.
+    /// True if the client ports may open without a leader. A restored member normally waits for the other members to
+    /// start. So does one just converted from etcd, while etcd serves the clients.
     /// </summary>
     private bool MayBeStranded()
     {

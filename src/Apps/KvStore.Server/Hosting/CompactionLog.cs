@@ -3,7 +3,7 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Uses etcd's log messages.</summary>
+/// <summary>Logs compactions with etcd's messages.</summary>
 internal static class CompactionLog
 {
     public static Action<Revision, TimeSpan> ByTime(ILogger logger, TimeSpan retained) =>

@@ -3,7 +3,6 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Creates the member's directories, and warns about their permissions.</summary>
 internal static class DataDirectories
 {
     public static void PrepareData(ServerOptions options, ILogger logger)

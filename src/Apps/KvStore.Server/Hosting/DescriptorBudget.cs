@@ -10,8 +10,8 @@ namespace KvStore.Server;
 internal sealed record DescriptorBudget
 {
     /// <summary>
-    /// Descriptors for the member itself. When idle it uses 35, or about 200 on .NET's runtime. The rest is for log
-    /// files, snapshots and calls to peers.
+    /// Descriptors reserved for the member itself. When idle, the native build uses 35, and one on .NET's runtime about
+    /// 200. The rest is for log files, snapshots and calls to peers.
     /// </summary>
     private const int Reserved = 300;
 
@@ -23,7 +23,7 @@ internal sealed record DescriptorBudget
     /// <summary>Enough for probes and one or two metrics collectors.</summary>
     private const int MetricsConnectionsMax = 32;
 
-    /// <summary>A sixteenth of the shared descriptors is for deleted files whose space is still being freed.</summary>
+    /// <summary>Deleted files whose space is still being freed get 1/16 of the unreserved descriptors.</summary>
     private const int HeldFilesShare = 16;
 
     /// <summary>Members need only a few connections to each other. The rest is for handshakes.</summary>

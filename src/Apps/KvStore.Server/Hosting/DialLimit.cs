@@ -6,8 +6,8 @@ using KvStore.Grpc.Client;
 namespace KvStore.Server;
 
 /// <summary>
-/// The time limit for a server that the start of this process waits for, although it may be absent. The limit is short,
-/// so that a dead address does not delay the start. But slow name servers must not use it up.
+/// Limits the wait at startup for another server, which may be down. The limit is short, so that a dead address does
+/// not delay the start, and excludes the time of DNS lookups.
 /// </summary>
 internal static class DialLimit
 {
@@ -23,12 +23,13 @@ internal static class DialLimit
         var started = Stopwatch.GetTimestamp();
         var asking = ask(limit.Token);
         await Task.WhenAny(asking, Task.WhenAll(names.Select(name => LookUpAsync(name, limit.Token))));
-        // The other server may look up the names in our certificate, in both directions, and just as slowly.
+        // Add twice the DNS time: the other server may resolve our certificate's names just as slowly, forward and
+        // reverse.
         limit.CancelAfter(LongTimes.Limit(timeout + 2 * Stopwatch.GetElapsedTime(started)));
         return await asking;
     }
 
-    /// <summary>Shares the lookup with the dialer.</summary>
+    /// <summary>Waits for the host's DNS lookup, which the connection attempt shares.</summary>
     private static async Task LookUpAsync(EndpointName name, CancellationToken cancellationToken)
     {
         try
@@ -37,7 +38,7 @@ internal static class DialLimit
         }
         catch (Exception failed) when (failed is SocketException or ArgumentException or OperationCanceledException)
         {
-            // The dialer reports it.
+            // The connection attempt reports the failed lookup.
         }
     }
 }

@@ -11,9 +11,9 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Rejects connections from peers that have lost data or belong to another history (a separate founding or restore). It
-/// applies the rules of <see cref="Acquaintances"/>, and stores the learned IDs on a separate thread. A peer waits only
-/// until its own ID and the history's are stored. Thread-safe.
+/// Rejects connections from peers that have lost data or belong to another history (a separate founding or restore of
+/// the cluster), by the rules of <see cref="Acquaintances"/>. A separate thread stores the learned IDs; a connecting
+/// peer waits only until its directory ID and the history ID are stored. Thread-safe.
 /// </summary>
 internal sealed class HistoryGate : IPeerGate
 {
@@ -24,7 +24,9 @@ internal sealed class HistoryGate : IPeerGate
     /// </summary>
     private static readonly TimeSpan _saveInterval = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often the history ID is proposed again, because a leader change may lose the proposal.</summary>
+    /// <summary>
+    /// How often the history ID (of this founding or restore) is proposed again, because a leader change may lose it.
+    /// </summary>
     private static readonly TimeSpan _proposeInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
@@ -71,8 +73,8 @@ internal sealed class HistoryGate : IPeerGate
     }
 
     /// <summary>
-    /// True if so many voters have another history that this member can get no leader. It must then not serve its data
-    /// as the cluster's.
+    /// True if so many voters come from another founding or restore that this member can get no leader. It must then
+    /// not serve its data as the cluster's.
     /// </summary>
     public bool IsOutvoted
     {
@@ -134,8 +136,8 @@ internal sealed class HistoryGate : IPeerGate
 
         if (learned > needed)
             _ = SaveUpTo(learned);
-        // Store the peer's directory ID first. Otherwise this member could count its vote, crash, and forget which
-        // directory had voted.
+        // Store the ID of the peer's data directory before admitting the peer. Otherwise this member could count its
+        // vote, crash, and forget which directory had voted.
         while (answer.IsOK && SaveUpTo(needed) is { } saving)
         {
             if (!await saving.WaitAsync(cancellationToken))
@@ -160,7 +162,8 @@ internal sealed class HistoryGate : IPeerGate
     }
 
     /// <summary>
-    /// Call this once per tick. Returns a command to propose if the history needs an ID. Never waits for the disk.
+    /// Call this once per tick. Returns a command to propose if this founding or restore of the cluster has no ID yet.
+    /// Never waits for the disk.
     /// </summary>
     public byte[]? OnTick(Instant now)
     {
@@ -199,7 +202,8 @@ internal sealed class HistoryGate : IPeerGate
     private static GrpcStatus Invalid => new(StatusCode.InvalidArgument, "the peer's introduction is invalid");
 
     /// <summary>
-    /// Null if the changes are stored. Otherwise the running write, which may be too old to include them.
+    /// Null if the identity file has these changes. Otherwise starts a write or returns the running one, which may lack
+    /// them.
     /// </summary>
     private Task<bool>? SaveUpTo(long changes)
     {

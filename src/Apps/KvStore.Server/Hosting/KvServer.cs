@@ -137,7 +137,8 @@ internal sealed class KvServer : IAsyncDisposable
         await _clientListeners.ShowMetricsAsync(_parts.Probes);
 
         var maintenance = new PeriodicMaintenance(node, member.Services, _parts.Api, Options.Maintenance, Logger);
-        // The initial corruption check would stop a member that the comparison after a takeover is about to repair.
+        // Skip the initial corruption check after a takeover from etcd: it would stop a member that the takeover's
+        // comparison is about to repair.
         if (!verification.IsDue)
             await maintenance.CheckAsync(stop);
         maintenance.Start(_stopping.Token);
@@ -223,8 +224,8 @@ internal sealed class KvServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops the process, because the store cannot be read. It does not during the start, which fails
-    /// by itself, or for a lack of file descriptors, which fails only this read.
+    /// Ends the process after a failed read of the store, except during the start (which fails anyway) or for a lack of
+    /// file descriptors (only this read fails).
     /// </summary>
     private void OnReadFailed(StorageException failed)
     {

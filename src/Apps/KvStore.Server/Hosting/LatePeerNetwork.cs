@@ -9,7 +9,7 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class LatePeerNetwork : IPeerNetwork
 {
-    // A restarted node reports removed members only once, before the transport exists (failure C1).
+    // Removed members, kept for the transport: a restarted node reports them only once, before it exists (failure C1).
     private readonly HashSet<MemberId> _removedEarly = [];
 
     private readonly Lock _lock = new();

@@ -179,7 +179,6 @@ internal static class Listeners
     }
 }
 
-/// <summary>The settings of one Kestrel server.</summary>
 internal sealed record ListenerOptions
 {
     public required IReadOnlyList<ServerUrl> Urls { get; init; }

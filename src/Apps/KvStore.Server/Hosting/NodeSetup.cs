@@ -6,7 +6,6 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Creates the node from the server's options, with its files, threads and store.</summary>
 internal static class NodeSetup
 {
     /// <summary>As in etcd, a gRPC message may exceed --max-request-bytes by this much, for its encoding.</summary>
@@ -137,7 +136,6 @@ internal static class NodeSetup
     private static NodeOptions DirectoriesInUse(ServerOptions options) =>
         TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
 
-    /// <summary>Uses etcd's log messages.</summary>
     private static void LogMerge(ILogger logger, StoreMerge merge)
     {
         if (merge.Problem is not null)

@@ -5,7 +5,6 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Runs automatic compaction and corruption checks.</summary>
 internal sealed class PeriodicMaintenance(
     IKvNode node,
     EtcdServices services,
@@ -82,7 +81,6 @@ internal sealed class PeriodicMaintenance(
             ("users", users)
         );
 
-    /// <summary>Logs a corruption check with etcd's messages.</summary>
     private void LogChecked(CorruptionCheckRun run)
     {
         if (run.Revision == Revision.Zero)

@@ -46,7 +46,8 @@ internal static class SocketFiles
     }
 
     /// <summary>
-    /// Tries to open the file, because .NET does not report file types. Write access keeps a named pipe from blocking.
+    /// Detects a socket by the error of opening it, because .NET does not report file types. Write access keeps a named
+    /// pipe from blocking.
     /// </summary>
     private static bool IsSocket(string path)
     {

@@ -21,8 +21,8 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
     private const string SendMethod = "send-store";
 
     /// <summary>
-    /// How many comparisons may find a difference before the CORRUPT alarm. A missing voter may still form a majority,
-    /// and a transfer may fail.
+    /// How many comparisons may find a difference before the CORRUPT alarm is raised. Retries help if a missing voter
+    /// arrives and completes a majority, or a store transfer failed.
     /// </summary>
     private const int AttemptsMax = 5;
 
@@ -48,11 +48,12 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
     private bool HasNoMajorityAlarm => node.Applied.IsNamedCorrupt(MemberId.None);
 
     /// <summary>
-    /// Lets peers request this member's store. Every member must, even after its own comparison or if it joined later.
+    /// Lets peers request this member's store. Call it on every member, even one that has finished comparing or joined
+    /// later.
     /// </summary>
     public void AnswerPeers() => network.Handle(SendMethod, (from, _, _) =>
         {
-            // If the lane is full, the request is dropped, and the peer retries after a timeout.
+            // If the node's inbox is full, the request is dropped, and the peer retries after a timeout.
             node.TryAsk(RequestId.None, new NodeRequest.SendStore(from, node.Status.Term));
             return ValueTask.FromResult(ReadOnlyMemory<byte>.Empty);
         });
@@ -79,7 +80,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             var verdict = await comparison.CompareStateAsync(mark ?? 0, countsCopies: false, stopping);
             if (verdict?.Majority?.Contains(self) == true)
             {
-                // Differing password hashes are unified only when all members take part.
+                // Keep waiting for absent members if password hashes must be made equal, which needs all members.
                 var waitsForAll =
                     verdict is { Groups.Count: 1, IsComplete: false }
                     && (HasNoMajorityAlarm || (verdict.NeedsAlignment && attempt < AttemptsMax));

@@ -27,9 +27,7 @@ internal sealed class TakeoverVerification
 
     private NodeOptions Directories => NodeSetup.AsGiven(_parts.Options);
 
-    /// <summary>
-    /// Compares once <paramref name="ready"/> completes. A replacement store goes to <paramref name="onRepair"/>.
-    /// </summary>
+    /// <summary>Compares the members, and records a pass or fetches a replacement store.</summary>
     /// <param name="ready">Completes when the member is ready. The comparison begins then.</param>
     /// <param name="wasRepaired">True if this process has replaced the member's store once already.</param>
     /// <param name="onRepair">Gets a store that was fetched from another member to replace this member's.</param>

@@ -5,8 +5,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Logs the events of Core, with etcd's lines where etcd logs the same event. Syncs and batches are too frequent; they
-/// are only measured.
+/// Logs the trace events of KvStore.Core, with etcd's lines where it has them. Log syncs and apply batches are too
+/// frequent; they are only measured.
 /// </summary>
 internal sealed class TraceLog(ILogger logger) : ITraceSink
 {

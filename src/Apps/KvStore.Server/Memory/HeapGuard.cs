@@ -18,14 +18,15 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     private const long QuietConnectionBytes = 128 << 10;
 
     /// <summary>
-    /// After this many failed attempts to allocate one array, the member is about to run out of memory.
+    /// After this many failed attempts to allocate one array, even quiet connections are closed and a large heap is
+    /// compacted.
     /// </summary>
     private const int GentleAttemptsMax = 8;
 
     /// <summary>The time that other threads get to end the calls of closed connections.</summary>
     private static readonly TimeSpan _freeingTime = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>The time that the lanes get to free what they held for closed connections.</summary>
+    /// <summary>The time that the node's threads get to free what they held for closed connections.</summary>
     private static readonly TimeSpan _closingPeriod = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
@@ -41,9 +42,9 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     private long LiveBytesMax => heapBytes / 16 * 13;
 
     /// <summary>
-    /// The bytes to free by closing connections, including those already closing. A flood of clients is always evicted.
-    /// A few ordinary clients are evicted only if that covers the excess, and at most once a second: a deletion, the
-    /// log or events may be the cause.
+    /// The bytes to free by closing connections, including those already closing. Always evicts if clients hold 1/16 of
+    /// the heap. Otherwise only if their memory covers the excess, and at most once a second: a deletion, the log or
+    /// events may be the cause.
     /// </summary>
     public static long BytesToFree(long heapBytes, long excess, long clientBytes, TimeSpan sinceClosing) =>
         clientBytes >= heapBytes / 16 || (clientBytes >= excess && sinceClosing >= _closingPeriod) ? 2 * excess : 0;
@@ -144,8 +145,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
             attempt <= GentleAttemptsMax ? QuietConnectionBytes : 0
         );
         clients.Trim();
-        // A collection stops all threads. So concurrent callers share one, and the member runs at least as long as it
-        // took before the next.
+        // A collection stops all threads. So concurrent callers share one, and the pause between two lasts at least as
+        // long as the last compaction.
         lock (_lock)
         {
             if (_rounds != rounds)
@@ -188,7 +189,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     private bool IsDue(int bytes) => heap.UsedBytes + bytes > Volatile.Read(ref _collectAbove);
 
     /// <summary>
-    /// The next collection's threshold. It rises with use, so that a full heap is not collected for each array.
+    /// The heap use that triggers the next collection. It rises with use, so that a full heap is not collected at each
+    /// allocation.
     /// </summary>
     private long NextThreshold(long usedBytes) =>
         Math.Max(heapBytes / 16 * 11, usedBytes + ((heapBytes - usedBytes) / 4));

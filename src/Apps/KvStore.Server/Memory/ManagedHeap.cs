@@ -20,11 +20,9 @@ internal class ManagedHeap
     public virtual long LastCollection =>
         Math.Max(GC.GetGCMemoryInfo(GCKind.Background).Index, GC.GetGCMemoryInfo(GCKind.FullBlocking).Index);
 
-    /// <summary>Starts a non-blocking collection, unless one is running.</summary>
     public virtual void CollectInBackground() =>
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false, compacting: false);
 
-    /// <summary>Collects while all threads stop.</summary>
     public virtual void Collect() =>
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);
 

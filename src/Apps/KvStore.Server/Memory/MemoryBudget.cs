@@ -11,7 +11,8 @@ internal sealed record MemoryBudget
     public const long Mebi = 1L << 20;
 
     /// <summary>
-    /// The smallest budget that passes a request of etcd's largest size through a cluster, with room for keys.
+    /// The smallest memory budget with which a cluster can store some keys and replicate a request of etcd's largest
+    /// size.
     /// </summary>
     public const long BytesMin = 64 * Mebi;
 
@@ -48,7 +49,6 @@ internal sealed record MemoryBudget
     /// RocksDB's block cache. A small budget uses only half its share, leaving the rest for fragmentation in the C
     /// heap.
     /// </summary>
-    /// <remarks>Blocks leave gaps in the C library's memory. A small budget has no other room for them.</remarks>
     public long BlockCacheBytes => IsSmall ? CacheShareBytes / 2 : CacheShareBytes;
 
     /// <summary>The size of each RocksDB memtable.</summary>
@@ -61,8 +61,8 @@ internal sealed record MemoryBudget
         - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
 
     /// <summary>
-    /// The runtime's hard limit. The heap may briefly borrow from other shares, because closed connections free their
-    /// memory late while a flood continues (ADR 0048).
+    /// The hard limit of the .NET heap. It exceeds the heap's share of the budget, because closed connections free
+    /// their memory late during a flood of clients (ADR 0048).
     /// </summary>
     public long HeapBytesMax => HeapBytes + Math.Min(Bytes / 32 * 3, 24 * Mebi);
 
@@ -82,9 +82,9 @@ internal sealed record MemoryBudget
     private long ArchiveBytes => HasArchive ? this.ArchiveRingBytes() * 3L / 2 : 0;
 
     /// <summary>
-    /// The budget of this process. The runtime finds the limit of its control group, of either version, and limits the
-    /// heap to three quarters of it. It cannot see the groups above a cgroup namespace. A heap limit from the
-    /// environment counts in the same way.
+    /// The memory budget of this process. The container's limit is derived from the heap limit, which .NET sets to
+    /// three quarters of the cgroup limit (v1 or v2), or takes from the environment. Limits above a cgroup namespace
+    /// are invisible.
     /// </summary>
     public static MemoryBudget OfProcess(long flagBytes)
     {

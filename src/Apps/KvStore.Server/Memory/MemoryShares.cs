@@ -8,9 +8,9 @@ using KvStore.RocksDb;
 namespace KvStore.Server;
 
 /// <summary>
-/// Derives every limit in bytes from the budget, and never raises one above its default. The shares of the work memory
-/// exceed it in sum, because each is a worst case, and a large request counts in several. They were found with the
-/// tests' overloads (ADR 0045).
+/// Derives every byte limit from the memory budget, never above its default. The shares of
+/// <see cref="MemoryBudget.WorkBytes"/> add up to more than it, because each is a worst case, and a large request
+/// counts in several. They were tuned with overload tests (ADR 0045).
 /// </summary>
 internal static class MemoryShares
 {
@@ -26,12 +26,13 @@ internal static class MemoryShares
             SharedCache = cache,
             WriteBufferBytes = budget.WriteBufferBytes,
             FirstTableBytes = FirstTableBytes,
-            // Each unmerged table may make a merge and some scans hold a value of 1.5 MiB.
+            // Limit the RocksDB tables that await a merge: each may make a merge and some scans hold a 1.5 MiB value.
             WaitingTablesMax = Math.Max(Part(int.MaxValue, budget.Bytes / (32 * Mebi)), 6),
         };
         if (!budget.IsSmall)
             return store;
-        // Few tables may wait for a merge, so it must be short. Keep the first level, which it rewrites, small.
+        // Keep RocksDB's first level small, so that merges, which rewrite it, are short: only a few tables may wait for
+        // one.
         return store with { BuffersScans = false, TableFileBytes = 16 * Mebi, LevelBaseBytes = 32 * Mebi };
     }
 
@@ -77,8 +78,8 @@ internal static class MemoryShares
     }
 
     /// <summary>
-    /// The archive's queue in memory, which fits at least one request of etcd's largest size. Its other buffers take
-    /// half as much, and more only for a backlog or a large change.
+    /// The size of the archive's queue in memory: at least one request of etcd's largest size. The archive's other
+    /// buffers take half as much, and more only for a backlog or a large change.
     /// </summary>
     public static int ArchiveRingBytes(this MemoryBudget budget) =>
         (int)Math.Clamp(budget.Bytes / 32, 2 * Mebi, 64 * Mebi);
@@ -87,8 +88,8 @@ internal static class MemoryShares
         peers with
         {
             MemoryBytes = budget.Bytes,
-            // The queue holds raft's in-flight window and a follower's proposals. Each slow follower fills its queue,
-            // because heartbeats reopen the window.
+            // Limits each peer's send queue of unacknowledged entries and forwarded proposals. A slow follower fills
+            // it, because heartbeats reopen raft's in-flight window.
             LogQueueBytesMax = Math.Min(peers.LogQueueBytesMax, budget.WorkBytes / 10),
         };
 
@@ -100,7 +101,7 @@ internal static class MemoryShares
             {
                 KeyBytesMax = budget.KeyBytes,
                 DeletionBytesMax = budget.DeletionBytes(),
-                // Only small budgets reserve memory for deleting all keys at once. In larger ones, that would cost
+                // Only small budgets reserve memory for deleting all keys at once. Larger ones would lose room for
                 // millions of keys.
                 WholeDeletionBytesMax = budget.IsSmall ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
                 Entries = entries,
@@ -114,8 +115,8 @@ internal static class MemoryShares
         };
 
     /// <summary>
-    /// Sets the entry limits to the smallest that this budget and the peers' allow. A larger budget may have a lower
-    /// limit.
+    /// Sets the size limits of log entries to the smallest that this member's and the peers' budgets allow. The
+    /// smallest budget does not always give the lowest limit.
     /// </summary>
     public static void Limit(this MemoryBudget budget, EntryLimits entries, IEnumerable<long> peerBytes)
     {
@@ -129,7 +130,8 @@ internal static class MemoryShares
             deletion = Math.Min(deletion, peer.DeletionBytes());
         }
 
-        // Half of the limit for a request, because no memory is reserved for what a transaction adds.
+        // A transaction may write only half of a request's memory limit, because no memory is reserved for what it
+        // adds.
         entries.TxnBytesMax = heap / 20;
         entries.DeletionBytesMax = deletion;
     }
@@ -164,7 +166,7 @@ internal static class MemoryShares
             onEnded: () => refusals.Count(Overload.SlowClient)
         );
 
-    /// <summary>For the buffers of `kvctl top` and of the audit log, unless a flag sets them.</summary>
+    /// <summary>The buffer size for `kvctl top` or the audit log, unless a flag sets it.</summary>
     public static int BufferBytes(this MemoryBudget budget, int usual, int share) =>
         Part(usual, Math.Max(budget.WorkBytes / share, Mebi));
 

@@ -23,8 +23,8 @@ internal sealed class OwnMemoryGuard(
 )
 {
     /// <summary>
-    /// Growth that triggers the first remedy. Cache blocks are freed in one malloc arena and allocated in another, so
-    /// the process can grow without need.
+    /// Process growth that triggers the cheapest way to free memory. Cache blocks are freed in one malloc arena and
+    /// allocated in another, so the process can grow without need.
     /// </summary>
     private const long GrowthBytesMax = 64L << 20;
 

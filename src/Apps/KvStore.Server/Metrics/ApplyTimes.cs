@@ -16,7 +16,6 @@ internal sealed class ApplyTimes(TimeProvider time)
     private readonly ConcurrentDictionary<(CommandKind Kind, bool Done), Histogram> _times = new();
     private long _last;
 
-    /// <summary>Starts timing the next command.</summary>
     public void Begin() => _last = time.GetTimestamp();
 
     /// <summary>Returns the command's duration.</summary>

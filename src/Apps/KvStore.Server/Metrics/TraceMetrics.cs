@@ -7,8 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Server;
 
 /// <summary>
-/// Counts the events of Core and passes them on. Core has no clock, so it reports when a long operation begins and
-/// ends, and this type measures the time. Called by any lane.
+/// Counts the trace events of KvStore.Core and passes them on. Core has no clock, so this type times long operations
+/// from their begin and end events. Called by any lane (node thread).
 /// </summary>
 internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceSink
 {

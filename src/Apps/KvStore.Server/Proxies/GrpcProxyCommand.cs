@@ -37,7 +37,6 @@ internal sealed class GrpcProxyCommand : IProxyCommand
     public async Task RunAsync(ILogger logger, Action onReady, CancellationToken stop) =>
         await ServeAsync(await PrepareAsync(logger, stop), logger, onReady, stop);
 
-    /// <summary>Finds the endpoints and reads the certificates.</summary>
     public async Task<GrpcProxyOptions> PrepareAsync(ILogger logger, CancellationToken stop)
     {
         var targets = await _addresses.FindTargetsAsync(

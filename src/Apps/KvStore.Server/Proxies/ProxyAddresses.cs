@@ -27,10 +27,9 @@ internal sealed class ProxyAddresses
     private readonly AddressFlags _flags;
     private readonly List<ProxyTarget> _given;
 
-    /// <summary><paramref name="usesTls"/> applies to endpoints without a scheme.</summary>
-    /// <param name="line">The values.</param>
-    /// <param name="flags">The flags to read.</param>
-    /// <param name="usesTls">For endpoints without a scheme.</param>
+    /// <summary>
+    /// Reads the addresses from the flags. <paramref name="usesTls"/> applies to endpoints without a scheme.
+    /// </summary>
     public ProxyAddresses(ProxyCommandLine line, AddressFlags flags, bool usesTls)
     {
         _line = line;

@@ -80,7 +80,6 @@ internal sealed class ProxyCommandLine
 
     public string TextOf(ServerFlag flag) => _values.GetValueOrDefault(flag.Name, flag.Default);
 
-    /// <summary>Null for an empty value.</summary>
     public string? FileOf(ServerFlag<string> flag) => Get(flag) is { Length: > 0 } path ? path : null;
 
     public ConfigurationException Invalid(ServerFlag flag, string reason) =>

@@ -62,8 +62,8 @@ internal sealed class AuditLine
     }
 
     /// <summary>
-    /// Lifts the list limits for comparisons and operations if the request had or may have an effect. Lines of refusals
-    /// stay short, because anybody can cause them.
+    /// If the request had or may have an effect, lists all its comparisons and operations, without a size limit. Lines
+    /// of refusals stay short, because anybody can cause them.
     /// </summary>
     public AuditLine CompleteIf(bool hasEffect)
     {
@@ -80,7 +80,6 @@ internal sealed class AuditLine
         return this;
     }
 
-    /// <summary>Omits the field if the text is empty.</summary>
     public AuditLine Text(string name, string? text)
     {
         const int bytesOfCharacterMax = 3;
@@ -148,7 +147,8 @@ internal sealed class AuditLine
     }
 
     /// <summary>
-    /// Begins the next object of the list. False if the list is full; the item then counts in NAME_omitted.
+    /// Begins the next object of the list. False if the list is full; the item is then counted in the field
+    /// "LIST_omitted".
     /// </summary>
     public bool TryBeginItem() => TryBeginItem(HasRoom(share: 1));
 

@@ -27,7 +27,8 @@ public sealed record AuditOptions
     public int BehindBytes => QueueBytesMax / 8;
 
     /// <summary>
-    /// Logins are admitted up to this queue size. Anybody can try one, so they must leave room for the lines of writes.
+    /// Logins are admitted up to this queue size. Anybody can try to log in, so the rest is kept for the audit lines of
+    /// writes.
     /// </summary>
     public int LoginBytes => QueueBytesMax / 2;
 
@@ -36,7 +37,6 @@ public sealed record AuditOptions
     /// </summary>
     public TimeSpan StallTime { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Backoff after a failed write.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
     /// <summary>How long a stopping member waits for a file that hangs. The whole stop may take 9 s.</summary>

@@ -76,9 +76,11 @@ public sealed class AuditQueue : IDisposable
         _thread.Join(_options.StopTime);
     }
 
-    /// <summary>False if an audited call must be refused. It then counts in the next "gap" line.</summary>
+    /// <summary>
+    /// False if an audited call must be refused. The next "gap" line, which reports what the trail lacks, counts it.
+    /// </summary>
     /// <param name="isLogin">
-    /// Logins are admitted for longer, because a client needs a token to renew its leases.
+    ///  Logins are admitted for longer, because a client needs a token to renew its leases.
     /// </param>
     internal bool TryAdmit(bool isLogin = false)
     {

@@ -28,7 +28,6 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
 
     internal bool RefusesCalls => queue.RefusesCalls;
 
-    /// <summary>Adds the audit hooks to a middleware's options.</summary>
     public GrpcMiddlewareOptions Observe(GrpcMiddlewareOptions middleware) =>
         middleware with
         {
@@ -179,7 +178,9 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         }
     }
 
-    /// <summary>Describes a change that no client requested. Null except on the leader that proposed it.</summary>
+    /// <summary>
+    /// Describes a lease expiry or automatic membership change. Null except on the leader that proposed it.
+    /// </summary>
     private static AuditedCall? OfLeader(in AppliedEntry applied)
     {
         var entry = applied.Entry;

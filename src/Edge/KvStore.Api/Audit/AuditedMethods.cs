@@ -7,7 +7,7 @@ using static KvStore.Api.AuditRule;
 
 namespace KvStore.Api;
 
-/// <summary>Which calls the audit trail records. Every rpc needs a row; a test checks that.</summary>
+/// <summary>Which calls the audit trail records. Every rpc must be listed; a test checks that.</summary>
 internal static class AuditedMethods
 {
     private static readonly Dictionary<string, AuditedMethod> _byPath = new AuditedMethod[]
@@ -74,7 +74,9 @@ internal static class AuditedMethods
 
     public static IEnumerable<AuditedMethod> All => _byPath.Values;
 
-    /// <summary>A method without a row is always audited, because an extra line is better than a missing one.</summary>
+    /// <summary>
+    /// A method that is not listed is always audited, because an extra line is better than a missing one.
+    /// </summary>
     public static AuditedMethod Of(RpcMethod method) =>
         _byPath.GetValueOrDefault(method.Path) ?? new AuditedMethod(method.Path, Always);
 }

@@ -5,7 +5,6 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>Ends a call with one of etcd's errors.</summary>
 internal static class CallOutcome
 {
     public static void ThrowIfRefused(this EtcdError? error)

@@ -20,7 +20,7 @@ internal sealed class CallerServices(GrpcCall call)
     public CancellationToken Caller => call.CancellationToken;
 
     /// <summary>
-    /// Until the result is disposed, a caller over HTTP/1 that closes its sending side counts as gone.
+    /// Until the result is disposed, an HTTP/1 caller that half-closes its connection is treated as disconnected.
     /// </summary>
     public IDisposable? BeginWait() => HalfClose.EndsWait(call.Origin);
 
@@ -112,8 +112,8 @@ internal sealed class CallerServices(GrpcCall call)
             try
             {
                 var response = await ask(channel.Invoker).ConfigureAwait(false);
-                // A lease grant does not prove the user: it also accepts a signed token that a change of users or roles
-                // has invalidated for keys.
+                // Remember the user for later nested calls, but not after a lease grant, which also accepts a JWT that
+                // a change of users or roles has invalidated for keys.
                 if (response is not LeaseGrantResponse)
                     EtcdCall.Of(call).NestedUser ??= EtcdCall.Of(channel.Call!).User;
                 return response;

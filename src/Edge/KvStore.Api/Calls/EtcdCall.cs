@@ -17,7 +17,7 @@ internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
     public string? NestedUser { get; set; }
 
     /// <summary>
-    /// For a transaction: a bit mask of the branches that ran; see
+    /// Bit mask of the (nested) transactions whose comparisons failed; see
     /// <see cref="TxnBranches.Failed(ReadOnlySpan{byte})"/>.
     /// </summary>
     public uint FailedBranches { get; set; }

@@ -21,8 +21,8 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
     private const int CopiesOfDeletedKey = 7;
 
     /// <summary>
-    /// Deleting a lease's keys needs at most this many times the lease's memory, which is 80 bytes and one copy per
-    /// key.
+    /// Deleting a lease's keys needs at most this many times the lease's own memory (per key, 80 bytes and a copy of
+    /// the key).
     /// </summary>
     private const int DeletionPerLeaseByte = 8;
 

@@ -9,7 +9,8 @@ namespace KvStore.Api;
 
 /// <summary>
 /// The calls that wait for the node's reply, by request ID. A call is completed once, by whatever removes it first: the
-/// reply, a cancellation, or the timeout. Prolonged calls have no timeout; stopping the server ends them.
+/// reply, a cancellation, or the timeout. The node may lift a call's timeout ("prolong" it); stopping the server ends
+/// such calls.
 /// </summary>
 public sealed class PendingCalls : IReplies<Reply>, IDisposable
 {
@@ -234,7 +235,7 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
 
     public RequestId Request => request;
 
-    /// <summary>The timestamp at which the call times out; long.MaxValue for a prolonged call.</summary>
+    /// <summary>The timestamp at which the call times out; long.MaxValue if its timeout was lifted.</summary>
     public long Deadline { get; private set; } = deadline;
 
     public long Started => started;

@@ -23,8 +23,8 @@ internal sealed class ProposalGroups(
 ) : IThreadPoolWorkItem
 {
     /// <summary>
-    /// The thread pool backlog from which commands are grouped. An estimate: fewer work items probably belong to the
-    /// call's own connection, and bring no commands.
+    /// Commands are grouped once this many work items wait in the thread pool. An estimate: fewer probably belong to
+    /// the call's own connection, and bring no commands.
     /// </summary>
     public const int WaitingWorkMin = 4;
 

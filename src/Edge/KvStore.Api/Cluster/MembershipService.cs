@@ -59,8 +59,8 @@ internal sealed class MembershipService(
         var known = Find();
         if (known is null && (urls is null || !request.IsReadReplica))
             throw EtcdErrors.MemberNotFound.ToException();
-        // Nothing to change. But a request to make a member a replica by ID is always proposed, because a member that
-        // joined with an older release lacks the flag.
+        // Return if the member already has the requested role. But always propose making a replica by ID, because a
+        // member that joined with an older release lacks the replica flag.
         if (known?.IsReadReplica == request.IsReadReplica && (urls is not null || !request.IsReadReplica))
             return Response(known);
         if (known is { IsLearner: false })

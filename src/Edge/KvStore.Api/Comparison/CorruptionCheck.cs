@@ -97,8 +97,8 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
             }
         }
 
-        // A compaction counts as checked only if another member was compared, or none exists. Without a majority it is
-        // compared again, because the alarm forbids further compactions.
+        // Mark the compaction as checked only if another member was compared, or none exists. If no majority agrees,
+        // the same one is compared again, because the alarm forbids further compactions.
         var isAnyCompared = compared > 0 || others == 0;
         if (atCompaction && areAllNotified && isAnyCompared && verdict is { Corrupt: not [{ IsNone: true }] })
             _checkedCompaction = verdict.Revision;

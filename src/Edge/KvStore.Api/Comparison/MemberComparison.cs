@@ -75,10 +75,11 @@ public sealed class MemberComparison(
     }
 
     /// <summary>
-    /// Compares the whole state at a log entry, and aligns it if all members answer. Skips unconnected members.
+    /// Compares the whole state at a log entry. If all members answer, makes their password hashes and auth revisions
+    /// equal. Skips unconnected members.
     /// </summary>
     /// <param name="mark">
-    /// The ID of an applied entry at which the members captured their state; zero to propose one.
+    ///  The ID of an applied entry at which the members captured their state; zero to propose one.
     /// </param>
     /// <param name="countsCopies">False after a takeover: a member with a copy of another's store has no vote.</param>
     /// <param name="stopping">Ends the comparison.</param>
@@ -185,7 +186,8 @@ public sealed class MemberComparison(
         && peers.FeaturesOf(member).HasFlag(PeerFeatures.ReadReplicas);
 
     /// <summary>
-    /// Gives all members the same password hashes and auth revision. They have the same users, so their pages line up.
+    /// Gives all members the same password hashes and auth revision. They have the same users, so their pages of
+    /// records match by position.
     /// </summary>
     private async Task<bool> AlignAsync(Verdict verdict, CancellationToken stopping)
     {

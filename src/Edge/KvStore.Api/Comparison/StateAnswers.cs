@@ -26,7 +26,7 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
     /// </summary>
     internal const string RecordsMethod = "state-records";
 
-    /// <summary>The last mark's ID and hash, cached because several members may ask for it.</summary>
+    /// <summary>The ID and hash of the last captured state, cached because several members may ask for it.</summary>
     private volatile Tuple<ulong, Task<StateHash?>>? _last;
 
     /// <summary>True if this member received its store from another member since the takeover from etcd.</summary>
@@ -76,7 +76,8 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
 
     private async Task<StateHash?> StateAsync(StateHash question)
     {
-        // The asking member has applied the mark's entry, so after a linearizable read this member has too.
+        // Catch up if the state is not captured yet. The asking member has applied the capturing entry, so a
+        // linearizable read suffices.
         if (Mark(question.Id) is null)
             await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false);
         if (Mark(question.Id) is not { } mark)
@@ -85,10 +86,10 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
         _last = last;
         if ((await last.Item2.ConfigureAwait(false))?.Clone() is not { } state)
             return null;
-        // Read the flag after hashing. It is set before the store is replaced, so every hash of a copy carries it.
+        // Read IsCopy after hashing. It is set before the store is replaced, so every hash of a copied store is marked.
         state.Copied = IsCopy();
-        // An older release sends its own state, and compares the whole answer. Its table hash covers legitimate
-        // differences, so echo that hash: it then compares only the keys.
+        // An older release asks with its own hashes (a nonzero revision), and compares the whole answer. Its table hash
+        // includes data that may legitimately differ, so echo it: then only the keys are compared.
         if (question.Revision == 0)
             return state;
         return new StateHash(question)
@@ -100,7 +101,7 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
         };
     }
 
-    /// <summary>Hashes the state at the mark; null if a compaction has happened since.</summary>
+    /// <summary>Hashes the captured state; null if a compaction has happened since.</summary>
     private async Task<StateHash?> HashAsync(StateMark mark)
     {
         var reply = await HashKeysAsync(mark.Revision.Value, CancellationToken.None).ConfigureAwait(false);

@@ -20,8 +20,8 @@ public sealed class Verdict
         States = states;
         var hasTables = states.Values.All(static state => state.TableHashes.Count > 0);
         IsComplete = hasTables && status.Members.All(member => states.ContainsKey(member.Id));
-        // The auth revision affects how entries are applied, so it may differ only if it can be aligned now. If
-        // passwords differ too, a member missed a change.
+        // Auth revisions affect how entries are applied. So they must match, unless they can be made equal now: all
+        // members answered, and their passwords match. If those differ too, a member missed a change.
         if (hasTables)
             _tables.AddRange(
                 !IsComplete || Differs(ComparedTables.Passwords)

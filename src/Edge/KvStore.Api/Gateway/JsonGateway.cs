@@ -228,7 +228,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         ReadOnlyMemory<byte> request
     )
     {
-        // The other streams end by themselves.
+        // End Watch and Observe soon after the client half-closes. Other streams end by themselves.
         using var wait = method.Name is "Watch" or "Observe" ? HalfClose.EndsWait(http, _halfClosedStreamTime) : null;
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         using var call = channel.Invoker.AsyncDuplexStreamingCall(JsonMethod(method), host: null, default);
@@ -305,8 +305,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// </summary>
     private static async ValueTask<bool> TrySendAsync(HttpContext http, ByteWriter line)
     {
-        // Count the line three times: until the client reads it, it is also in the connection's buffers, and the next
-        // message is in the call's.
+        // Reserve three times the line's size: for the line, its copy in the connection's buffers, and the next message
+        // in the call's buffers.
         var memory = ConnectionMemory.Of(http);
         var bytes = 3L * line.WrittenCount;
         memory?.Add(bytes);

@@ -66,7 +66,6 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
 /// </summary>
 public abstract class CompactionSchedule
 {
-    /// <summary>Time between two calls of <see cref="Due"/>.</summary>
     public abstract TimeSpan Interval { get; }
 
     /// <summary>

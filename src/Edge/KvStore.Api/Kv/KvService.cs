@@ -82,8 +82,8 @@ internal sealed class KvService(
     }
 
     /// <summary>
-    /// Checks how many bytes the transaction would write, then proposes it. The member catches up first, because the
-    /// current values may be larger than its own.
+    /// Checks how many bytes the transaction would write, then proposes it. It first waits for a linearizable read,
+    /// because this member's stale values may be smaller than the current ones.
     /// </summary>
     private async Task<EncodedAnswer> MeasureAndWriteAsync(ReadOnlyMemory<byte> request, ServerCallContext context)
     {

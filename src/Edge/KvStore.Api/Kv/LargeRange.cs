@@ -19,7 +19,8 @@ internal sealed class LargeRange(
     private readonly ByteWriter _piece = bodies.Rent();
 
     /// <summary>
-    /// Reads the first piece before sending starts, when clients of all languages still understand an error.
+    /// Reads the first piece before sending starts, because some gRPC clients do not understand an error in
+    /// mid-message.
     /// </summary>
     public async ValueTask<EtcdError?> BeginAsync()
     {

@@ -172,7 +172,8 @@ internal sealed class LeaseService(
         await leader.KeepAliveTogetherAsync(leases, identity.Caller, ttls, cancellationToken).ConfigureAwait(false);
         for (var i = 0; i < leases.Count; i++)
         {
-            // Once a lease must be renewed alone, all later ones are too, because that wait makes their TTLs stale.
+            // Leases without a TTL from the batch are renewed one by one. So are all after the first such lease,
+            // because waiting for it makes their TTLs stale.
             var body =
                 i < ttls.Count
                     ? Renewed(leases[i], ttls[i])

@@ -81,8 +81,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
                 (other, at) = await LastBeforeAsync(entry).ConfigureAwait(false);
             }
 
-            // The entry certainly exists only if the revision is unchanged. Otherwise check it even without a wait: it
-            // and its predecessor may have gone before the first read.
+            // The entry still exists if the revision is unchanged. Otherwise read it, even if this call never waited:
+            // it and its predecessor may have been deleted before the first read.
             if (at == entry.Header.Revision)
                 return entry.Header;
             var own = await services.RangeAsync(new RangeRequest { Key = entry.Key }).ConfigureAwait(false);
@@ -91,8 +91,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
         catch (Exception failed)
             when (failed is OperationCanceledException or RpcException { StatusCode: not StatusCode.Unavailable })
         {
-            // Remove the entry. A stopping server (Unavailable) leaves it to its lease, so that the caller can continue
-            // at another member.
+            // Remove the entry. If the server is stopping (Unavailable), it stays until its lease ends, so that the
+            // caller can continue at another member.
             await services.UndoAsync(Removal(entry.Key, entry.CreatedAt)).ConfigureAwait(false);
             throw;
         }

@@ -157,7 +157,6 @@ internal sealed class MaintenanceService(
     }
 }
 
-/// <summary>etcd's names for the alarms.</summary>
 internal static class AlarmNames
 {
     public static string Of(AlarmKind alarm) =>

@@ -47,7 +47,8 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         finally
         {
             measures.Snapshot.Observe(options.Time.GetElapsedTime(started));
-            // Release the copy. The lane handles this after the request for the copy, even if that was never answered.
+            // Release the store's copy. The node handles this after the request for the copy, even if that was never
+            // answered.
             while (!node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)))
                 await Task.Delay(options.LaneRetryInterval, options.Time, CancellationToken.None).ConfigureAwait(false);
         }

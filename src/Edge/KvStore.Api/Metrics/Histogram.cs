@@ -30,7 +30,6 @@ public sealed class Histogram
         _counts = new long[bounds.Length + 1];
     }
 
-    /// <summary>Bounds that each grow by the same factor.</summary>
     public static double[] Exponential(double first, double factor, int count) =>
         [.. Enumerable.Range(0, count).Select(i => first * Math.Pow(factor, i))];
 
@@ -52,7 +51,6 @@ public sealed class Histogram
         Interlocked.Add(ref _sumTicks, (long)(value * TimeSpan.TicksPerSecond * count));
     }
 
-    /// <summary>Writes a metric family that consists of this histogram.</summary>
     public void WriteFamilyTo(PrometheusText text)
     {
         text.Family(_name);

@@ -34,7 +34,6 @@ public sealed class PrometheusText
         return this;
     }
 
-    /// <summary>Writes a family with a single sample.</summary>
     public PrometheusText Only(string name, double value, string labels = "") =>
         Family(name).Sample(name, labels, value);
 

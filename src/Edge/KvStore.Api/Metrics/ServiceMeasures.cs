@@ -27,7 +27,7 @@ internal sealed class ServiceMeasures(LoadRefusals refusals)
     public Histogram Snapshot { get; } =
         new("etcd_disk_backend_snapshot_duration_seconds", Histogram.Exponential(0.01, 2, 17));
 
-    /// <summary>Time to send a response with events to a watcher, and the share of one event.</summary>
+    /// <summary>Time to send a response with events to a watcher. The next histogram has the time per event.</summary>
     public Histogram SendEvents { get; } =
         new("etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds", _sendSeconds);
 

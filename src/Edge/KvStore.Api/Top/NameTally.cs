@@ -28,7 +28,7 @@ internal sealed class NameTally(int namesMax)
             DropRareNames();
     }
 
-    /// <summary>Adds a name that gets a row even without uses. Call it after the first count.</summary>
+    /// <summary>Adds a name to the report even if it was not used. Call it after the first count.</summary>
     public void Include(ReadOnlyMemory<byte> name) => _counts.TryAdd(name, default);
 
     /// <summary>Sets all counts to zero. From now on, only the present names are counted.</summary>

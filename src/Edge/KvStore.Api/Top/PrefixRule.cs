@@ -10,7 +10,8 @@ internal sealed class PrefixRule(byte[] prefix, byte[] delimiter, int depth)
     public ReadOnlySpan<byte> Prefix => prefix;
 
     /// <summary>
-    /// The length of the row name of a key that begins with <see cref="Prefix"/>. A row name maps to itself.
+    /// How many leading bytes of a key under <see cref="Prefix"/> form the name of its report row. Such a name maps to
+    /// itself.
     /// </summary>
     public int NameLength(ReadOnlySpan<byte> key, out bool isKey)
     {

@@ -3,7 +3,8 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Api;
 
 /// <summary>
-/// Keeps the slowest calls of each second, for the longest report window. Times are timestamps. Thread-safe.
+/// Keeps the slowest calls of each second, for the longest report window. Times are in TimeProvider's timestamp units.
+/// Thread-safe.
 /// </summary>
 internal sealed class SlowestCalls(TimeProvider time)
 {

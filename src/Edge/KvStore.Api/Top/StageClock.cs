@@ -8,7 +8,9 @@ namespace KvStore.Api;
 /// </summary>
 public sealed class StageClock(TimeProvider time)
 {
-    /// <summary>How many recent syncs are remembered. A call that outlasts more was not waiting for the disk.</summary>
+    /// <summary>
+    /// How many recent log syncs are remembered. A call that spans more syncs was not waiting for the disk.
+    /// </summary>
     private const int SyncsMax = 64;
 
     private readonly Lock _lock = new();
@@ -34,7 +36,6 @@ public sealed class StageClock(TimeProvider time)
         Volatile.Write(ref _batchBegan, 0);
     }
 
-    /// <summary>A sync of the log has just ended.</summary>
     public void OnSynced(TimeSpan took)
     {
         var now = time.GetTimestamp();
@@ -50,8 +51,8 @@ public sealed class StageClock(TimeProvider time)
     {
         var now = time.GetTimestamp();
         var batch = Volatile.Read(ref _batchBegan);
-        // Time before a command counts as preparation: a login, for example, first reads and then slowly checks the
-        // password.
+        // For a command, all earlier time counts as the preparation stage: a login, for example, first reads and then
+        // slowly checks the password.
         var firstAsked = isCommand || earlier.Asked == 0 ? asked : earlier.Asked;
         var applying = batch == 0 ? now : batch;
         return new CallTimestamps(firstAsked, isCommand ? applying : 0, now);

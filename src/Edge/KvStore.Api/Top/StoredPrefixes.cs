@@ -3,18 +3,20 @@ using KvStore.Mvcc;
 namespace KvStore.Api;
 
 /// <summary>
-/// Finds and measures the rows of a <see cref="PrefixRule"/> in the index. A row costs O(log n), however many keys it
-/// has.
+/// Finds the prefixes that a <see cref="PrefixRule"/> groups keys by, and measures them in the index. Each costs O(log
+/// n), however many keys it has.
 /// </summary>
 internal sealed class StoredPrefixes(MvccReader index, PrefixRule rule)
 {
-    /// <summary>This many evenly spaced samples hit every row with a thousandth of the keys or bytes.</summary>
+    /// <summary>
+    /// This many evenly spaced samples find every prefix that has at least a thousandth of the keys or bytes.
+    /// </summary>
     private const int Probes = 1000;
 
     public RangeSize Total { get; } = SizeBelow(index, rule.Prefix);
 
     /// <summary>
-    /// The names of all rows; if there are more than <paramref name="rowsMax"/>, only those found by sampling.
+    /// All prefixes to report; if there are more than <paramref name="rowsMax"/>, only those found by sampling.
     /// </summary>
     public HashSet<ReadOnlyMemory<byte>> Names(int rowsMax, out bool isTruncated)
     {

@@ -7,7 +7,8 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Api;
 
 /// <summary>
-/// Makes the rows of one report from the recorded uses, the watchers and the index. For one use by one thread.
+/// Builds one `kvctl top` report from the recorded key accesses, the watchers and the index. Single use; not
+/// thread-safe.
 /// </summary>
 internal sealed class TopCount(PrefixRule rule, int rowsMax)
 {

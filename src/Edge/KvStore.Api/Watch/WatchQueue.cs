@@ -4,9 +4,9 @@ using KvStore.Node;
 namespace KvStore.Api;
 
 /// <summary>
-/// Passes one watch stream's frames from the Watch lane to the connection's writer, which is this queue's reader. The
-/// sides swap lists, so the lock is taken once per lane message, not per frame. Credit (flow control) bounds the
-/// events. Reading of requests pauses while the queue is long, which bounds the other frames.
+/// Passes one watch stream's frames (responses) from the Watch thread to the connection's writer, which reads this
+/// queue. The two swap lists, so the lock is taken per batch, not per frame. Flow-control credit bounds the events;
+/// reading of requests pauses while the queue is long, which bounds the other frames.
 /// </summary>
 internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
 {
@@ -72,8 +72,8 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
     }
 
     /// <summary>
-    /// Keeps the credit of sent frames until the Watch lane asks for it. False if the caller must post it to the lane
-    /// instead.
+    /// Keeps the flow-control credit of sent frames until the Watch thread asks for it. False if the caller must post
+    /// it there instead.
     /// </summary>
     public bool TryKeepCredit(WatchCredit sent)
     {

@@ -7,7 +7,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api;
 
-/// <summary>The Watch service. Each call is one stream of the Watch lane.</summary>
+/// <summary>The Watch service. Each call is one stream, served by the node's Watch thread.</summary>
 internal sealed class WatchService(
     IKvNode node,
     NodeCalls calls,
@@ -170,7 +170,7 @@ internal sealed class WatchService(
     }
 }
 
-/// <summary>Sends messages to the Watch lane in order, and waits while the lane is full.</summary>
+/// <summary>Sends messages to the Watch thread in order, and waits while its inbox is full.</summary>
 internal sealed class WatchLaneSender(IKvNode node, ApiOptions options)
 {
     public ValueTask PostAsync(in WatchMessage message, CancellationToken cancellationToken) =>

@@ -6,8 +6,8 @@ using KvStore.Protocol;
 namespace KvStore.Api;
 
 /// <summary>
-/// Writes one watch stream's frames, and returns their credit to the Watch lane once the connection accepts them. So
-/// the client's flow-control window limits what the lane sends.
+/// Writes one watch stream's frames (responses), and returns their credit to the Watch thread once the connection
+/// accepts them. So the client's flow-control window limits what that thread sends.
 /// </summary>
 internal sealed class WatchWriter(
     IKvNode node,
@@ -59,8 +59,8 @@ internal sealed class WatchWriter(
                 continue;
             sent.Measure(measures, options.Time.GetElapsedTime(started));
             await call.FlushAsync().ConfigureAwait(false);
-            // Drop the sent events: the lane stops counting their memory, so an idle stream must not keep them. This
-            // also renews the header, whose term may change.
+            // Drop the sent events: they no longer count in the memory budget, so an idle stream must not keep them.
+            // This also renews the header, whose term may change.
             _content = null;
             _answer.Body = default;
             _answer.Rest = default;
@@ -70,8 +70,8 @@ internal sealed class WatchWriter(
     }
 
     /// <summary>
-    /// Writes a frame that needs its own HTTP/2 frame or flush: a response to a request, the frame after it, or a large
-    /// frame.
+    /// Writes a watch response that needs its own HTTP/2 frame or flush: the answer to a request, the response after
+    /// it, or a large one.
     /// </summary>
     private async Task WriteApartAsync(WatchFrame frame, CancellationToken cancellationToken)
     {
