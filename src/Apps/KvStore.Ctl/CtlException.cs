@@ -14,7 +14,7 @@ internal sealed class CtlException : Exception
 
     public ExitCode Code { get; }
 
-    /// <summary>Advice printed between the two error lines of a usage error.</summary>
+    /// <summary>Advice printed between the two error lines of a usage error in cobra's format.</summary>
     public string? Hint { get; init; }
 
     /// <summary>The command whose usage is shown before the error, or null.</summary>

@@ -8,7 +8,7 @@ namespace KvStore.Load;
 /// </summary>
 public sealed class Tally(TimeProvider time)
 {
-    /// <summary>Maximum length of the timeline. Later calls count in its last second.</summary>
+    /// <summary>Maximum length of the timeline: enough for a chart. Later calls count in its last second.</summary>
     private const int SecondsMax = 3600;
 
     private readonly LatencyRecorder _latencies = new();

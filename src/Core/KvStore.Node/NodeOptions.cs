@@ -64,6 +64,7 @@ public sealed record NodeOptions
     /// </summary>
     public TimeSpan TransferOnStopTimeout { get; init; } = TimeSpan.FromMilliseconds(1500);
 
+    /// <summary>The maximum time for a requested transfer of leadership. After it, the caller gets an error.</summary>
     public TimeSpan TransferTimeout => RequestTimeout;
 
     public TimeSpan PublishRetryInterval { get; init; } = TimeSpan.FromSeconds(1);
@@ -196,6 +197,7 @@ public sealed record NodeOptions
     /// <summary>See <see cref="Raft.RaftOptions.ChunkEntriesMax"/>.</summary>
     public int LogChunkEntriesMax { get; init; } = 1024;
 
+    /// <summary>The maximum number of bytes of entries on their way to one member.</summary>
     public long InflightBytesMax { get; init; } = 64L << 20;
 
     /// <summary>

@@ -37,6 +37,7 @@ internal static class MessageRules
             _ => default,
         };
 
+    /// <summary>The reason why a message is invalid, or null if it is valid.</summary>
     public static string? Fault(in RaftMessage message, MemberId self)
     {
         if (message.To != self)

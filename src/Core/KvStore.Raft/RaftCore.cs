@@ -267,6 +267,7 @@ public sealed class RaftCore
         _role.OnPersisted();
     }
 
+    /// <summary>Reports that the state machine has applied everything up to the index.</summary>
     public void Applied(LogIndex index)
     {
         if (index <= Log.Applied)
@@ -365,6 +366,7 @@ public sealed class RaftCore
             _leader.OnSentFromDisk(append, sent);
     }
 
+    /// <summary>The term of an entry, or null if the log does not contain the index.</summary>
     public Term? TermAt(LogIndex index) => Log.TermAt(index);
 
     /// <summary>

@@ -32,6 +32,7 @@ internal sealed class ReadIndexQueue(RaftOptions options)
         return true;
     }
 
+    /// <summary>Returns the number for a new round of heartbeats.</summary>
     public ulong NextRound() => ++LatestRound;
 
     /// <summary>True if waiting reads joined the next round: the caller must send heartbeats now.</summary>

@@ -29,6 +29,7 @@ internal static class HelpCommand
         };
 }
 
+/// <summary>Lists the global flags, in pflag's layout.</summary>
 internal static class OptionsCommand
 {
     public static Command Definition { get; } =

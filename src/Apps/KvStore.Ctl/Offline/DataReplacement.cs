@@ -105,8 +105,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     /// even in a dry run.
     /// </summary>
     /// <param name="work">
-    ///  Runs when the member's data is complete. It gets the function that replaces the data, given a plan, the new
-    ///  revision and a writer for the store.
+    /// Runs when the member's data is complete. It gets the function that replaces the data, given a plan, the new
+    /// revision and a writer for the store.
     /// </param>
     public Outcome RunOnOwnData(Func<Func<BootstrapPlan, Revision, Action<IOrderedStore>, Outcome>, Outcome> work)
     {

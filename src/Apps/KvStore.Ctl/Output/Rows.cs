@@ -5,6 +5,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
+/// <summary>The columns that the simple and the table format share.</summary>
 internal static class Rows
 {
     public static string[] MemberHeads { get; } = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];

@@ -66,6 +66,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
         );
     }
 
+    /// <summary>The certificate of the member or client with this name, or null.</summary>
     public X509Certificate2? Find(string name) =>
         folder.Read(name + ".crt") is { } pem ? Certificates.Parse(pem, folder.ShownOf(name + ".crt"))[0] : null;
 

@@ -3,6 +3,7 @@ using System.Text;
 
 namespace KvStore.Ctl;
 
+/// <summary>Asks for a password. The terminal does not show what the user types.</summary>
 internal static class PasswordPrompt
 {
     private const int Input = 0;

@@ -7,7 +7,8 @@ namespace KvStore.Decoding;
 internal sealed class Alignment
 {
     /// <summary>
-    /// The largest table for the longest common subsequence: 4 MB. Longer lists are paired by position instead.
+    /// The largest table for the longest common subsequence: 4 MB. If the differing stretches of two lists need more,
+    /// their items are paired by position.
     /// </summary>
     private const long CellsMax = 1 << 20;
 

@@ -3,6 +3,7 @@ using System.Text.Json;
 
 namespace KvStore.Decoding;
 
+/// <summary>Reads JSON, the usual form of Kubernetes' custom resources.</summary>
 internal static class JsonTree
 {
     public const string Damaged = "damaged JSON";

@@ -7,7 +7,7 @@ internal static class GoForms
 {
     private const ulong Second = 1_000_000_000;
 
-    /// <summary>Formats a time in RFC 3339. Null outside of the years 1 to 9999.</summary>
+    /// <summary>Formats a time in RFC 3339. Null outside of the years 1 to 9999, which that format can write.</summary>
     public static string? Time(long seconds, long nanoseconds, bool withMicroseconds)
     {
         if (

@@ -10,7 +10,9 @@ namespace KvStore.Load;
 /// </summary>
 internal sealed class KubernetesTally
 {
-    /// <summary>Maximum of faults that the result describes.</summary>
+    /// <summary>
+    /// Maximum of faults that the result describes: enough to start debugging, and few enough to read.
+    /// </summary>
     private const int ExamplesMax = 10;
 
     private readonly LatencyRecorder[] _latencies = Array.ConvertAll(

@@ -122,7 +122,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     }
 
     /// <summary>
-    /// Passes each pair of a page to the callback. Next is the first key of the following page, or null after the last
+    /// Passes each pair of a page to the callback. Next is the start of the following page, or null after the last
     /// page.
     /// </summary>
     private static (long Revision, ByteString? Next) Read(ReadOnlySpan<byte> answer, Action<EncodedPair> onPair)

@@ -37,6 +37,7 @@ internal sealed record MemberRestore
 
     public required RaftState Raft { get; init; }
 
+    /// <summary>True if there was no log before this start.</summary>
     public required bool IsNew { get; init; }
 
     /// <summary>

@@ -21,6 +21,7 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
 
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
+    /// <summary>A follower drops its last report after this time without a new one.</summary>
     private static readonly TimeSpan _reportLife = 5 * _interval;
 
     private readonly SortedDictionary<MemberId, CatchUpMeter> _meters = [];

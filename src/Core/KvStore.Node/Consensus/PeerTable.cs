@@ -14,6 +14,7 @@ internal sealed class PeerTable
     /// <summary>How long a removed member stays known to the network, so that it can be told of its removal.</summary>
     private static readonly TimeSpan _removedPeerGrace = TimeSpan.FromMinutes(1);
 
+    /// <summary>A removed member that keeps sending messages is told of its removal at most this often.</summary>
     private static readonly TimeSpan _removalNoticeInterval = TimeSpan.FromSeconds(1);
 
     private readonly IPeerNetwork _network;

@@ -3,6 +3,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
+/// <summary>The reasons why etcd's data cannot be converted, each with its remedy.</summary>
 internal static class EtcdRefusals
 {
     private const string Restart = "start etcd on it, wait until it is healthy, and stop it with SIGTERM";

@@ -65,7 +65,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     /// <summary>The state at the last tick. Any thread.</summary>
     public WatchStatistics Statistics => _statistics;
 
-    /// <summary>Call this once, before the lanes start.</summary>
+    /// <summary>Lets this handler send messages to its own lane. Call this once, before the lanes start.</summary>
     public void Attach(ILane<WatchMessage> self) => _self = self;
 
     /// <summary>

@@ -67,6 +67,7 @@ internal sealed class RaftLog
 
     public long UncommittedBytes { get; private set; }
 
+    /// <summary>The size of the entries in memory.</summary>
     public long LoadedBytes { get; private set; }
 
     public UnstableTail Tail { get; }
@@ -271,6 +272,7 @@ internal sealed class RaftLog
         Tail.Restart(index);
     }
 
+    /// <summary>Sets the commit and applied indexes that were read from disk at startup.</summary>
     public void Restore(LogIndex committed, LogIndex applied)
     {
         Committed = committed;

@@ -54,6 +54,7 @@ internal sealed class UnstableTail(LogIndex last)
             _outstanding[i] = _outstanding[i] with { Last = LogIndex.Zero };
     }
 
+    /// <summary>Records that all Readies up to <paramref name="mark"/> are on disk.</summary>
     public void PersistedUpTo(PersistMark mark)
     {
         var count = 0;

@@ -8,6 +8,7 @@ namespace KvStore.Raft;
 /// </summary>
 internal static class MembershipChanger
 {
+    /// <summary>If the change is invalid, returns false with the unchanged membership and the reason.</summary>
     public static bool TryApply(Membership current, MembershipChange change, out Membership next, out string? why)
     {
         next = current;

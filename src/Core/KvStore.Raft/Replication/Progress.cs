@@ -42,6 +42,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     /// <summary>The commit index that the peer will know if no message is lost.</summary>
     public LogIndex CommitSent { get; private set; }
 
+    /// <summary>The commit index that the peer has reported.</summary>
     public LogIndex CommitKnown { get; private set; }
 
     public ReplicationState State { get; private set; }
@@ -63,6 +64,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     /// <summary>True if the peer is not sick and has answered within the last few ticks.</summary>
     public bool IsPrompt => IsWorking && _silentTicks <= SilentTicksMax;
 
+    /// <summary>The latest heartbeat round that the peer has answered.</summary>
     public ulong RoundAnswered { get; private set; }
 
     public Inflights Inflights { get; } = inflights;
@@ -266,6 +268,7 @@ public readonly record struct PeerStatus(
     /// <summary>True if the peer is not sick and has answered within the last few ticks.</summary>
     public bool IsPrompt { get; init; }
 
+    /// <summary>The health that the peer last reported.</summary>
     public MemberHealth Health { get; init; }
 }
 

@@ -20,6 +20,7 @@ internal sealed class ProgressTable(RaftOptions options)
         Change(membership, last);
     }
 
+    /// <summary>Changes the members, and keeps the progress of those that stay.</summary>
     public void Change(Membership membership, LogIndex last)
     {
         var members = membership.All();
@@ -54,6 +55,7 @@ internal sealed class ProgressTable(RaftOptions options)
     /// <summary>The last index that a quorum has on disk.</summary>
     public LogIndex QuorumMatch() => new(Reached(static progress => progress.Match.Value));
 
+    /// <summary>The commit index that a quorum has reported.</summary>
     public LogIndex QuorumCommit() => new(Reached(static progress => progress.CommitKnown.Value));
 
     /// <summary>

@@ -171,6 +171,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         Acknowledge(last);
     }
 
+    /// <summary>Skips existing entries, removes entries that do not match, and appends the rest.</summary>
     private void Store(ReadOnlySpan<LogEntry> entries)
     {
         var log = core.Log;

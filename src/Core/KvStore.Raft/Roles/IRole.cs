@@ -20,6 +20,7 @@ internal interface IRole
 
     bool TransferLeadership(MemberId to);
 
+    /// <summary>Called when more entries, or a vote, have reached the disk.</summary>
     void OnPersisted();
 
     /// <summary>Called before a Ready is taken. Sends the messages that became due since the last call.</summary>

@@ -2,6 +2,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
+/// <summary>`archive get`: like `get`, but reads the archive instead of a cluster.</summary>
 internal static class ArchiveGetCommand
 {
     public static async Task RunAsync(Invocation call)

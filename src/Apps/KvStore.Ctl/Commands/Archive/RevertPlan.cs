@@ -5,10 +5,6 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
-/// <summary>
-/// -
-/// #61725x -
-/// </summary>
 /// <summary>Compares the keys of an archived moment with those of the running cluster.</summary>
 internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWithoutLease, CancellationToken stopping)
 {

@@ -3,13 +3,12 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Ctl;
 
+/// <summary>Parses a time zone: an offset, a name such as Europe/Berlin, or an unambiguous abbreviation.</summary>
 internal static partial class TypedZone
 {
     private const string Choices = "Z for UTC, an offset such as +01:00, or a place such as Europe/Berlin";
 
-    /// <summary><exception cref="FormatException">The zone is missing, unknown or ambiguous.</exception></summary>
     /// <exception cref="FormatException">The zone is missing, unknown or ambiguous.</exception>
-    /// <exception cref="FormatException">The text is no zone, or could be several.</exception>
     public static TimeZoneInfo Parse(string text)
     {
         if (text.Length == 0)

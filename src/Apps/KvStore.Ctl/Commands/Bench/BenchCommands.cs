@@ -5,6 +5,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
+/// <summary>`kvctl bench`: generates load on any endpoint of etcd's API.</summary>
 internal static class BenchCommands
 {
     private static readonly Option<string> _consistency = Flag.Text(

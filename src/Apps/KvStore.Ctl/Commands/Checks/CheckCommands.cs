@@ -4,6 +4,9 @@ using KvStore.Load;
 
 namespace KvStore.Ctl;
 
+/// <summary>
+/// `check`: puts a load on a cluster and checks its performance or memory. Deletes its keys afterwards.
+/// </summary>
 internal static class CheckCommands
 {
     private const double Megabyte = 1024 * 1024;

@@ -2,10 +2,6 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>
-/// -
-/// #2a4dfx -
-/// </summary>
 /// <summary>Compares several servers: whether their revisions, keys and auth tokens agree.</summary>
 internal static class CrossExamination
 {

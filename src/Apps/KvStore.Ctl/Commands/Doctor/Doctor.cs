@@ -3,7 +3,9 @@ namespace KvStore.Ctl;
 /// <summary>Turns what an <see cref="Examination"/> has read into findings. The checks are pure functions.</summary>
 internal static class Doctor
 {
-    /// <summary>How long to observe the cluster: enough to see steady writers.</summary>
+    /// <summary>
+    /// How long to observe the cluster: enough to see steady writers, without keeping the user waiting.
+    /// </summary>
     public static readonly TimeSpan IntervalDefault = TimeSpan.FromSeconds(1);
 
     /// <summary>

@@ -3,6 +3,7 @@ using System.Text.Json;
 
 namespace KvStore.Ctl;
 
+/// <summary>The `doctor` command, described in docs/operate/monitor.md.</summary>
 internal static class DoctorCommand
 {
     public static CtlCommand Definition { get; } =

@@ -35,6 +35,7 @@ internal sealed record TopQuery
 
     public string Sort { get; init; } = "busy";
 
+    /// <exception cref="CtlException">A value of the query is invalid.</exception>
     public TopRequest ToRequest()
     {
         var problem = this switch

@@ -7,7 +7,7 @@ namespace KvStore.Ctl;
 
 internal sealed class LeaseLists(KvClient client)
 {
-    /// <summary>Keys shown per lease.</summary>
+    /// <summary>Keys shown per lease: enough to recognize the lease's owner.</summary>
     private const int KeysMax = 200;
 
     public static string Name(long lease) => lease.ToString("x16", CultureInfo.InvariantCulture);

@@ -11,6 +11,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class DeletionSearch
 {
+    /// <summary>About as long as a user will wait for a search.</summary>
     private static readonly TimeSpan _searchTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>

@@ -23,7 +23,7 @@ internal sealed class FolderScan(
     TimeProvider time
 )
 {
-    /// <summary>Entries per page.</summary>
+    /// <summary>Entries per page: about three screens.</summary>
     public const int ChildrenMax = 100;
 
     /// <summary>Maximum total size of the key and folder names on one page.</summary>
@@ -171,5 +171,7 @@ internal sealed class FolderScan(
 /// <summary>A subfolder with the number of keys below it, or a key, for which that number is null.</summary>
 internal sealed record FolderChild(ByteString Path, long? Keys);
 
-/// <summary>A folder's keys and subfolders in byte order, and the start of the next page (null: none).</summary>
+/// <summary>
+/// A folder's keys and subfolders in byte order, and the start of the next page, if there may be one.
+/// </summary>
 internal sealed record FolderPage(IReadOnlyList<FolderChild> Children, ByteString? Next);

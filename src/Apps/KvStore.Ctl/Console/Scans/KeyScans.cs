@@ -17,7 +17,10 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     /// <summary>Maximum length of a search term: the page shows no more of a key.</summary>
     private const int PartBytesMax = PageJson.KeyExcerptBytes;
 
-    /// <summary>Time between progress lines, whose writes also detect a closed page.</summary>
+    /// <summary>
+    /// Time between progress lines: short enough for a progress bar, and for a failed write to reveal a closed page
+    /// soon.
+    /// </summary>
     private static readonly TimeSpan _lineInterval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>

@@ -19,7 +19,7 @@ internal static class SpeedChecks
     private static readonly TimeSpan _leaderChangesTime = TimeSpan.FromMinutes(15);
 
     // Each list starts with the Prometheus alert's threshold, rounded to the next histogram bucket. A second, lower one
-    // catches steady slowness.
+    // catches steady slowness, which never reaches the first.
     private static readonly Limit[] _logSyncs =
     [
         new(0.512, Share: 0.01, CountMin: 3),
