@@ -1,8 +1,8 @@
 namespace KvStore.Archive;
 
 /// <summary>
-/// An object of the archive is missing, damaged or unreadable. The message is for an operator, and names the object if
-/// there is one.
+/// The archive lacks what is needed, such as an intact object or the target of a restore. The message is for an
+/// operator, and names the object if there is one.
 /// </summary>
 public sealed class ArchiveException(string message) : Exception(message)
 {

@@ -26,6 +26,7 @@ public interface IArchiveStore
     /// </summary>
     IReadOnlyList<ListedObject> List(string folder, string after);
 
+    /// <summary>The names of the top-level folders.</summary>
     IReadOnlyList<string> ListFolders();
 
     /// <summary>
@@ -34,7 +35,9 @@ public interface IArchiveStore
     /// </summary>
     void Delete(string name);
 
-    /// <summary>Deletes several objects, in any order. After a failure, any of them may be gone.</summary>
+    /// <summary>
+    /// Like <see cref="Delete"/> for each object, in any order. After a failure, any of them may be gone.
+    /// </summary>
     void DeleteAll(List<string> names) => names.ForEach(Delete);
 }
 

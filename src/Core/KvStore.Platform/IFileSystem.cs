@@ -2,10 +2,10 @@ namespace KvStore.Platform;
 
 /// <summary>The disk of one member. Paths use '/' and come unchanged from the composition root.</summary>
 /// <remarks>
-/// A crash may lose or tear any unsynced bytes. A created, renamed or deleted name is durable only after
-/// <see cref="SyncDirectory"/>. Every failure is a <see cref="StorageException"/>. After a failed sync the unsynced
-/// bytes are in an unknown state, so the process must stop and read the files again. In simulation, the member may
-/// crash in any call.
+/// A crash may lose or tear unsynced bytes, in any combination. A created, renamed or deleted name is durable only
+/// after <see cref="SyncDirectory"/> of its directory. Every failure is a <see cref="StorageException"/>. After a
+/// failed sync the unsynced bytes are in an unknown state, so the process must stop and read the files again at its
+/// next start. In simulation, the member may crash in any call.
 /// </remarks>
 public interface IFileSystem
 {

@@ -2,10 +2,12 @@ using System.Buffers;
 
 namespace KvStore.Platform;
 
-/// <summary>A map from bytes to bytes, in lexicographic order. One writer at a time; reads from any thread.</summary>
+/// <summary>
+/// A map from bytes to bytes, in lexicographic order. One writer at a time; reads from any thread at any time.
+/// </summary>
 /// <remarks>
-/// <see cref="Write"/> is atomic and visible at once, but durable only after a later <see cref="Flush"/>. A crash may
-/// lose the last batches, never one from the middle. Every failure is a <see cref="StorageException"/>.
+/// <see cref="Write"/> is atomic and visible at once, but durable only after a later <see cref="Flush"/> has returned.
+/// A crash may lose the last batches, never one from the middle. Every failure is a <see cref="StorageException"/>.
 /// </remarks>
 public interface IOrderedStore : IDisposable
 {

@@ -19,7 +19,8 @@ public interface IPeerNetwork
 
     /// <summary>
     /// The largest frame that a member accepts; for one not heard from, the limit of current releases.
-    /// <see cref="TrySend"/> always refuses larger frames, so no log entry may need one.
+    /// <see cref="TrySend"/> always refuses larger frames, so no log entry may need one: every entry must reach every
+    /// member.
     /// </summary>
     int FrameBytesMax(MemberId member) => RequestSizes.FrameBytesMax;
 

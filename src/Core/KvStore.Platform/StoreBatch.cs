@@ -32,6 +32,7 @@ public sealed class StoreBatch
 
     public int Count { get; private set; }
 
+    /// <summary>The size of the encoded batch in bytes.</summary>
     public int Length => _bytes.WrittenCount;
 
     public void Clear()

@@ -22,6 +22,7 @@ internal sealed class EntryReader(
     /// </summary>
     private const long SkippedBytesMax = 4 << 20;
 
+    /// <summary>See <see cref="WriteAheadLog.ReadSome"/>.</summary>
     public void Read(LogIndex next, LogIndex last, long bytesMax, List<LogEntry> destination)
     {
         var (_, sequence, offset) = locations.Before(next, segments);

@@ -92,6 +92,7 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>The size of all segments in bytes, including preallocated space.</summary>
     public long BytesOnDisk { get; private set; }
 
+    /// <summary>True if the directory contains a log, even a damaged one.</summary>
     public static bool Exists(IFileSystem fileSystem, string directory) =>
         new LogDirectory(fileSystem, directory).List().Count > 0;
 
@@ -294,8 +295,8 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// For each segment but the last, oldest first: the log's start and size if it were removed. Preallocated space
-    /// does not count.
+    /// For each segment but the last, oldest first: the log's start and size if that segment and all older ones were
+    /// removed. Preallocated space does not count.
     /// </summary>
     public IEnumerable<WalCut> Cuts()
     {

@@ -12,6 +12,7 @@ public abstract record ArchiveUrl(string Text)
     private const string FileScheme = "file://";
     private const string S3Scheme = "s3://";
 
+    /// <exception cref="FormatException">The URL is invalid.</exception>
     public static ArchiveUrl Parse(string text)
     {
         if (text.StartsWith(FileScheme + "/", StringComparison.OrdinalIgnoreCase))

@@ -43,6 +43,7 @@ public static class NativeHeap
         _ = SetOption(ArenasMax, arenas);
     }
 
+    /// <summary>Returns all free pages to the system.</summary>
     public static void Trim()
     {
         if (_isGlibc)

@@ -31,6 +31,7 @@ public static class RocksLibrary
     private static string BundledWithTool =>
         Path.Combine(AppContext.BaseDirectory, $"librocksdb-{RuntimeInformation.ProcessArchitecture}.so");
 
+    /// <summary>The library's file names in operating system packages.</summary>
     internal static IEnumerable<string> Candidates(bool macOs)
     {
         yield return macOs ? "librocksdb.dylib" : "librocksdb.so";

@@ -2,6 +2,7 @@ using KvStore.Platform;
 
 namespace KvStore.RocksDb;
 
+/// <summary>Settings of the store that a deployment may change. The others are fixed in this project.</summary>
 public sealed record RocksStoreOptions
 {
     /// <summary>
@@ -40,6 +41,7 @@ public sealed record RocksStoreOptions
     /// </summary>
     public long BlockCacheBytes { get; init; } = 128L << 20;
 
+    /// <summary>If set, the store uses this cache instead of its own of <see cref="BlockCacheBytes"/>.</summary>
     public BlockCache? SharedCache { get; init; }
 
     /// <summary>

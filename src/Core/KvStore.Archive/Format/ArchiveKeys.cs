@@ -16,6 +16,7 @@ public sealed class ArchiveKeys
 
     private ArchiveKeys(List<(ulong, byte[])> keys) => _keys = keys;
 
+    /// <summary>The keys of an archive without encryption.</summary>
     public static ArchiveKeys None { get; } = new([]);
 
     public bool IsEmpty => _keys.Count == 0;

@@ -12,6 +12,7 @@ namespace KvStore.Archive;
 /// </summary>
 public sealed class ArchivedChange
 {
+    /// <summary>The field of a segment's body that holds a change. The other fields are those of a change.</summary>
     private const int ChangeField = 1;
 
     private const int IndexField = 1;
@@ -76,6 +77,7 @@ public sealed class ArchivedChange
         return true;
     }
 
+    /// <summary>Appends the user name from an encoded <see cref="Caller"/> to the results.</summary>
     internal static void WriteUser(ByteWriter results, ReadOnlySpan<byte> caller)
     {
         while (!caller.IsEmpty && Wire.TryReadField(ref caller, out var field, out _, out _, out var name))
@@ -107,6 +109,7 @@ public sealed class ArchivedChange
         return body.Take(resultBytes);
     }
 
+    /// <summary>Reads the changes of a segment, and checks them against the segment's header.</summary>
     internal static IEnumerable<ArchivedChange> ReadAll(ArchiveFrame segment, ReadOnlyMemory<byte> body)
     {
         var fields = new BodyReader(segment.Source, body);

@@ -101,6 +101,7 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
         }
     }
 
+    /// <summary>Frees the result buffer only if it is unusually large.</summary>
     public void ForgetResult() => _result.Clear(keptBytesMax);
 
     public void Dispose()

@@ -25,7 +25,9 @@ internal sealed record FrameHeader
 
     public DateTime Time { get; init; } = DateTime.UnixEpoch;
 
-    /// <summary>The hash of the previous segment. Zero if the writer could not read that segment.</summary>
+    /// <summary>
+    /// The hash of the segment before <see cref="Number"/>. Zero if the writer could not read that segment.
+    /// </summary>
     public FrameHash Previous { get; init; }
 
     /// <summary>Zero if the frame is not encrypted.</summary>

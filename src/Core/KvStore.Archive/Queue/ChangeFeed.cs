@@ -15,7 +15,8 @@ namespace KvStore.Archive;
 /// <remarks>
 /// Many entries change nothing, so the applied index does not show whether the archive lacks something. Each batch
 /// therefore stores the applied index and the last change's index and fingerprint under <c>marchived</c>. After running
-/// with archiving off, the applied index differs, and the record is ignored.
+/// with archiving off, the applied index differs, and the record is ignored. <paramref name="wallClock"/> returns UTC,
+/// and must be thread-safe.
 /// </remarks>
 public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock)
     : IChangeObserver

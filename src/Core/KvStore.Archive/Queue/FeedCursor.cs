@@ -56,6 +56,7 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
         return FeedState.Continues;
     }
 
+    /// <summary>True if at least this many bytes wait to be archived.</summary>
     public bool HasWaiting(long bytes)
     {
         var files = _view.Files;

@@ -63,6 +63,7 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
     /// <summary>The first file that may have unsynced bytes; null if all are synced.</summary>
     private LogIndex? _unsyncedFrom;
 
+    /// <summary>The queue's files, oldest first.</summary>
     public IReadOnlyList<QueueFile> All => _all;
 
     public long Bytes { get; private set; }
@@ -136,6 +137,7 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         Add(file with { Last = last, Length = file.Length + start.Length + rest.Length });
     }
 
+    /// <summary>Adds the file of a <see cref="LargeChange"/> to the queue.</summary>
     public void Adopt(in QueuedChange change)
     {
         Close();
@@ -157,6 +159,7 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         Forget(slot);
     }
 
+    /// <summary>Returns the files that the caller must pass to <see cref="QueueDirectory.Sync"/>.</summary>
     public List<QueueFile> TakeUnsynced()
     {
         var unsynced = _all.FindAll(file => file.First >= _unsyncedFrom);

@@ -5,9 +5,10 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The last change of each term before <paramref name="Current"/>, oldest first. It tells whether the archive ends with
-/// this member's change or a cloned cluster's, long after that change has left the queue: a clone elects its own
-/// leader, so its later terms have other fingerprints. Changes up to the oldest one listed cannot be judged. Immutable.
+/// The last change of each term before <paramref name="Current"/> (the newest change's term), oldest first. It tells
+/// whether the archive ends with this member's change or a cloned cluster's, long after that change has left the queue:
+/// a clone elects its own leader, so its later terms have other fingerprints. The oldest change listed has no
+/// fingerprint, so changes up to it cannot be judged. Immutable.
 /// </summary>
 internal sealed record TermEnds(Term Current, ChangePoint[] Points)
 {

@@ -2,6 +2,7 @@ using KvStore.Platform;
 
 namespace KvStore.Archive;
 
+/// <summary>The objects of one history (archive folder), as their names describe them.</summary>
 internal sealed class ArchiveCatalog
 {
     private ArchiveCatalog(ulong history) => History = history;
@@ -39,6 +40,7 @@ internal sealed class ArchiveCatalog
     /// </summary>
     public SortedDictionary<string, long> WithdrawnMerges { get; } = new(StringComparer.Ordinal);
 
+    /// <summary>The highest segment number in <see cref="WithdrawnMerges"/>.</summary>
     public long LastWithdrawn { get; private set; }
 
     /// <summary>Objects in the history's folders whose names do not match the archive's naming scheme.</summary>
@@ -169,7 +171,8 @@ internal sealed class ArchiveCatalog
 
     /// <summary>
     /// True if the parts of this base (full backup) were deleted as unfinished. If no deletion marker exists (an
-    /// earlier release, or a full store), true if it has no parts and an earlier base can restore the same states.
+    /// earlier release, or a full store), true if it has no parts and an earlier base of the same span (gapless range)
+    /// can restore the same states.
     /// </summary>
     private bool IsAbandoned(int slot)
     {

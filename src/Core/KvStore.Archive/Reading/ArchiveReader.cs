@@ -21,6 +21,7 @@ public sealed class ArchiveReader : IDisposable
     private readonly long _mergedUpTo;
     private long _bytesRead;
 
+    /// <summary>Lists the history's objects in the archive store.</summary>
     public ArchiveReader(IArchiveStore store, ulong history, ArchiveKeys keys)
         : this(store, history, keys, mergedUpTo: 0) { }
 

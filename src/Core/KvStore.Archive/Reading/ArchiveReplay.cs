@@ -120,6 +120,7 @@ public sealed class ArchiveReplay
         }
     }
 
+    /// <summary>The changes after the base (full backup), up to the restore target.</summary>
     internal IEnumerable<ArchivedChange> Changes()
     {
         using var segments = _reader.ReadChain(_base.Resume, _span.LastNumber).GetEnumerator();

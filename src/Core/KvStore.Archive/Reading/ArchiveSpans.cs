@@ -131,7 +131,7 @@ public sealed class ArchiveSpan
 
     public int BaseCount => Bases.Count;
 
-    /// <summary>False if the archive has later objects: beyond a gap, or damaged ones.</summary>
+    /// <summary>False if this history (archive folder) has later objects: beyond a gap, or damaged ones.</summary>
     public bool IsLast { get; }
 
     internal List<ListedBase> Bases { get; }

@@ -12,6 +12,7 @@ public sealed record ArchivePlatform
 
     public required IKvNode Node { get; init; }
 
+    /// <summary>Returns the encryption keys that the key file has now.</summary>
     public required Func<ArchiveKeys> Keys { get; init; }
 
     /// <summary>Random numbers for encryption. In production they come from the operating system.</summary>

@@ -39,6 +39,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     private Instant _retryDue = new(long.MinValue);
     private volatile WriterState _state = new() { BehindSince = feed.WallTime };
 
+    /// <summary>Thread-safe.</summary>
     public WriterState State => _state;
 
     public ulong History => history;

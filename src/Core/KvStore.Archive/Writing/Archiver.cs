@@ -200,9 +200,11 @@ public sealed class Archiver : IDisposable
             ? $"the archive's last change has the time {ArchiveTimes.Text(end!.Header.Time)}, which is in the future: a member's clock is or was wrong"
             : null;
 
+    /// <summary>The jobs for one history (archive folder), and the failures and gaps of earlier histories.</summary>
     private sealed record Jobs(ArchiveWriter Writer, ArchiveUpkeep Upkeep, long Failures, long Gaps);
 }
 
+/// <summary>The archive as one member sees it.</summary>
 public sealed record ArchiveHealth
 {
     /// <summary>The ID of the archive's history; zero until the cluster has chosen it.</summary>

@@ -80,9 +80,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         IsProbed = false;
     }
 
-    /// <summary>
-    /// Finds the last segment. False if the archive has not advanced since the last listing or upload.
-    /// </summary>
+    /// <summary>Finds the last segment. False if it is the same segment as at the last listing or upload.</summary>
     public bool FindEnd()
     {
         var started = Now;

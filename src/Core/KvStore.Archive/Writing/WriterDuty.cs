@@ -114,6 +114,7 @@ internal enum Duty
 
     /// <summary>
     /// The member must not write: it was removed, is suspected of corruption, or its changes differ from the archive's.
+    /// It only watches.
     /// </summary>
     Barred,
     Leading,

@@ -49,6 +49,7 @@ internal sealed class LogDirectory
         return names;
     }
 
+    /// <summary>Removes segments that a crash left without their final name.</summary>
     public void RemoveUnfinished()
     {
         foreach (var name in _fileSystem.List(_path))

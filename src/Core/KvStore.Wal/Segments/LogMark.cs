@@ -22,6 +22,7 @@ internal sealed record LogMark(LogIndex Index, Term Term, IReadOnlyList<(LogInde
 
     public int PayloadBytes => PrefixBytes + (Kept.Count * RunBytes);
 
+    /// <summary>Null unless the payload is a valid snapshot mark.</summary>
     public static LogMark? Read(ReadOnlySpan<byte> payload)
     {
         if (

@@ -27,6 +27,7 @@ internal sealed class RecordBuffer
     /// <summary>The file offset of the first byte of <see cref="Bytes"/>.</summary>
     public long Offset { get; private set; }
 
+    /// <summary>The file offset of the next record.</summary>
     public long EndOffset => Offset + _bytes.WrittenCount;
 
     public uint LastChecksum { get; private set; }
@@ -42,6 +43,7 @@ internal sealed class RecordBuffer
         LastChecksum = lastChecksum;
     }
 
+    /// <summary>Call this after <see cref="Bytes"/> has been written to the file.</summary>
     public void Written()
     {
         Offset = EndOffset;

@@ -110,6 +110,7 @@ internal enum RecordType : byte
     /// </summary>
     Entry = 3,
 
+    /// <summary>See <see cref="LogMark"/>.</summary>
     Mark = 4,
 
     /// <summary>The last record of a segment that has a successor.</summary>

@@ -41,7 +41,10 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
         );
     }
 
-    /// <summary>Returns the records of the first completion of the name that has any; otherwise none.</summary>
+    /// <summary>
+    /// Completes the name with the DNS search list, and returns the records of the first completion that has any;
+    /// otherwise none.
+    /// </summary>
     /// <exception cref="IOException">No server answered, or each one refused.</exception>
     /// <exception cref="InvalidDataException">The name or an answer is invalid.</exception>
     public async Task<IReadOnlyList<SrvRecord>> FindAsync(string name, CancellationToken stop)

@@ -1,5 +1,6 @@
 namespace KvStore.Platform.Linux;
 
+/// <summary>Who can access a directory after <see cref="OsFileSystem.PrepareDataDirectory"/>.</summary>
 public enum DirectoryAccess
 {
     /// <summary>Only the owner has access, as before.</summary>

@@ -89,6 +89,7 @@ public sealed class SpaceRelease : IDisposable
             file.Dispose();
     }
 
+    /// <summary>Opens new files, and finds the open files that were removed.</summary>
     internal void Poll()
     {
         foreach (var (path, file) in _held)

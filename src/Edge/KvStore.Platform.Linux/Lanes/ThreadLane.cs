@@ -289,6 +289,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     }
 }
 
+/// <summary>A lane without its message type, so that the factory can start and stop all lanes.</summary>
 internal interface IThreadLane : IDisposable
 {
     bool HasNext { get; }

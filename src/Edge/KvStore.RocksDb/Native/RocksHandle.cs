@@ -135,6 +135,7 @@ internal sealed class TableOptionsHandle : RocksHandle
     protected override void Destroy(nint pointer) => RocksDbNative.rocksdb_block_based_options_destroy(pointer);
 }
 
+/// <summary>rocksdb_writebatch_t with a copy of an encoded batch.</summary>
 internal sealed class WriteBatchHandle : RocksHandle
 {
     public unsafe WriteBatchHandle(ReadOnlySpan<byte> encoded)
