@@ -23,6 +23,9 @@ internal sealed class CallRetries(CallSender sender, RepeatRule rule, TimeSpan? 
     private int _unavailable;
     private int _unreached;
 
+    /// <summary>
+    /// Returns the auth token for the next attempt. <paramref name="sent"/> is the last attempt's token.
+    /// </summary>
     public async ValueTask<string?> TokenAsync(string? sent, CancellationToken cancellationToken)
     {
         if (!_isTokenRefused)

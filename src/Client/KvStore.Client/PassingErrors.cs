@@ -3,7 +3,7 @@ using KvStore.Protocol;
 
 namespace KvStore.Client;
 
-/// <summary>Classifies errors as transient or permanent, for retry loops.</summary>
+/// <summary>Classifies errors as transient or permanent. All retry loops share this one rule.</summary>
 public static class PassingErrors
 {
     /// <summary>

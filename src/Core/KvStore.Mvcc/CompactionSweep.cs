@@ -180,6 +180,7 @@ public sealed class CompactionSweep
 
 public enum SweepProgress
 {
+    /// <summary>There is no unfinished compaction.</summary>
     Idle = 0,
 
     /// <summary>

@@ -28,6 +28,7 @@ public sealed class MvccStore
     /// <summary>The index of the last applied entry when the store was opened; zero in an empty store.</summary>
     public LogIndex ConsistentIndex { get; }
 
+    /// <summary>The term of the last applied entry when the store was opened.</summary>
     public Term ConsistentTerm { get; }
 
     /// <summary>The store's only writer. Apply thread only.</summary>

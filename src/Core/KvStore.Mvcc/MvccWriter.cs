@@ -18,7 +18,9 @@ public sealed class MvccWriter : MvccReader
     /// </summary>
     private const int PutBytesMax = 160;
 
-    /// <summary>The most bytes that a deletion's two store rows take besides the key.</summary>
+    /// <summary>
+    /// The most bytes that a deletion's two store rows take besides the key. They hold fewer numbers than a put's.
+    /// </summary>
     private const int DeleteBytesMax = 64;
 
     /// <summary>
@@ -365,6 +367,7 @@ public readonly record struct IndexMemory(long UsedBytes, long AllocatedBytes, l
 /// <summary>The result of a put. <see cref="Previous"/> is null if the key did not exist.</summary>
 public readonly record struct PutOutcome(ItemRevision Modified, KeyVersion? Previous);
 
+/// <summary>The store's revision after a transaction, and whether the transaction changed anything.</summary>
 public readonly record struct TxnResult(Revision Revision, bool Changed);
 
 /// <summary>The number of operations since the store was opened, including replayed entries; for metrics.</summary>

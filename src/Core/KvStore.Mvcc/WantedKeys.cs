@@ -30,6 +30,7 @@ public sealed class WantedKeys
 
     public bool Contains(ReadOnlySpan<byte> key)
     {
+        // Binary search for the first range that begins after the key.
         int low = 0,
             high = _ranges.Count;
         while (low < high)

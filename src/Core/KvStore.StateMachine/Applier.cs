@@ -80,6 +80,7 @@ public sealed class Applier
     /// </summary>
     public ImmutableArray<StateMark> Marks { get; private set; } = [];
 
+    /// <summary>The number of operations since the store was opened.</summary>
     public ApplyCounts Counts => new(_writer.Counts, _txns.Reads, _txns.Compound, _leasesGranted, _leasesRevoked);
 
     /// <summary>The size of the current batch in bytes. The caller must commit before it grows too large.</summary>
@@ -138,7 +139,8 @@ public sealed class Applier
 
         _response.Begin(command.Request);
         var sweep = Revision.Zero;
-        // Alarms refuse every caller. A command that no alarm refuses still gets its permission check (etcd #22386).
+        // Alarms apply to every caller. While an alarm is active, a command that it does not refuse still gets its
+        // permission check (etcd #22386).
         var error = Alarms.Refusal(command)
             ?? _auth.Refusal(command, Leases)
             ?? Dispatch(command, entry.Index, now, ref sweep);

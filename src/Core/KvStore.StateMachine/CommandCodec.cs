@@ -23,8 +23,10 @@ public readonly ref struct CommandFields
     /// <summary>The field number of the operation. A number that this version does not know is kept.</summary>
     public CommandKind Kind { get; init; }
 
+    /// <summary>The encoded request.</summary>
     public ReadOnlySpan<byte> Operation { get; init; }
 
+    /// <summary>True if this release can apply a command of this kind.</summary>
     public bool IsKnown => Enum.IsDefined(Kind) && Kind != CommandKind.None;
 
     public static bool TryRead(ReadOnlySpan<byte> encoded, out CommandFields command)

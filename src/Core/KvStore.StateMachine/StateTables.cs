@@ -43,6 +43,7 @@ public static class StateTables
     /// </summary>
     public static void PutOrphan(StoreBatch batch, LeaseId lease) => LeaseRecords.PutOrphan(batch, lease);
 
+    /// <summary>The target version of a downgrade; empty if there is none.</summary>
     public static string DowngradeTarget(IOrderedStore store) => ClusterRecords.LoadDowngrade(store);
 
     /// <summary>

@@ -163,6 +163,7 @@ public sealed class LeaseCalls : ILeaseCalls
                 }
                 catch (GrpcException refused) when (!isRefused && _sender.Token.MayRetryAfter(refused.Message, token))
                 {
+                    // A refused auth token is replaced only once.
                     isRefused = true;
                     token = await TokenAsync(
                             () => _sender.Token.RenewAsync(token, cancellationToken),

@@ -213,7 +213,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
 
     /// <summary>
     /// Leaves the queue. Does nothing if the session exists only for this lock, because the caller then revokes the
-    /// whole lease.
+    /// whole lease and waits for that instead.
     /// </summary>
     private Task LeaveAfterFailureAsync() => ownsSession ? Task.CompletedTask : LeaveAsync();
 

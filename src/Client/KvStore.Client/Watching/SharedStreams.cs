@@ -135,12 +135,14 @@ internal sealed class SharedStreams(CallSender sender)
     /// </summary>
     public void Seal(RefusedToken refused) => _open.FindAll(stream => stream.HasToken(refused.Token)).ForEach(Seal);
 
+    /// <summary>Drops a stream that has no watches left.</summary>
     public void Forget(SharedStream stream)
     {
         _open.Remove(stream);
         _sealed.Remove(stream);
     }
 
+    /// <summary>Buffers a complete response for the reader, or pauses the watch if its buffer is full.</summary>
     public void Deliver(Subscription watch, WatchResponse answer)
     {
         var isFull = watch.WaitingBytes >= (_waitingBytes < BytesMax ? WatchBytesMax : ScarceBytesMax);

@@ -80,6 +80,7 @@ public sealed class Watcher
         return Task.CompletedTask;
     }
 
+    /// <summary>The exception for a watch response that has <c>canceled</c> set.</summary>
     internal Exception ErrorOf(WatchResponse answer)
     {
         if (ReplacedStore.IsCancellation(answer))

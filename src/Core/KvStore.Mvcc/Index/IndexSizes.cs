@@ -11,6 +11,7 @@ internal static class IndexSizes
             ? default
             : Measure(slabs, root.Node, root.Height, in range, boundedBelow: true, boundedAbove: !range.IsUnbounded);
 
+    /// <summary>The bytes of the live keys in the slots [from, to) of a leaf.</summary>
     public static long BytesBetween(IndexSlabs slabs, in Leaf leaf, int from, int to)
     {
         long bytes = 0;

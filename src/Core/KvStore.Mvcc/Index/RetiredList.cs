@@ -2,7 +2,7 @@ namespace KvStore.Mvcc;
 
 /// <summary>
 /// Nodes, records and keys that the tree no longer uses, and that wait to be freed. Each item records the oldest index
-/// version (batch number) whose readers may see it; 0 means any.
+/// version (batch number) whose readers may see it; 0 means unknown, so any version.
 /// </summary>
 internal sealed class RetiredList
 {

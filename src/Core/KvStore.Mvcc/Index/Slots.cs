@@ -81,6 +81,7 @@ internal struct Slots
         return low;
     }
 
+    /// <summary>For inner nodes only: the slot of the child that contains the key.</summary>
     public readonly int ChildSlot(ReadOnlySpan<byte> key, KeyBytes bytes)
     {
         var slot = LowerBound(key, bytes, out var found);
@@ -141,6 +142,7 @@ internal struct Slots
         destination.Count += (short)copied;
     }
 
+    /// <summary>Recomputes <see cref="Skip"/> and <see cref="Prefixes"/> from the keys.</summary>
     public void Refresh(KeyBytes bytes) => SetPrefixes(SharedLength(bytes), bytes);
 
     public static ulong PrefixOf(ReadOnlySpan<byte> key, int skip)

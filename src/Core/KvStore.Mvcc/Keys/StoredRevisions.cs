@@ -30,6 +30,7 @@ public static class StoredRevisions
             );
     }
 
+    /// <summary>Scans the revisions in order. Each value is the key-value pair in its wire form.</summary>
     public static IStoreScan Scan(IOrderedStore store) =>
         store.Scan([StoreKeys.RevisionTable], [StoreKeys.RevisionTable + 1]);
 
@@ -37,6 +38,7 @@ public static class StoredRevisions
 
     public static bool IsPair(ReadOnlySpan<byte> storeKey) => storeKey[0] == StoreKeys.RevisionTable;
 
+    /// <summary>The compacted revision, if this row is the record of a scheduled compaction; otherwise null.</summary>
     public static Revision? CompactionOf(ReadOnlySpan<byte> storeKey, ReadOnlySpan<byte> value) =>
         storeKey.SequenceEqual(MetaRecords.ScheduledKey)
             ? new Revision(System.Buffers.Binary.BinaryPrimitives.ReadInt64BigEndian(value))

@@ -46,6 +46,7 @@ internal sealed class AlarmApplier
         }
     }
 
+    /// <summary>Clears an alarm. False if it was not active.</summary>
     public bool Clear(Alarm alarm)
     {
         if (!Table.Contains(alarm))

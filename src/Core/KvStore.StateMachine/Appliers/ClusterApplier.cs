@@ -59,6 +59,7 @@ internal sealed class ClusterApplier
         return null;
     }
 
+    /// <summary>Applies the entry that raft itself appends to end a joint membership.</summary>
     public void LeaveJoint()
     {
         var settled = State.Members.LeaveJoint();
@@ -68,6 +69,7 @@ internal sealed class ClusterApplier
         State = State with { Members = settled };
     }
 
+    /// <summary>Applies a command about the cluster version or a downgrade.</summary>
     public EtcdError? Apply(in CommandFields command)
     {
         switch (command.Kind)

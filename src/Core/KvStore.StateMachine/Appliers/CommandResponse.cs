@@ -5,9 +5,9 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The response to the command that is being applied. A command in the log must not fail, so a response that exceeds
-/// its limit or the member's memory is dropped, and the command still takes effect. This is safe at any point,
-/// because writing a response changes no state. Apply thread only.
+/// The response to the command that is being applied. It may be of any size, but a command in the log must not fail. So
+/// a response that exceeds its limit or the member's memory is dropped, and the command still takes effect. This
+/// is safe at any point, because writing a response changes no state. Apply thread only.
 /// </summary>
 internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
 {

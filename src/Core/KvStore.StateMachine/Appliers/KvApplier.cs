@@ -28,6 +28,7 @@ internal sealed class KvApplier
         _response = response;
     }
 
+    /// <summary>Applies a Put that is not part of a Txn request.</summary>
     public EtcdError? ApplyPut(in PutFields put)
     {
         if ((CheckPut(put) ?? _limits.Refusal(put)) is { } error)
@@ -39,6 +40,7 @@ internal sealed class KvApplier
         return _response.ErrorAfter(applied);
     }
 
+    /// <summary>Applies a DeleteRange that is not part of a Txn request.</summary>
     public EtcdError? ApplyDeleteRange(in DeleteRangeFields delete)
     {
         if (RequestValidator.Check(delete) is { } error)
@@ -80,6 +82,7 @@ internal sealed class KvApplier
         return MvccWriter.BytesOfPut(put.Key.Length, valueBytes);
     }
 
+    /// <summary>Applies a put in the current transaction. The put must already be checked.</summary>
     public PutOutcome Put(in PutFields put)
     {
         var value = put.Value;

@@ -116,6 +116,9 @@ public sealed class AuthTable
         return new AuthTable(IsEnabled, Revision.Next, users, _roles.SetItem(name, permissions));
     }
 
+    /// <summary>
+    /// Removes a role, also from all users who have it. Returns these users in <paramref name="changed"/>.
+    /// </summary>
     internal AuthTable WithoutRole(string name, out IReadOnlyList<AuthUser> changed)
     {
         var without = _users

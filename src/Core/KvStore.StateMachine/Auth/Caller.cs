@@ -23,6 +23,7 @@ public readonly record struct Caller(string User, AuthRevision Revision)
 
     public bool IsNone => Revision == AuthRevision.None;
 
+    /// <summary>Appends the encoded <c>kvstore.command.Caller</c>. Appends nothing for <see cref="None"/>.</summary>
     public void WriteTo(ByteWriter destination)
     {
         if (IsNone)

@@ -22,6 +22,7 @@ public readonly struct KeyAccess
         _refusal = refusal;
     }
 
+    /// <summary>True if the range has no upper bound, which an end of one zero byte means.</summary>
     public static bool IsOpen(ReadOnlySpan<byte> end) => end.Length == 1 && end[0] == 0;
 
     public EtcdError? CheckRead(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
@@ -72,6 +73,7 @@ public readonly struct KeyAccess
     /// </summary>
     public EtcdError? CheckLeaseWrite(LeaseId lease, Lessor leases) => MayAll ? null : leases.CheckWrite(lease, this);
 
+    /// <summary>Checks that the caller may read the keys that are attached to a lease.</summary>
     public EtcdError? CheckLeaseRead(LeaseId lease, Lessor leases)
     {
         if (MayAll)

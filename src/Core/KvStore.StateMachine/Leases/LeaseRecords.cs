@@ -41,6 +41,7 @@ internal static class LeaseRecords
         batch.Delete(key);
     }
 
+    /// <summary>Reads the leases from the store, then attaches the live keys to them.</summary>
     public static void Load(IOrderedStore store, MvccReader reader, Lessor leases)
     {
         using (var scan = store.Scan([Table], [Table + 1]))

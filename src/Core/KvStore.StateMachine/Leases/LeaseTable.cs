@@ -102,6 +102,9 @@ internal sealed class LeaseQueue
 
     public bool TryPeek(out long ticks) => _items.TryPeek(out _, out ticks);
 
+    /// <summary>
+    /// Removes and returns the earliest item if its time is not later than <paramref name="untilTicks"/>.
+    /// </summary>
     public bool TryTake(long untilTicks, out LeaseId lease, out long ticks)
     {
         if (_items.TryPeek(out lease, out ticks) && ticks <= untilTicks)

@@ -52,6 +52,7 @@ public sealed class Lessor
 
     public bool Contains(LeaseId lease) => _leases.Contains(lease);
 
+    /// <summary>The granted TTL, not the remaining time. False if the lease does not exist.</summary>
     public bool TryGetTtl(LeaseId lease, out long ttlSeconds)
     {
         ttlSeconds = 0;
@@ -204,6 +205,7 @@ public sealed class Lessor
         return found;
     }
 
+    /// <summary>Fills the span with as many checkpoints to propose as fit, and returns their number.</summary>
     public int CheckpointsDue(Instant now, Span<LeaseCheckpointDue> destination)
     {
         if (!IsPrimary)
@@ -235,7 +237,9 @@ public sealed class Lessor
     /// </summary>
     public long MemoryBytes => (200L * _leases.Count) + _keyBytes;
 
-    /// <summary>The memory that the keys of the largest lease take; zero if that is less than 1 MiB.</summary>
+    /// <summary>
+    /// The part of <see cref="MemoryBytes"/> that the keys of the largest lease take; zero if that is less than 1 MiB.
+    /// </summary>
     public long LargestKeyBytes
     {
         get
@@ -293,7 +297,9 @@ public sealed class Lessor
             _checkpoints.Rebuild(QueuedCheckpoints());
     }
 
-    /// <summary>Records a lease's remaining TTL, for the next leader. False if the lease no longer exists.</summary>
+    /// <summary>
+    /// Records a lease's remaining TTL, which only the next leader uses. False if the lease no longer exists.
+    /// </summary>
     internal bool SetCheckpoint(LeaseId lease, long remainingSeconds)
     {
         if (!_leases.TryFind(lease, out var index))
@@ -410,6 +416,7 @@ public sealed class Lessor
     private static long CeilingSeconds(long ticks) => (ticks + TimeSpan.TicksPerSecond - 1) / TimeSpan.TicksPerSecond;
 }
 
+/// <summary>A checkpoint of a lease's remaining TTL that the leader must propose.</summary>
 public readonly record struct LeaseCheckpointDue(LeaseId Lease, long RemainingTtlSeconds);
 
 /// <summary>The time of a lease on the primary. <see cref="Remaining"/> is negative after it has expired.</summary>
@@ -417,6 +424,7 @@ public readonly record struct LeaseExpiry(LeaseId Lease, long GrantedTtlSeconds,
 
 public enum RenewOutcome
 {
+    /// <summary>The lease was renewed for its full TTL.</summary>
     Renewed = 0,
 
     /// <summary>The lease does not exist: answer with TTL 0.</summary>

@@ -16,6 +16,7 @@ internal static class LimitRecords
     public static byte[] Encode(Limit record) =>
         record.BytesPerSecond == 0 ? record.ToByteArray() : [ByteRateMarker, .. record.ToByteArray()];
 
+    /// <summary>Null if the stored value is malformed.</summary>
     public static Limit? Decode(ReadOnlySpan<byte> value)
     {
         var isMarked = value is [ByteRateMarker, ..];

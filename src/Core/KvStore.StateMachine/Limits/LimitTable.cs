@@ -58,9 +58,11 @@ public sealed class LimitTable
         return Containing(key, low - 1);
     }
 
+    /// <summary>The limit of exactly this prefix, or null.</summary>
     public PrefixLimit? Find(ReadOnlySpan<byte> prefix) =>
         Innermost(prefix) is { } limit && limit.Prefix.Length == prefix.Length ? limit : null;
 
+    /// <summary>Validates a request to set a limit. Returns the error, or null and the resulting limit.</summary>
     public EtcdError? CheckSet(LimitSetRequest request, out Limit record)
     {
         var before = Find(request.Prefix.Span);

@@ -70,6 +70,7 @@ public sealed record Member
             Replaces = Replaces.Value,
         };
 
+    /// <summary>The member in the form that clients see.</summary>
     public Protocol.Etcd.Member ToMessage() =>
         new()
         {

@@ -69,7 +69,8 @@ public static class RangeEvaluator
         range.SortTarget != SortTargets.Key || range.SortOrder == SortOrders.Descend;
 
     /// <summary>
-    /// The range's revision as an argument for <see cref="MvccReader"/>: zero for the latest revision.
+    /// The revision of an already checked range, as an argument for <see cref="MvccReader"/>: zero for the latest
+    /// revision.
     /// </summary>
     internal static Revision At(MvccReader reader, in RangeFields range) =>
         range.Revision > Revision.Zero && range.Revision != reader.Current ? range.Revision : Revision.Zero;

@@ -36,6 +36,7 @@ public sealed class RangePieces
     /// <summary>The store's revision when the range was measured.</summary>
     public Revision HeaderRevision { get; }
 
+    /// <summary>The revision at which the range is read.</summary>
     public Revision Revision { get; }
 
     /// <summary>The length of all pieces that are not written yet.</summary>

@@ -28,10 +28,13 @@ public readonly ref struct TxnFields
 
     public int FailureCount { get; }
 
+    /// <summary>The encoded <c>Compare</c> messages.</summary>
     public FieldCursor Compares => new(_encoded, CompareField);
 
+    /// <summary>The encoded <c>RequestOp</c> messages of the branch that runs if every compare is true.</summary>
     public FieldCursor Success => new(_encoded, SuccessField);
 
+    /// <summary>The encoded <c>RequestOp</c> messages of the branch that runs if a compare is false.</summary>
     public FieldCursor Failure => new(_encoded, FailureField);
 
     /// <summary>False if the bytes are not a valid message. Does not check the messages in the lists.</summary>

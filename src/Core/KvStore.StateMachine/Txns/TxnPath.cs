@@ -19,8 +19,10 @@ internal sealed class TxnPath
     /// <summary>The number of evaluated comparisons. Each reads the key space.</summary>
     public int Compares { get; private set; }
 
+    /// <summary>The number of ranges in the chosen branches.</summary>
     public int Ranges { get; private set; }
 
+    /// <summary>The number of puts and deletes in the chosen branches.</summary>
     public int Writes { get; private set; }
 
     /// <summary>False if a message in a chosen branch is invalid, or if there are too many levels.</summary>
@@ -77,7 +79,10 @@ internal sealed class TxnPath
 /// </summary>
 internal static class CompareEvaluator
 {
-    /// <summary>True if the comparison holds. <paramref name="scratch"/> is overwritten.</summary>
+    /// <summary>
+    /// True if the comparison holds. <paramref name="reader"/> must show the state before the transaction. <paramref
+    /// name="scratch"/> is a buffer for stored pairs, and is overwritten.
+    /// </summary>
     public static bool Holds(MvccReader reader, in CompareFields compare, ByteWriter scratch)
     {
         if (compare.End.IsEmpty)

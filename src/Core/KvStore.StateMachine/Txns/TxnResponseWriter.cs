@@ -25,6 +25,7 @@ internal static class TxnResponseWriter
         LengthPrefix.End(body, starts.Op);
     }
 
+    /// <summary>Writes the header of one operation's response, which has only the revision.</summary>
     public static void WriteHeader(ByteWriter body, Revision revision)
     {
         var start = LengthPrefix.Begin(body, HeaderField);
@@ -32,5 +33,6 @@ internal static class TxnResponseWriter
         LengthPrefix.End(body, start);
     }
 
+    /// <summary>Writes the header of a nested transaction's response, which is present but empty.</summary>
     public static void WriteEmptyHeader(ByteWriter body) => body.WriteMessageField(HeaderField, default);
 }

@@ -156,7 +156,9 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
         catch (GrpcException) when (request.Length <= options.Channel.SendBytesMax) { }
     }
 
-    /// <summary>Reads the next response. The end of the stream is an error.</summary>
+    /// <summary>
+    /// Reads the next response. Only for streams that a member never ends by itself: the end is an error.
+    /// </summary>
     public async Task<T> ReceiveAsync<T>(MessageParser<T> answers, CancellationToken cancellationToken)
         where T : IMessage<T> =>
         await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false)
