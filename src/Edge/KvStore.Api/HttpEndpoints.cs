@@ -29,6 +29,7 @@ public sealed class HttpEndpoints(
         .. HealthEndpoint.ReadinessChecks.Select(name => "/readyz/" + name),
     ];
 
+    /// <summary>Answers requests on the client ports.</summary>
     public Task AnswerAsync(HttpContext http)
     {
         if (CleanPaths.TryRedirect(http))

@@ -114,6 +114,7 @@ public sealed class AnswerBudget
         }
     }
 
+    /// <summary>Charges an answer to the budget. Null if the answer has to wait for memory.</summary>
     internal HeldAnswer? TryTake(long bytes, Holder holder)
     {
         lock (_lock)
@@ -122,6 +123,7 @@ public sealed class AnswerBudget
                 : null;
     }
 
+    /// <summary>Waits until the answer fits. Null if that takes longer than <paramref name="limit"/>.</summary>
     internal async ValueTask<HeldAnswer?> TakeAsync(
         long bytes,
         Holder holder,
@@ -157,6 +159,7 @@ public sealed class AnswerBudget
         }
     }
 
+    /// <summary>Corrects the charged size of an answer when its real size becomes known.</summary>
     internal void Resize(HeldAnswer answer, long bytes)
     {
         lock (_lock)

@@ -39,9 +39,11 @@ internal sealed class FrameQueue(long bytesMax)
         return true;
     }
 
+    /// <summary>Waits until there is a frame. False if the queue was closed.</summary>
     public ValueTask<bool> WaitAsync(CancellationToken cancellationToken) =>
         _frames.Reader.WaitToReadAsync(cancellationToken);
 
+    /// <summary>Drops all frames, because their connection is lost. Returns their number.</summary>
     public long Drop()
     {
         long count = 0;

@@ -79,6 +79,7 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
         }
     }
 
+    /// <summary>Takes the next frame if it has arrived completely.</summary>
     private bool TryTake(out long announced)
     {
         announced = 0;

@@ -12,6 +12,7 @@ internal static class PeerGoAway
     /// <summary>Enough for a status code and a sentence.</summary>
     public const int BytesMax = 4096;
 
+    /// <summary>The encoded message, including the frame's prefix.</summary>
     public static byte[] Encode(in GrpcStatus status)
     {
         var text = Encoding.UTF8.GetBytes(status.Message);

@@ -120,6 +120,7 @@ internal sealed class PeerLink : IAsyncDisposable
         _probeDue.Writer.TryWrite(true);
     }
 
+    /// <summary>Called when the peer asks this member to connect, because the peer cannot dial it.</summary>
     public void OnCallBackRequest(string purpose) => _dialer.OnRequest(purpose);
 
     public async ValueTask DisposeAsync()
@@ -208,6 +209,7 @@ internal sealed class PeerLink : IAsyncDisposable
             ? stall.Message
             : failure.Message;
 
+    /// <summary>Sends one probe. Returns the failure, or null if the peer answered.</summary>
     private async Task<GrpcException?> TryProbeAsync(bool isCarried, CancellationToken stop)
     {
         // Send the full introduction, so that the peer's IPeerGate (admission check) stays up to date; streams rarely

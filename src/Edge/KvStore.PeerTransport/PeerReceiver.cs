@@ -42,6 +42,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             .AddMethod(EncodedMethod.Of(PeerMethods.Probe), AnswerProbeAsync)
             .Build();
 
+    /// <summary>Ends the streams of a removed member.</summary>
     public void CutOff(MemberId member)
     {
         foreach (var (key, ended) in _open)
@@ -51,6 +52,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         }
     }
 
+    /// <summary>Accepts a peer's stream and delivers its frames until one side ends it.</summary>
     public async Task ReceiveAsync(HttpContext http, CancellationToken stopping)
     {
         var upgrade = http.Features.Get<IHttpUpgradeFeature>();
@@ -315,6 +317,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         return await entry.Handler(from, request, cancelled).ConfigureAwait(false);
     }
 
+    /// <summary>Returns the caller's handshake. Throws if the caller is refused.</summary>
     private async ValueTask<PeerHandshake> AcceptAsync(
         Func<string, string?> header,
         EndPoint? remote,

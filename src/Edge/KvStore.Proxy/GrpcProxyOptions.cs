@@ -6,6 +6,7 @@ public sealed record GrpcProxyOptions
 {
     public required IReadOnlyList<EndpointName> Endpoints { get; init; }
 
+    /// <summary>The options for connections to members.</summary>
     public required GrpcChannelOptions Channel { get; init; }
 
     /// <summary>Logs a fixed message and an error. Called on any thread; must not throw.</summary>

@@ -23,6 +23,7 @@ internal sealed record LogRotation
     /// <summary>True: the names of old files contain the local time. False: UTC.</summary>
     public bool UsesLocalTime { get; init; }
 
+    /// <summary>True: old log files are compressed with gzip.</summary>
     public bool Compresses { get; init; }
 
     public static LogRotation? Read(Settings settings, IReadOnlyList<string> outputs)

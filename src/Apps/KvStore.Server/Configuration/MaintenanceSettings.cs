@@ -23,6 +23,7 @@ internal sealed record MaintenanceSettings
     /// </summary>
     public required TimeSpan CompactionCheckInterval { get; init; }
 
+    /// <summary>True: start a one-member cluster from this member's data.</summary>
     public required bool ForcesNewCluster { get; init; }
 
     /// <summary>The minimum of .NET's timers.</summary>

@@ -24,6 +24,7 @@ internal abstract class ServerFlag(string name)
 
     public abstract Option Option { get; }
 
+    /// <summary>The default value, as --help shows it.</summary>
     public string Default => Option.HelpName!;
 
     public string Help => Option.Description!;

@@ -42,6 +42,7 @@ internal sealed record ServerOptions(Settings Settings)
     public required string DataDirectory { get; init; }
 
     public static readonly ServerFlag<string> WalDirFlag = Member.Text("wal-dir", "", "Directory for the write-ahead log. Empty: inside the data directory.");
+    /// <summary>Null: the log is inside the data directory.</summary>
     public required string? WalDirectory { get; init; }
 
     public static readonly ServerFlag<ulong> SnapshotCountFlag = Limits.Uint("snapshot-count", "10000", "Flush the store after this many applied entries, so that old log files can be deleted. Entries of --snapshot-catchup-entries are kept. KvStore's default is 100000; the value shown is etcd's.");
@@ -67,6 +68,7 @@ internal sealed record ServerOptions(Settings Settings)
     public required IReadOnlyList<ServerUrl> ListenClient { get; init; }
 
     public static readonly ServerFlag<string[]> ListenClientHttpUrlsFlag = Member.List("listen-client-http-urls", "", "URLs to listen on for HTTP clients only. --listen-client-urls then serves only gRPC.");
+    /// <summary>Empty: HTTP shares the client listeners with gRPC.</summary>
     public required IReadOnlyList<ServerUrl> ListenClientHttp { get; init; }
 
     public static readonly ServerFlag<string[]> ListenMetricsUrlsFlag = Member.List("listen-metrics-urls", "", "URLs that serve only /metrics, /health, /livez and /readyz.");
@@ -203,6 +205,7 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<bool> PeerSkipClientSanVerificationFlag = Tls.Bool("peer-skip-client-san-verification", "false", "Do not check that the certificate of a connecting member contains its address.", key: "peer-transport-security.skip-client-san-verification");
     public required TlsSettings PeerTls { get; init; }
 
+    /// <summary>The certificate and key for connections to other members.</summary>
     public required TlsSettings PeerClientTls { get; init; }
 
     public static readonly ServerFlag<ulong> SelfSignedCertValidityFlag = Tls.Uint("self-signed-cert-validity", "1", "How many years a self-signed certificate is valid.");
@@ -241,6 +244,7 @@ internal sealed record ServerOptions(Settings Settings)
 
     public static readonly ServerFlag<bool> EnableLogRotationFlag = Logging.Bool("enable-log-rotation", "false", "Rotate the log file when it reaches its maximum size (--log-rotation-config-json). Needs one file in --log-outputs; stdout and stderr may stand beside it.");
     public static readonly ServerFlag<string> LogRotationConfigJsonFlag = Logging.Text("log-rotation-config-json", """{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}""", "Maximum size (megabytes) of a log file, and maximum age (days) and number of the old ones. For age and number, 0 means no maximum.");
+    /// <summary>Null: a log file has no maximum size.</summary>
     public required LogRotation? LogRotation { get; init; }
 
     public static readonly ServerFlag<bool> EnablePprofFlag = Logging.Bool("enable-pprof", "false", "Serve Go profiles.", inert: "KvStore is a .NET program; use perf for profiles");
@@ -317,6 +321,7 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string> V2DeprecationFlag = Member.Text("v2-deprecation", "write-only", "Stage of the removal of the v2 store.", inert: "KvStore has no v2 store");
 
     public static readonly ServerFlag<string> ConfigFileFlag = Member.Text("config-file", "", "YAML file with all settings, in etcd's format. Flags and environment variables are then ignored.", key: "");
+    /// <summary>Null: the settings come from flags and environment variables.</summary>
     public string? ConfigFilePath { get; } = Settings.ConfigFilePath;
 
     // This flag is read into Auth.

@@ -5,6 +5,7 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
+/// <summary>Reads the options from the settings, by the rules of etcd's configuration reference.</summary>
 internal static class ServerOptionsReader
 {
     private const long DefaultQuotaBytes = 2L * 1024 * 1024 * 1024;

@@ -255,6 +255,7 @@ internal sealed class Settings
 /// <param name="Line">The line in the configuration file.</param>
 internal readonly record struct GivenValue(string Text, ValueSource Source, long Line = 0);
 
+/// <summary>Where a value was written. Error messages name this source.</summary>
 internal enum ValueSource
 {
     CommandLine,

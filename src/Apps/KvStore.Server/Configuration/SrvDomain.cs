@@ -6,5 +6,6 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed record SrvDomain(string Name, string ClusterName)
 {
+    /// <summary>The text that is appended to the SRV service names.</summary>
     public string Suffix => ClusterName.Length == 0 ? "" : "-" + ClusterName;
 }

@@ -2,6 +2,7 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
+/// <summary>Reads the TLS flags by etcd's rules.</summary>
 internal static class TlsReader
 {
     /// <summary>A longer validity is probably a mistake.</summary>

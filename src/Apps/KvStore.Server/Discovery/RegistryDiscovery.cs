@@ -7,8 +7,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Finds a new cluster's members with a discovery service, as etcd v3 does. Each member registers, and waits for the
-/// configured number. The first ones form the cluster; later ones get "cluster is full".
+/// Finds a new cluster's members with a discovery service, as etcd's v3 discovery does. Each member registers, and
+/// waits for the configured number. The first ones form the cluster; later ones get "cluster is full".
 /// </summary>
 internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
 {

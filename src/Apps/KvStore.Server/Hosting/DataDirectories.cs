@@ -3,6 +3,7 @@ using Serilog;
 
 namespace KvStore.Server;
 
+/// <summary>Creates the directories of --data-dir and --wal-dir, and warns about their permissions.</summary>
 internal static class DataDirectories
 {
     public static void PrepareData(ServerOptions options, ILogger logger)

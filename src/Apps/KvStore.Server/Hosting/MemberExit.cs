@@ -5,7 +5,8 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Ends the process when the member was removed, the peers reject its data directory, or its log does not match the
-/// cluster's (failure R10). The exit code or exception goes to <paramref name="ending"/>.
+/// cluster's (failure R10). <paramref name="ending"/> gets the exit code, or an exception that
+/// <see cref="MemberProcess"/> logs.
 /// </summary>
 internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCompletionSource<int> ending)
 {

@@ -136,6 +136,7 @@ internal static class NodeSetup
     private static NodeOptions DirectoriesInUse(ServerOptions options) =>
         TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
 
+    /// <summary>Logs a defragmentation with etcd's messages.</summary>
     private static void LogMerge(ILogger logger, StoreMerge merge)
     {
         if (merge.Problem is not null)

@@ -51,6 +51,7 @@ internal sealed class PeerEndpoint : IAsyncDisposable
             Tls = TlsSetup.ForPeers(options),
         };
 
+    /// <summary>Starts the peer listener, and then connects to the other members.</summary>
     public async Task StartAsync()
     {
         Network.RefuseStreamsOf(IsDismissed);

@@ -81,6 +81,7 @@ internal sealed class PeriodicMaintenance(
             ("users", users)
         );
 
+    /// <summary>Logs a corruption check with etcd's messages.</summary>
     private void LogChecked(CorruptionCheckRun run)
     {
         if (run.Revision == Revision.Zero)

@@ -13,8 +13,8 @@ namespace KvStore.Server;
 /// the entry itself.
 /// </summary>
 /// <remarks>
-/// Each member judges only itself. If a majority differs, it fetches that majority's store. If that does not help, or
-/// no majority agrees, it raises the CORRUPT alarm.
+/// Each member judges only itself. If a majority has another state, it fetches the store of one of those members. If
+/// that does not help, or members differ and no majority agrees, it raises the CORRUPT alarm.
 /// </remarks>
 internal sealed class TakeoverComparison(KvNode node, MemberComparison comparison, PeerNetwork network, ILogger logger)
 {

@@ -154,6 +154,7 @@ internal static class TlsSetup
     private static string? OrNull(string path) => path.Length == 0 ? null : path;
 }
 
+/// <summary>Converts etcd's names of TLS versions.</summary>
 internal static class TlsVersions
 {
     public static SslProtocols Between(string lowest, string highest) =>

@@ -8,8 +8,9 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Logs slow requests and their keys with etcd's two messages. Thread-safe. The apply limit covers reads, commands and
-/// store writes. The call limit covers whole unary calls; zero turns it off.
+/// Logs slow requests and their keys with etcd's two messages. Thread-safe. The apply limit (--warning-apply-duration)
+/// covers reads, commands and store writes. The call limit (--warning-unary-request-duration) covers whole unary calls;
+/// zero turns it off.
 /// </summary>
 internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, TimeProvider time, ILogger logger)
 {

@@ -20,6 +20,7 @@ internal class ManagedHeap
     public virtual long LastCollection =>
         Math.Max(GC.GetGCMemoryInfo(GCKind.Background).Index, GC.GetGCMemoryInfo(GCKind.FullBlocking).Index);
 
+    /// <summary>Starts a non-blocking collection, unless one is already running.</summary>
     public virtual void CollectInBackground() =>
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false, compacting: false);
 

@@ -46,8 +46,8 @@ internal sealed record MemoryBudget
     public bool IsSmall => Bytes <= 256 * Mebi;
 
     /// <summary>
-    /// RocksDB's block cache. A small budget uses only half its share, leaving the rest for fragmentation in the C
-    /// heap.
+    /// RocksDB's block cache. A small budget uses only half its share, because it has no other room for the gaps that
+    /// blocks leave in the C heap.
     /// </summary>
     public long BlockCacheBytes => IsSmall ? CacheShareBytes / 2 : CacheShareBytes;
 
@@ -61,8 +61,8 @@ internal sealed record MemoryBudget
         - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
 
     /// <summary>
-    /// The hard limit of the .NET heap. It exceeds the heap's share of the budget, because closed connections free
-    /// their memory late during a flood of clients (ADR 0048).
+    /// The hard limit of the .NET heap. The heap may briefly borrow from the budget's other shares, because closed
+    /// connections free their memory late while a flood of clients continues (ADR 0048).
     /// </summary>
     public long HeapBytesMax => HeapBytes + Math.Min(Bytes / 32 * 3, 24 * Mebi);
 
@@ -79,6 +79,7 @@ internal sealed record MemoryBudget
 
     private long CacheShareBytes => Math.Min(Bytes / 8, BlockCacheBytesMax);
 
+    /// <summary>The memory for the archive's queue and its other buffers.</summary>
     private long ArchiveBytes => HasArchive ? this.ArchiveRingBytes() * 3L / 2 : 0;
 
     /// <summary>

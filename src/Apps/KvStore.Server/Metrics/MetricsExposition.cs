@@ -51,6 +51,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
 
     public SlowRequests Slow => slow;
 
+    /// <summary>Called after each sync that took longer than <see cref="_slowSync"/>.</summary>
     public Action<TimeSpan>? OnSlowSync { get; set; }
 
     public PeerMetrics Peers { get; } = new();

@@ -37,6 +37,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
     public async Task RunAsync(ILogger logger, Action onReady, CancellationToken stop) =>
         await ServeAsync(await PrepareAsync(logger, stop), logger, onReady, stop);
 
+    /// <summary>Finds the members' endpoints and reads the certificates.</summary>
     public async Task<GrpcProxyOptions> PrepareAsync(ILogger logger, CancellationToken stop)
     {
         var targets = await _addresses.FindTargetsAsync(

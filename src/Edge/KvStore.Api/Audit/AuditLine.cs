@@ -80,6 +80,7 @@ internal sealed class AuditLine
         return this;
     }
 
+    /// <summary>Omits the field if the text is null or empty.</summary>
     public AuditLine Text(string name, string? text)
     {
         const int bytesOfCharacterMax = 3;

@@ -37,6 +37,7 @@ public sealed record AuditOptions
     /// </summary>
     public TimeSpan StallTime { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>The backoff after a failed write of audit lines.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
     /// <summary>How long a stopping member waits for a file that hangs. The whole stop may take 9 s.</summary>

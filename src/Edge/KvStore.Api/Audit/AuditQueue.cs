@@ -80,7 +80,7 @@ public sealed class AuditQueue : IDisposable
     /// False if an audited call must be refused. The next "gap" line, which reports what the trail lacks, counts it.
     /// </summary>
     /// <param name="isLogin">
-    ///  Logins are admitted for longer, because a client needs a token to renew its leases.
+    /// Logins are admitted for longer, because a client needs a token to renew its leases.
     /// </param>
     internal bool TryAdmit(bool isLogin = false)
     {

@@ -19,6 +19,7 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
             : new ValueTask<ReadAuthorization>(new ReadAuthorization(table, Error: null));
     }
 
+    /// <summary>True if users and roles have not changed since the authorization.</summary>
     public bool IsCurrent(in ReadAuthorization authorization) => node.IsCurrent(authorization.Table);
 
     /// <summary>

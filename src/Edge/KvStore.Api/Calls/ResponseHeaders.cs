@@ -52,6 +52,7 @@ public sealed class ResponseHeaders(IKvNode node)
         return Message(view.Current);
     }
 
+    /// <summary>Parses an encoded response body and adds the response header to it.</summary>
     public T Complete<T>(MessageParser<T> parser, Revision revision, ReadOnlyMemory<byte> body)
         where T : IMessage<T>
     {

@@ -112,6 +112,7 @@ internal sealed class ClusterService(
 /// </summary>
 internal static class PeerUrls
 {
+    /// <summary>Validates the URLs, and normalizes them as etcd does.</summary>
     public static bool TryRead(IReadOnlyCollection<string> texts, [NotNullWhen(true)] out IReadOnlyList<string>? urls)
     {
         var read = new List<string>(texts.Count);

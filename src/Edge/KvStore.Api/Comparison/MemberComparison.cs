@@ -79,7 +79,7 @@ public sealed class MemberComparison(
     /// equal. Skips unconnected members.
     /// </summary>
     /// <param name="mark">
-    ///  The ID of an applied entry at which the members captured their state; zero to propose one.
+    /// The ID of an applied entry at which the members captured their state; zero to propose one.
     /// </param>
     /// <param name="countsCopies">False after a takeover: a member with a copy of another's store has no vote.</param>
     /// <param name="stopping">Ends the comparison.</param>

@@ -5,9 +5,10 @@ using KvStore.Protocol;
 namespace KvStore.Api;
 
 /// <summary>
-/// Refuses or ends calls that require a leader (metadata hasleader). New calls are refused after two election timeouts
-/// without a leader. Streams end after three, as in etcd, and share one timer. A hung member also refuses and ends them
-/// if it knows a healthy member; for lease renewals see <see cref="IsLeftBehind"/>.
+/// Refuses or ends calls that require a leader (metadata hasleader). Without a leader, new calls are refused unless one
+/// was lost less than two election timeouts ago. Streams end after three election timeouts without a leader, as in
+/// etcd's stream interceptor, and share one timer. A hung member also refuses and ends them if it knows a healthy
+/// member; for lease renewals see <see cref="IsLeftBehind"/>.
 /// </summary>
 /// <remarks>
 /// An etcd follower notices a dead leader only after one to two election timeouts, and accepts calls meanwhile. This

@@ -157,6 +157,7 @@ internal sealed class MaintenanceService(
     }
 }
 
+/// <summary>etcd's names for the alarms.</summary>
 internal static class AlarmNames
 {
     public static string Of(AlarmKind alarm) =>

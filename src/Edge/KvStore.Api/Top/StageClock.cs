@@ -36,6 +36,7 @@ public sealed class StageClock(TimeProvider time)
         Volatile.Write(ref _batchBegan, 0);
     }
 
+    /// <summary>Call this right after a sync of the log has ended.</summary>
     public void OnSynced(TimeSpan took)
     {
         var now = time.GetTimestamp();

@@ -68,6 +68,7 @@ internal static class UnaryCall
         }
     }
 
+    /// <summary>Refuses a message that is too large, with the error of Go's client.</summary>
     internal static void CheckLength(int length, int lengthMax)
     {
         if (length > lengthMax)

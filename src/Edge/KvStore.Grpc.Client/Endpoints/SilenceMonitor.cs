@@ -97,7 +97,8 @@ internal sealed class SilenceMonitor(
         try
         {
             // The connection is proven dead if its server answers only on the second connection, or accepts none while
-            // another server answers. The first probe is not sent while all streams of its connection are in use.
+            // another server answers. A server that only accepts the connection is alive, but slow. The first probe is
+            // not sent while all streams of its connection are in use.
             bool IsProven() =>
                 (first.IsSent && probes[0].IsAnswered)
                 || (!probes[0].IsSent && probes.Exists(static probe => probe.IsAnswered));

@@ -27,6 +27,7 @@ internal static class AnswerChunks
     /// </summary>
     private static readonly TimeSpan _quickChunkTime = TimeSpan.FromMilliseconds(20);
 
+    /// <summary>The size of the next chunk, given the size of the last chunk and how long that one took.</summary>
     public static int Next(int bytes, TimeSpan took, EncodedAnswer? answer)
     {
         var bytesMax = answer is PiecewiseAnswer pieces

@@ -102,6 +102,7 @@ internal sealed class LocalExchange
         }
     }
 
+    /// <summary>Call this when the handler has ended and no longer reads or writes.</summary>
     public async ValueTask CompleteServerAsync()
     {
         _begun.TrySetResult();

@@ -48,5 +48,6 @@ internal sealed class ClientGuard : IDuplexPipe
         );
     }
 
+    /// <summary>Call this when a request starts to run on a thread.</summary>
     public static void OnBegun(IFeatureCollection request) => request.Find<CallBacklog>()?.OnBegun();
 }

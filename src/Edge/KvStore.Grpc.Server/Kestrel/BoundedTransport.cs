@@ -53,6 +53,7 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
                 : address;
     }
 
+    /// <summary>Wraps a connection to notice its end.</summary>
     private sealed class Counted(ConnectionContext inner, ConnectionLimit limit) : ConnectionContext
     {
         private int _hasLeft;

@@ -65,6 +65,7 @@ internal static class KestrelPreface
         return await BeginsWithAsync(input, start, limit.Token).ConfigureAwait(false);
     }
 
+    /// <summary>Whether the connection begins with these bytes. Null if it ends or is cancelled first.</summary>
     public static async ValueTask<bool?> BeginsWithAsync(PipeReader input, byte[] start, CancellationToken limit)
     {
         try

@@ -218,6 +218,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
 
     private sealed class Attempt
     {
+        /// <summary>Why the validation callback refused the certificate, or null.</summary>
         public string? Refusal { get; set; }
 
         /// <summary>

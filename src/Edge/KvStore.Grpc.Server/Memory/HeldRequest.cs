@@ -23,6 +23,7 @@ public sealed class HeldRequest : IDisposable
         _held.OnOffered();
     }
 
+    /// <summary>Call this when the whole request has arrived.</summary>
     public void OnArrived() => _held.OnTaken();
 
     public void Dispose() => _budget.GiveBack(_held);

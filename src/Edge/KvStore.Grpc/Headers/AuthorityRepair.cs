@@ -5,7 +5,7 @@ namespace KvStore.Grpc;
 /// <summary>
 /// Corrects the invalid `:authority` that some real clients send: etcd 3.4's put the whole endpoint into it for some
 /// calls (`http://10.0.0.1:2379`), and Go's include an IPv6 zone. Go's server accepts both, but Kestrel would refuse
-/// them. KvStore's server no longer needs this class; it stays because it is part of the released API.
+/// them. KvStore's server accepts any authority without this class, which stays because it is part of the released API.
 /// </summary>
 public static class AuthorityRepair
 {

@@ -69,6 +69,7 @@ internal sealed class CertificateFacts
 
     public ReadOnlyMemory<byte> AuthorityKeyId { get; private set; }
 
+    /// <summary>True if the certificate has a critical extension that this code does not know.</summary>
     public bool HasUnknownCritical { get; private set; }
 
     public bool IsSelfIssued => Subject.Span.SequenceEqual(Issuer.Span);

@@ -17,6 +17,7 @@ internal sealed class CarriedCalls(PeerLink link)
     private TaskCompletionSource<Connected?>? _connection;
     private long _numbers;
 
+    /// <summary>Requests a connection whenever a call needs one, until cancelled.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         using var closing = stop.Register(() => _wanted.Writer.Complete());

@@ -52,6 +52,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         }
     }
 
+    /// <summary>Sends one of the proxy's own requests to a member.</summary>
     public async Task<T> AskAsync<T>(
         string path,
         IMessage request,

@@ -124,6 +124,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         }
     }
 
+    /// <summary>Null if no endpoint can be reached.</summary>
     private async Task<Connected?> ConnectAsync(CancellationToken closing)
     {
         var inTurn = _targets.InTurn();

@@ -14,6 +14,7 @@ namespace KvStore.Proxy;
 /// <param name="options">The limits.</param>
 internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions options)
 {
+    /// <summary>The memory overhead of the objects of one response.</summary>
     private const int OverheadBytes = 128;
 
     /// <summary>

@@ -161,6 +161,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
+    /// <summary>Handles a member's progress notification, whether requested or periodic.</summary>
     public void OnProgress(Feed feed, WatchResponse progress)
     {
         lock (_lock)
