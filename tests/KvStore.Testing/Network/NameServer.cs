@@ -40,8 +40,8 @@ public sealed class NameServer : IDisposable
     public int Asked { get; private set; }
 
     /// <summary>
-    /// The name now has these records; every other name does not exist. A target that is an IPv4 address makes an A
-    /// record.
+    /// The name now has these records; every other name does not exist. A question for an A record gets the targets
+    /// that are IPv4 addresses.
     /// </summary>
     public void Add(string name, params (string Target, int Port)[] records) => _zone[name] = records;
 
@@ -56,9 +56,10 @@ public sealed class NameServer : IDisposable
     {
         const byte typeAddress = 1;
         const byte typePointer = 12;
-        // A host has no records of other types, such as AAAA, but its name exists.
-        if (question[^3] != typeAddress)
-            records = records?.Where(static record => !IPAddress.TryParse(record.Target, out _)).ToArray();
+        const byte typeAddress6 = 28;
+        // The hosts have no IPv6 addresses, but their names exist.
+        if (question[^3] == typeAddress6 && records is not null)
+            records = [];
         var message = new List<byte>(question);
         message[2] = (byte)(0x80 | (isCut ? 2 : 0));
         message[3] = (byte)(records is null ? 3 : 0);
@@ -70,7 +71,7 @@ public sealed class NameServer : IDisposable
                 .SelectMany(label => (byte[])[(byte)label.Length, .. Encoding.ASCII.GetBytes(label)])
                 .Append((byte)0)
                 .ToArray();
-            if (IPAddress.TryParse(record.Target, out var address))
+            if (question[^3] == typeAddress && IPAddress.TryParse(record.Target, out var address))
                 message.AddRange([0xC0, 12, 0, typeAddress, 0, 1, 0, 0, 0, 9, 0, 4, .. address.GetAddressBytes()]);
             else if (question[^3] == typePointer)
                 message.AddRange([0xC0, 12, 0, typePointer, 0, 1, 0, 0, 0, 9, 0, (byte)target.Length, .. target]);
