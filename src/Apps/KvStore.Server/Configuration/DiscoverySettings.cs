@@ -40,11 +40,7 @@ internal sealed record DiscoverySettings
         {
             Endpoints = [.. settings.Get(DiscoveryEndpointsFlag).Select(WithScheme).Select(ReadEndpoint)],
             Token = settings.Get(DiscoveryTokenFlag),
-            // Unless the flag is set, use the channel's longer timeout. After the flag's default time, a second
-            // connection attempt starts in parallel.
-            DialTimeout = settings.IsSet(DiscoveryDialTimeoutFlag)
-                ? ReadTime(settings, DiscoveryDialTimeoutFlag)
-                : GrpcChannelOptions.ConnectTimeoutDefault,
+            DialTimeout = ReadDialTimeout(settings),
             RequestTimeout = ReadTime(settings, DiscoveryRequestTimeoutFlag),
             KeepAliveTime = ReadTime(settings, DiscoveryKeepaliveTimeFlag),
             KeepAliveTimeout = ReadTime(settings, DiscoveryKeepaliveTimeoutFlag),
@@ -58,6 +54,17 @@ internal sealed record DiscoverySettings
             var scheme = tls is null ? "http://" : "https://";
             return endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : scheme + endpoint;
         }
+    }
+
+    /// <summary>
+    /// Only a time that the user has set is a hard limit. The flag's default is the time after which a further attempt
+    /// starts beside a slow one.
+    /// </summary>
+    private static TimeSpan ReadDialTimeout(Settings settings)
+    {
+        var time = ReadTime(settings, DiscoveryDialTimeoutFlag);
+        var isChosen = settings.IsSet(DiscoveryDialTimeoutFlag) && settings.Get(DiscoveryDialTimeoutFlag) == time;
+        return isChosen ? time : GrpcChannelOptions.ConnectTimeoutDefault;
     }
 
     private static TimeSpan ReadTime(Settings settings, ServerFlag<TimeSpan> flag)
