@@ -61,8 +61,8 @@ internal static class FindingsPage
         [Ailment.DiskLow] = (
             Warning,
             $"Less than {Percent(Of("DiskChecks.FreeRatioMin"))} of a member's disk is free, and less than {(double)Of("DiskChecks.FreeBytesMin") / 1e9} GB. "
-                + $"Or it is full within {Time(Of("DiskChecks.Horizon"))}, if `--interval` is at least {Time(Of("DiskChecks.TrendMin"))}. "
-                + $"This is critical below {(double)Of("DiskChecks.FreeBytesLeast") / 1e6} MB."
+                + $"Or it is full within {Time(Of("DiskChecks._horizon"))}, if `--interval` is at least {Time(Of("DiskChecks._trendMin"))}. "
+                + $"This is critical below {(double)Of("DiskChecks.FreeBytesCritical") / 1e6} MB."
         ),
         [Ailment.SpaceLow] = (Critical, $"More than {Percent(Of("SpaceChecks.FillMax"))} of the quota is used."),
         [Ailment.KeyMemoryLow] = (
@@ -71,11 +71,11 @@ internal static class FindingsPage
         ),
         [Ailment.SpaceRunsOut] = (
             Warning,
-            $"At the present rate, the quota is full within {Time(Of("SpaceChecks.Horizon"))}."
+            $"At the present rate, the quota is full within {Time(Of("SpaceChecks._horizon"))}."
         ),
         [Ailment.CertificateExpires] = (
             Warning,
-            $"A certificate of a member, or your own `--cert` or `--cacert`, expires within {Time(Of("SecurityChecks.WarnBefore"))}. "
+            $"A certificate of a member, or your own `--cert` or `--cacert`, expires within {Time(Of("SecurityChecks._warnBefore"))}. "
                 + "This is critical once it has expired."
         ),
         [Ailment.ArchiveBehind] = (
@@ -85,7 +85,7 @@ internal static class FindingsPage
         ),
         [Ailment.ArchiveHasGap] = (
             Warning,
-            $"A member has left or found a gap in the archive since its start. This becomes a notice {Time(Of("HealthChecks.GapIsNews"))} after that start."
+            $"A member has left or found a gap in the archive since its start. This becomes a notice {Time(Of("HealthChecks._recentGapAge"))} after that start."
         ),
         [Ailment.AuditTrailBehind] = (Critical, "The audit log cannot be written, or is too slow."),
         [Ailment.ClientMemoryLow] = (
@@ -99,15 +99,15 @@ internal static class FindingsPage
         [Ailment.LeaderChangesOften] = (
             Warning,
             $"Since a member's start, the leader has changed at least {Count(Of("SpeedChecks.LeaderChangesMax"))} times in every "
-                + $"{Time(Of("SpeedChecks.LeaderChangesTime"))}, on average."
+                + $"{Time(Of("SpeedChecks._leaderChangesTime"))}, on average."
         ),
-        [Ailment.LogSyncSlow] = (Warning, $"Of the log's syncs, {Slow("LogSyncs")}."),
-        [Ailment.StoreWriteSlow] = (Warning, $"Of the writes to the store, {Slow("StoreWrites")}."),
-        [Ailment.PeersSlow] = (Warning, $"Of the round trips to a member, {Slow("Links")}."),
+        [Ailment.LogSyncSlow] = (Warning, $"Of the log's syncs, {Slow("_logSyncs")}."),
+        [Ailment.StoreWriteSlow] = (Warning, $"Of the writes to the store, {Slow("_storeWrites")}."),
+        [Ailment.PeersSlow] = (Warning, $"Of the round trips to a member, {Slow("_links")}."),
         [Ailment.NoCompaction] = (
             "notice",
             $"There are {Count(Of("SpaceChecks.OldVersionsMax"))} old versions, or half of the quota is used, and there was no compaction yet. "
-                + $"This is a warning after {Time(Of("SpaceChecks.CompactionPeriodMax"))} without a compaction, or with half of the quota used."
+                + $"This is a warning after {Time(Of("SpaceChecks._compactionPeriodMax"))} without a compaction, or with half of the quota used."
         ),
         [Ailment.EvenVoters] = (Warning, "The number of voting members is even."),
         [Ailment.ZoneHasMajority] = (

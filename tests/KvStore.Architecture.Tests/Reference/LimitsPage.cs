@@ -257,14 +257,14 @@ internal static class LimitsPage
 
     private static (string, string)[] Console() =>
         [
-            ("Interval at which the console asks each member", Time(Constant("Ctl.ClusterMonitor.Interval"))),
+            ("Interval at which the console asks each member", Time(Constant("Ctl.ClusterMonitor._interval"))),
             ("Samples that the charts keep", Count(Constant("Ctl.ClusterMonitor.SamplesMax"))),
             ("Requests of the browser at once", Count(Constant("Ctl.ConsoleServer.CallsMax"))),
             ("Size of a request of the browser", Bytes(Constant("Ctl.ConsoleRequest.BytesMax"))),
             ("Size of a member's answer", Bytes(Constant("Ctl.ConsoleApi.ReceiveBytesMax"))),
             (
                 "Time that the console waits for a defragmentation",
-                Time(Constant("Ctl.MaintenanceActions.DefragmentTimeMax"))
+                Time(Constant("Ctl.MaintenanceActions._defragmentTimeout"))
             ),
             ("Rows in a page of the tree of keys", Count(Constant("Ctl.FolderScan.ChildrenMax"))),
             ("Part of a key that forms folders", Bytes(Constant("Ctl.FolderScan.FolderBytesMax"))),
@@ -275,7 +275,7 @@ internal static class LimitsPage
             ("Length of the text to search for", Bytes(Constant("Ctl.KeyScans.PartBytesMax"))),
             ("Hits of a search at a time", Count(Constant("Ctl.KeyScans.HitsMax"))),
             ("Versions of a key at a time", Count(Constant("Ctl.KeyHistory.VersionsMax"))),
-            ("Time for a search of deletions", Time(Constant("Ctl.DeletionSearch.SearchTimeMax"))),
+            ("Time for a search of deletions", Time(Constant("Ctl.DeletionSearch._searchTimeout"))),
             (
                 "Previous values that the Watch page reads in a second",
                 Count(Constant("Ctl.WatchedValues.ReadsPerSecondMax"))
