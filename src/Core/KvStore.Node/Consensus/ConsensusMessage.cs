@@ -115,6 +115,7 @@ internal abstract record ConsensusEvent
 
     public sealed record SnapshotInstalled(SnapshotMetadata Snapshot, ClusterState Cluster) : ConsensusEvent;
 
+    /// <summary>The Background lane has sent a snapshot to a member, or has failed to.</summary>
     public sealed record SnapshotSendFinished(MemberId To, LogIndex Index, CatchUpProblem Outcome) : ConsensusEvent
     {
         public bool Delivered => Outcome == CatchUpProblem.None;
