@@ -77,14 +77,15 @@ public enum LaneRunPolicy
     LoneCallers,
 
     /// <summary>
-    /// Threads that serve one caller, but never a shared thread or another lane's. For a handler that may take too long
-    /// for others to wait: deleting a million keys, or reading a store that hangs.
+    /// A posting thread may run the handler if that thread serves a single caller; a shared thread or another lane's
+    /// thread may not. For a handler that may block its thread for long, such as by deleting a million keys or reading
+    /// a store that hangs.
     /// </summary>
     Callers,
 
     /// <summary>
-    /// Every thread that posts, including the threads of other lanes. The handler does no I/O and no work that grows
-    /// with the data.
+    /// Any thread that posts a message may run the handler, even the thread of another lane. For a handler that does no
+    /// I/O and no work that grows with the data.
     /// </summary>
     AnyPoster,
 }

@@ -93,8 +93,9 @@ public sealed record RaftOptions
     public long BacklogBytesMax { get; init; } = 64L << 20;
 
     /// <summary>
-    /// Readies waiting for the disk above which a follower refuses appends, even empty ones, whose answers would wait
-    /// in memory. Eight times <see cref="InflightMessagesMax"/>, so only a hanging disk reaches it.
+    /// A follower refuses appends while more than this many <see cref="Ready"/> batches wait to be persisted. It
+    /// refuses even empty appends, because their responses would pile up in memory. Eight times
+    /// <see cref="InflightMessagesMax"/>, so only a hanging disk reaches the limit.
     /// </summary>
     public int UnpersistedReadiesMax { get; init; } = 4_096;
 

@@ -298,9 +298,10 @@ internal static class ServerOptionsReader
     }
 
     /// <summary>
-    /// True if the members come from --initial-cluster; false with discovery or for a lone member. As in etcd, the
-    /// flag's default adapts to --name, even if given explicitly. An empty value without discovery is an error, because
-    /// the member would found its own cluster.
+    /// True if the members come from --initial-cluster; false with discovery or for a lone member. As in etcd, if
+    /// --name is changed, an --initial-cluster that equals its default counts as not set, even if given explicitly. An
+    /// empty --initial-cluster without discovery counts as set and so causes an error, because the member would
+    /// otherwise found its own cluster.
     /// </summary>
     private static bool ListsMembers(Settings settings, string name) =>
         settings.IsSet(InitialClusterFlag)

@@ -8,8 +8,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Server;
 
 /// <summary>
-/// Asks other members for the member list, for a member without data. It does not know any ids yet, so the answer does
-/// not depend on them; only the TLS of the peer listener protects it.
+/// Lets a member without data ask other members for the member list. The asking member does not know the cluster ID or
+/// any member ID yet, so the request is answered without checking IDs; only the TLS of the peer listener restricts who
+/// may ask.
 /// </summary>
 internal static class ClusterInquiry
 {

@@ -21,7 +21,8 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
     private readonly ConcurrentDictionary<MemberId, Transfers> _sends = new();
     private readonly ConcurrentDictionary<MemberId, Transfers> _receipts = new();
 
-    // The sender of each snapshot by its index, because the event that ends a receipt has only the index.
+    // The sender of each incoming snapshot, by the snapshot's log index, because the SnapshotReceiveFinished event has
+    // the index but not the sender.
     private readonly ConcurrentDictionary<ulong, MemberId> _senders = new();
     private long _logBytes;
     private long _versionsRemoved;

@@ -76,8 +76,8 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
             Volatile.Write(ref _isStepping, false);
         }
 
-        // Sync outside the step: the ring may fill during a slow sync, and the Apply lane must then be able to drain
-        // it.
+        // Sync the files after clearing _isStepping: the ring buffer may fill during a slow sync, and the Apply lane
+        // must then be able to call Step to drain the buffer.
         if (unsynced is not null)
             TrySync(unsynced);
     }

@@ -26,8 +26,8 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
         }
         catch (StorageException)
         {
-            // Ignore the failure: archiving must go on if this disk fails, and the member's store records the same
-            // fact.
+            // Ignore the failure: archiving must go on if this disk fails, and the member's store also records that
+            // this history has segments at this URL.
         }
     }
 

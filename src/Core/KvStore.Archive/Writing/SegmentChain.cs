@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Finds the last segment of a history, and appends new ones. The writer's thread only, which the archive store may
-/// block for any time.
+/// Finds the last segment of a history in the archive, and appends new segments. Use it only on the archive writer's
+/// thread, because calls to the archive store may block indefinitely.
 /// </summary>
 /// <remarks>
 /// <code>
@@ -14,13 +14,14 @@ namespace KvStore.Archive;
 ///      ▲                              │     Upload       │
 ///      └──── new leader, objects gone ┴── number lost ───┘
 /// </code>
-/// <para>AR-1: a segment is created only if its number is free, and names the hash of its predecessor. So there is one
-/// chain, however many members believe that they are the writer. A member that loses the race for a number goes on from
-/// the winner's segment, because all apply the same results.</para>
-/// <para>AR-2: a number is free again when its segment is deleted, but only after
-/// <see cref="ArchiveOptions.DeletionGrace"/>. So a writer trusts the known end for half of that time, and then lists
-/// the segments again, even if its uploads succeed: a late mount may have replaced the store. The newest segment is
-/// never deleted.</para>
+/// <para>AR-1: a segment is created only if no segment has its sequence number, and it contains the hash of its
+/// predecessor. So there is one chain, however many members believe that they are the writer. If another member creates
+/// the segment first ("number lost"), this member continues after that segment, because all members apply the same
+/// changes.</para>
+/// <para>AR-2: a sequence number is free again when its segment is deleted, but only after
+/// <see cref="ArchiveOptions.DeletionGrace"/>. So a writer trusts the last segment that it knows for half of that time,
+/// and then lists the segments again. It does so even if its uploads succeed, because a file system may have been
+/// mounted over the archive's directory meanwhile. The newest segment is never deleted.</para>
 /// </remarks>
 internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ulong history) : IDisposable
 {

@@ -4,17 +4,19 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Decides whether this member writes the archive, or only watches another member do that. The writer's thread only.
+/// Decides whether this member writes the archive, or only watches another member do that. Use it only on the archive
+/// writer's thread.
 /// </summary>
 /// <remarks>
 /// <code>
-///               elected                              the archive stands still
+///               elected                              the archive does not advance
 ///   Leading ◄──────────── Watching ─────────────────────────────► StandingIn
 ///      └────────────────────► ▲ ◄─────────────────────────────────────┘
-///   replaced, or lacks changes         loses a number, lacks changes, or the leader changes
+///   replaced, or lacks changes         loses an upload race, lacks changes, or the leader changes
 /// </code>
-/// A member that lacks the next change waits longer before it stands in, because another may have that change. A leader
-/// waits less than a follower.
+/// A member stands in (writes in place of the leader) if the archive does not advance. If it lacks the next change that
+/// the archive needs, it waits longer before it writes, because another member may have that change. This wait is
+/// shorter for a leader than for a follower.
 /// </remarks>
 internal sealed class WriterDuty(ArchiveOptions options)
 {

@@ -20,7 +20,8 @@ internal sealed class IndexVersions
     private readonly List<IndexVersion> _held = [];
 
     /// <summary>
-    /// Empty lists of freed versions, for reuse: a commit should create as little garbage as possible.
+    /// Emptied <see cref="RetiredList"/> objects from index versions that were freed. New versions reuse them, so that
+    /// a commit creates as little garbage as possible.
     /// </summary>
     private readonly Stack<RetiredList> _spare = new();
     private IndexVersion _published;

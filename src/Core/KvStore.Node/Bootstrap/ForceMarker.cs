@@ -7,9 +7,9 @@ namespace KvStore.Node;
 /// members that were added since, and with them the writes that only they had.
 /// </summary>
 /// <remarks>
-/// The empty file <c>member/forced</c> says that the flag has acted (is spent). Earlier releases do not write it, but
-/// the last of them stores in the identity file the number N of members removed by force. A number N also means spent,
-/// unless the file <c>member/armed-N</c> exists.
+/// The empty file <c>member/forced</c> records that the flag has acted (is spent). Earlier releases do not write that
+/// file, but the newest of those releases stores in the identity file how many members were removed by force. If the
+/// identity file has such a count N, the flag is also spent, unless the file <c>member/armed-N</c> exists.
 /// </remarks>
 public sealed class ForceMarker(IFileSystem files, NodeOptions options)
 {

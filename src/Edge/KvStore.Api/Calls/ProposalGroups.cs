@@ -23,8 +23,8 @@ internal sealed class ProposalGroups(
 ) : IThreadPoolWorkItem
 {
     /// <summary>
-    /// Commands are grouped once this many work items wait in the thread pool. An estimate: fewer probably belong to
-    /// the call's own connection, and bring no commands.
+    /// Commands are grouped once this many work items wait in the thread pool. The value is an estimate: if fewer items
+    /// wait, they probably belong to the current call's own connection, and will not propose further commands.
     /// </summary>
     public const int WaitingWorkMin = 4;
 

@@ -113,8 +113,8 @@ public sealed class MemberComparison(
             return verdict;
         if (verdict.NeedsAlignment && !await AlignAsync(verdict, stopping).ConfigureAwait(false))
             return null;
-        // Clear a CORRUPT alarm that names no member: after a takeover, older releases raised it for legitimate
-        // differences. The operator clears other alarms.
+        // Clear a CORRUPT alarm that names no member: after taking over etcd's data directories, older releases raised
+        // that alarm for legitimate differences between members. The operator clears other alarms.
         var clears = node.Applied.IsNamedCorrupt(MemberId.None) && (verdict.NeedsAlignment || !countsCopies);
         return !clears || await SetAlarmAsync(MemberId.None, isRaised: false).ConfigureAwait(false) ? verdict : null;
 
