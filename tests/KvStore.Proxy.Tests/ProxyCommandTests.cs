@@ -72,7 +72,8 @@ public sealed class ProxyCommandTests(Members members)
         await proxy.WaitForExitAsync(Patience);
         proxy.ExitCode.Should().Be(0, proxy.Errors);
         await Until.TrueAsync(async () =>
-            (await EtcdctlAsync(await members.EndpointAsync(Ours), "get", $"stop/{lease:x}")).Length == 0);
+            (await EtcdctlAsync(await members.EndpointAsync(Ours), "get", $"stop/{lease:x}")).Length == 0
+        );
     }
 
     /// <summary>The test holds the connection to the member until the proxy is stopping.</summary>
@@ -144,7 +145,8 @@ public sealed class ProxyCommandTests(Members members)
         {
             foreach (var path in new[] { "/health", "/proxy/health" })
                 await Until.TrueAsync(async () =>
-                    await PageAsync(address, path) == (HttpStatusCode.OK, """{"health":"true","reason":""}"""));
+                    await PageAsync(address, path) == (HttpStatusCode.OK, """{"health":"true","reason":""}""")
+                );
             (await MetricAsync(address, "/metrics", "etcd_server_has_leader")).Should().Be(1);
             (await MetricAsync(address, "/proxy/metrics", "etcd_grpc_proxy_cache_keys_total")).Should().Be(0);
             (await PageAsync(address, "/other")).Status.Should().Be(HttpStatusCode.NotFound);
@@ -157,7 +159,8 @@ public sealed class ProxyCommandTests(Members members)
         await using var proxy = await RunningProxy.GrpcAsync($"{FreeAddress()},{await members.EndpointAsync(Ours)}");
 
         await Until.TrueAsync(async () =>
-            await proxy.Client.PutAsync("logged") > 0 && proxy.Log.Contains("cannot connect to a member"));
+            await proxy.Client.PutAsync("logged") > 0 && proxy.Log.Contains("cannot connect to a member")
+        );
 
         proxy.Log.Should().Contain("cannot connect to a member");
     }
@@ -278,8 +281,7 @@ public sealed class ProxyCommandTests(Members members)
             [command, "--endpoints", FreeAddress(), unusedFlag, "start", "stray", "--listen-addr=" + address]
         );
 
-        await Until.TrueAsync(() =>
-            proxy.HasExited || proxy.Errors.Contains(address, StringComparison.Ordinal));
+        await Until.TrueAsync(() => proxy.HasExited || proxy.Errors.Contains(address, StringComparison.Ordinal));
 
         proxy.HasExited.Should().BeFalse(proxy.Errors);
         proxy.Errors.Should().Contain("ignoring the argument").And.Contain("stray");
@@ -358,8 +360,7 @@ public sealed class ProxyCommandTests(Members members)
             Checkout.Server,
             [command, "start", "--listen-addr", address, "--endpoints", endpoints]
         );
-        await Until.TrueAsync(() =>
-            proxy.HasExited || proxy.Errors.Contains(address, StringComparison.Ordinal));
+        await Until.TrueAsync(() => proxy.HasExited || proxy.Errors.Contains(address, StringComparison.Ordinal));
         proxy.HasExited.Should().BeFalse(proxy.Errors);
         return proxy;
     }

@@ -126,5 +126,6 @@ public sealed class ProxyFailoverTests
         (await PageAsync(proxy.Address, "/health")).Status.Should().Be(HttpStatusCode.ServiceUnavailable);
     }
 
-    private static Task UntilDoneAsync(Func<Task> call) => Until.TrueAsync(async () => (await StatusOfAsync(call())).IsOK);
+    private static Task UntilDoneAsync(Func<Task> call) =>
+        Until.TrueAsync(async () => (await StatusOfAsync(call())).IsOK);
 }

@@ -93,7 +93,8 @@ public sealed class ProxyLeaseTests(Members members)
                 await StatusOfAsync(
                     proxy.Client.CallAsync(Paths.LeaseRevoke, new LeaseRevokeRequest { ID = await LeaseAsync() })
                 )
-            ).IsOK);
+            ).IsOK
+        );
         await Until.TrueAsync(async () => await LeaseAsync() != 0);
 
         var theirs = FreeAddress();
@@ -115,7 +116,8 @@ public sealed class ProxyLeaseTests(Members members)
 
         await Until.TrueAsync(async () => (await ListAsync(proxy)).Contains(theirs));
         await Until.TrueAsync(async () =>
-            (await EtcdctlAsync(theirs, "member", "list")).Contains(proxy.Address, StringComparison.Ordinal));
+            (await EtcdctlAsync(theirs, "member", "list")).Contains(proxy.Address, StringComparison.Ordinal)
+        );
     }
 
     private static async Task<HashSet<string>> ListAsync(RunningProxy proxy) =>

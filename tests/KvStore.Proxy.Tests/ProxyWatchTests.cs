@@ -147,7 +147,9 @@ public sealed class ProxyWatchTests(Members members)
         }
 
         await proxy.UntilMetricAsync("kvstore_proxy_watchers_paused", 1);
-        await Until.TrueAsync(async () => await proxy.MetricAsync("kvstore_proxy_watch_waiting_bytes") < 4 * ValueBytes);
+        await Until.TrueAsync(async () =>
+            await proxy.MetricAsync("kvstore_proxy_watch_waiting_bytes") < 4 * ValueBytes
+        );
         (await slow.ReadUpToAsync(written[^1])).Should().Equal(written);
         await proxy.UntilMetricAsync("etcd_grpc_proxy_watchers_coalescing_total", 1);
     }

@@ -16,7 +16,11 @@ public sealed class AddedMemberTests
     [InlineData(true)]
     public async Task Member_RemovedAndAddedAgainAtOnce_GetsANewId(bool joins)
     {
-        var options = new ApiOptions { Time = new FakeTimeWithRealTimers(), TickInterval = TimeSpan.FromMilliseconds(10) };
+        var options = new ApiOptions
+        {
+            Time = new FakeTimeWithRealTimers(),
+            TickInterval = TimeSpan.FromMilliseconds(10),
+        };
         var calls = new PendingCalls(options);
         await using var host = await ApiHost.ServeAsync(new SingleNode(calls), calls, options);
         await host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("first", "call"));

@@ -16,7 +16,8 @@ internal static class UntilArchived
             {
                 var status = await client.Maintenance.StatusAsync();
                 archive = status.Archive;
-                return archive is { IsWriter: true, Problem: "", LagMs: 0 } && archive.Revision == status.Header.Revision;
+                return archive is { IsWriter: true, Problem: "", LagMs: 0 }
+                    && archive.Revision == status.Header.Revision;
             });
             return archive!;
         }

@@ -1,8 +1,8 @@
 using Google.Protobuf;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Lock;
-using KvStore.TestServer;
 using KvStore.Testing;
+using KvStore.TestServer;
 
 namespace KvStore.Client.Tests;
 

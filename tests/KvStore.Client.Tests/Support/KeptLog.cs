@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
-using Microsoft.Extensions.Logging;
 using KvStore.Testing;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Client.Tests;
 

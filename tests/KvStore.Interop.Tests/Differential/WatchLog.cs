@@ -44,7 +44,8 @@ internal sealed class WatchLog : IAsyncDisposable
     /// <summary>
     /// Waits until a watcher of everything has seen a revision, so that all that belongs before it has arrived.
     /// </summary>
-    public Task UntilSeenAsync(long revision, TimeSpan limit) => Until.TrueAsync(() => Interlocked.Read(ref _seenRevision) >= revision, limit, TimeSpan.FromMilliseconds(10));
+    public Task UntilSeenAsync(long revision, TimeSpan limit) =>
+        Until.TrueAsync(() => Interlocked.Read(ref _seenRevision) >= revision, limit, TimeSpan.FromMilliseconds(10));
 
     /// <summary>
     /// Asks for progress until it is told up to a revision: then all watchers of the stream have caught up and have
@@ -76,7 +77,8 @@ internal sealed class WatchLog : IAsyncDisposable
     }
 
     /// <summary>Waits until the stream was told that a watcher began or ended.</summary>
-    public Task UntilToldAsync(long watcher, string what, TimeSpan limit) => Until.TrueAsync(() => WasTold(watcher, what), limit, TimeSpan.FromMilliseconds(10));
+    public Task UntilToldAsync(long watcher, string what, TimeSpan limit) =>
+        Until.TrueAsync(() => WasTold(watcher, what), limit, TimeSpan.FromMilliseconds(10));
 
     public string Transcript()
     {

@@ -46,7 +46,9 @@ internal static class Steps
         );
 
     public static Task UntilMemberHasWatchersAsync(string member, int count) =>
-        Until.TrueAsync(async () => await MetricAsync(member, "/metrics", "etcd_debugging_mvcc_watcher_total") == count);
+        Until.TrueAsync(async () =>
+            await MetricAsync(member, "/metrics", "etcd_debugging_mvcc_watcher_total") == count
+        );
 
     /// <summary>Runs etcdctl, which must succeed, and returns its output.</summary>
     public static async Task<string> EtcdctlAsync(string endpoint, params string[] words)

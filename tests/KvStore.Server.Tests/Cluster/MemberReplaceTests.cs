@@ -46,8 +46,10 @@ public sealed class MemberReplaceTests
             )
         )
         {
-            await Until.TrueAsync(() =>
-                command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"", StringComparison.Ordinal), Patience);
+            await Until.TrueAsync(
+                () => command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"", StringComparison.Ordinal),
+                Patience
+            );
             command.Output.Should().Contain($"ETCD_NAME=\"{joiner.Name}\"");
             command.Output.Should().Contain($"{joiner.Name}={url}");
             (await RefusedAsync(cluster, cluster.Members[1].Name, "https://127.0.0.1:1"))
@@ -109,8 +111,10 @@ public sealed class MemberReplaceTests
         added.Output.Should().Contain("ETCD_INITIAL_CLUSTER_STATE=\"existing\"");
         joiner.Start();
         await joiner.UntilReadyAsync();
-        await Until.TrueAsync(async () =>
-            (await channel.MembersAsync()).Members.Count(static member => !member.IsLearner) == 4, Patience);
+        await Until.TrueAsync(
+            async () => (await channel.MembersAsync()).Members.Count(static member => !member.IsLearner) == 4,
+            Patience
+        );
         (await channel.MembersAsync())
             .Members.Should()
             .Contain(member => member.Name == joiner.Name && !member.IsLearner);
@@ -144,14 +148,17 @@ public sealed class MemberReplaceTests
                 .Should()
                 .Be((true, old, 0UL, false));
             // A voter that was not scheduled for a second counts as inactive.
-            await Until.TrueAsync(async () =>
-                (
-                    await channel.UnaryAsync(
-                        "/kvstore.membership.Membership/Progress",
-                        new ProgressRequest(),
-                        ProgressResponse.Parser
-                    )
-                ).Members.All(static progress => progress.Member.IsLearner || progress.Active), Patience);
+            await Until.TrueAsync(
+                async () =>
+                    (
+                        await channel.UnaryAsync(
+                            "/kvstore.membership.Membership/Progress",
+                            new ProgressRequest(),
+                            ProgressResponse.Parser
+                        )
+                    ).Members.All(static progress => progress.Member.IsLearner || progress.Active),
+                Patience
+            );
         }
 
         var taken = (

@@ -205,7 +205,12 @@ public sealed class RecoveryTests : IDisposable
             environment: new Dictionary<string, string> { ["PATH"] = Path.GetDirectoryName(Checkout.Server)! }
         );
 
-    private static Task UntilSucceedsAsync(ServerProcess member, params string[] words) => Until.TrueAsync(async () => (await CtlAsync([.. CtlWords.At(member.Endpoint), .. words])).ExitCode == 0, TimeSpan.FromMinutes(1), TimeSpan.FromMilliseconds(200));
+    private static Task UntilSucceedsAsync(ServerProcess member, params string[] words) =>
+        Until.TrueAsync(
+            async () => (await CtlAsync([.. CtlWords.At(member.Endpoint), .. words])).ExitCode == 0,
+            TimeSpan.FromMinutes(1),
+            TimeSpan.FromMilliseconds(200)
+        );
 
     private static Task UntilPutAsync(ServerProcess member, string value) =>
         UntilSucceedsAsync(member, "put", "k", value);

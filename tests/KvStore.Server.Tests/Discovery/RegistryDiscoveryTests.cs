@@ -218,5 +218,10 @@ public sealed class RegistryDiscoveryTests
         );
     }
 
-    private static Task UntilSaidAsync(ServerProcess member, string words) => Until.TrueAsync(() => member.Process.Errors.Contains(words, StringComparison.Ordinal), Patience, TimeSpan.FromMilliseconds(20));
+    private static Task UntilSaidAsync(ServerProcess member, string words) =>
+        Until.TrueAsync(
+            () => member.Process.Errors.Contains(words, StringComparison.Ordinal),
+            Patience,
+            TimeSpan.FromMilliseconds(20)
+        );
 }

@@ -102,5 +102,10 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
         await client.Kv.PutAsync("k", "v", cancellationToken: limit.Token);
     }
 
-    private static Task UntilClosedAsync(ServerProcess member, int descriptors) => Until.TrueAsync(() => ProcessFigures.Of(member.Process.Id).Descriptors <= descriptors, Patience, TimeSpan.FromMilliseconds(100));
+    private static Task UntilClosedAsync(ServerProcess member, int descriptors) =>
+        Until.TrueAsync(
+            () => ProcessFigures.Of(member.Process.Id).Descriptors <= descriptors,
+            Patience,
+            TimeSpan.FromMilliseconds(100)
+        );
 }

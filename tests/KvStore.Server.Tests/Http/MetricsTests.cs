@@ -490,7 +490,12 @@ public sealed class MetricsTests
     private static double Sum(MetricsPage page, string prefix) =>
         page.Samples.Where(sample => sample.StartsWith(prefix, StringComparison.Ordinal)).Sum(sample => page[sample]);
 
-    private static Task UntilAsync(HttpClient http, ServerProcess member, Func<MetricsPage, bool> holds) => Until.TrueAsync(async () => holds(await MetricsPage.ReadAsync(http, member)), Patience, TimeSpan.FromMilliseconds(50));
+    private static Task UntilAsync(HttpClient http, ServerProcess member, Func<MetricsPage, bool> holds) =>
+        Until.TrueAsync(
+            async () => holds(await MetricsPage.ReadAsync(http, member)),
+            Patience,
+            TimeSpan.FromMilliseconds(50)
+        );
 
     private static async Task ActAsync(HttpClient http, ServerProcess member, string path, string body)
     {

@@ -116,5 +116,10 @@ public sealed class SigningKeyTests
             new CallOptions { Headers = headers ?? Metadata.Empty }
         );
 
-    private static Task UntilSaidAsync(ServerProcess member, string words) => Until.TrueAsync(() => member.Process.Errors.Contains(words, StringComparison.Ordinal), Patience, TimeSpan.FromMilliseconds(50));
+    private static Task UntilSaidAsync(ServerProcess member, string words) =>
+        Until.TrueAsync(
+            () => member.Process.Errors.Contains(words, StringComparison.Ordinal),
+            Patience,
+            TimeSpan.FromMilliseconds(50)
+        );
 }
