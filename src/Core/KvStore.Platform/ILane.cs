@@ -71,8 +71,8 @@ public enum LaneRunPolicy
 
     /// <summary>
     /// Like <see cref="Callers"/>, but only while there seems to be a single caller: the last batches had one message
-    /// each. For a handler that waits for a disk. With many callers, the lane's own thread waits instead, and their
-    /// messages gather into the next batch. Never a shared thread.
+    /// each. For a handler that waits for a disk. With many callers, the lane's own thread runs the handler, and their
+    /// messages gather into the next batch while it waits. A shared thread never runs the handler.
     /// </summary>
     LoneCallers,
 
@@ -97,8 +97,8 @@ public enum PostingThread
     Caller,
 
     /// <summary>
-    /// The thread does work that must go on while a file hangs: ticks, reading a peer's messages, sending grouped
-    /// commands, and calls that another member could answer. It runs only lanes that do no I/O
+    /// The thread does work that must go on even while file I/O hangs: ticks, reading a peer's messages, sending
+    /// grouped commands, and calls that another member could answer. It runs only handlers that do no I/O
     /// (<see cref="LaneRunPolicy.AnyPoster"/>).
     /// </summary>
     Shared,

@@ -79,7 +79,7 @@ public enum PeerFeatures
     /// </summary>
     CompressedSnapshots = 8,
 
-    /// <summary>The leader tells a member that is behind how far it has caught up.</summary>
+    /// <summary>The leader tells a lagging member how far that member has caught up.</summary>
     CatchUpReports = 16,
 
     /// <summary>On request, a member dials a peer that cannot dial it.</summary>

@@ -17,7 +17,8 @@ public static class RequestSizes
     public const int FrameBytesMax = RequestBytesMax + SurroundingBytesMax;
 
     /// <summary>
-    /// An answer to a client or to another member: the value that one request stored, with the fields around it.
+    /// The maximum size of an answer to a client or to another member: the largest value that one request can store,
+    /// plus the fields around it.
     /// </summary>
     public const int AnswerBytesMax = RequestBytesMax + SurroundingBytesMax;
 

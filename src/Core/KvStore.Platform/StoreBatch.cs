@@ -59,7 +59,9 @@ public sealed class StoreBatch
 
     public Reader Read() => ReadFrom(HeaderBytes);
 
-    /// <summary>The records that were added since the batch had this <see cref="Length"/>.</summary>
+    /// <summary>
+    /// Reads the records that were added after the batch's <see cref="Length"/> was <paramref name="length"/>.
+    /// </summary>
     public Reader ReadFrom(int length) => new(_bytes.WrittenSpan[length..]);
 
     private void Begin(byte tag, ReadOnlySpan<byte> key)

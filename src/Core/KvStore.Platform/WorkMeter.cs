@@ -3,13 +3,13 @@ using System.Threading;
 namespace KvStore.Platform;
 
 /// <summary>
-/// Counts the work of one lane, so that another thread can tell a lane that works from one that hangs. A step is about
-/// one key, or <see cref="BytesPerStep"/> bytes. The lane counts steps as it makes them, or before one long call that
-/// makes them all.
+/// Counts the work of one lane (a message queue and its handler), so that another thread can tell whether the lane is
+/// busy or hangs. The unit is a step: about one key, or <see cref="BytesPerStep"/> bytes. The lane counts steps as it
+/// does them, or in advance of one long call that does them all.
 /// </summary>
 /// <remarks>
-/// Only the lane writes. A reader may see numbers of slightly different moments, which changes a verdict by at most one
-/// tick.
+/// Only the lane writes. A reader may see counters from slightly different moments, which shifts the detection of a
+/// hang by at most one tick.
 /// </remarks>
 public sealed class WorkMeter
 {
@@ -30,8 +30,8 @@ public sealed class WorkMeter
     }
 
     /// <summary>
-    /// Counts up to this many steps in advance, for one long call that works in memory. The next step cancels that
-    /// credit, because it may hang.
+    /// Counts up to this many steps (units of work) in advance, for one long call that works in memory. Counting the
+    /// next step removes this advance, because the work after the call may hang.
     /// </summary>
     public void Expect(long steps)
     {

@@ -9,8 +9,8 @@ namespace KvStore.Primitives;
 public sealed class ByteWriter : IBufferWriter<byte>
 {
     /// <summary>
-    /// Arrays of at least this size come from the shared pool: getting their pages from the system costs as much as
-    /// filling them.
+    /// Arrays of at least this size come from <c>LargeArrays.Pool</c>, because getting new memory pages from the system
+    /// costs as much as filling them.
     /// </summary>
     private const int PooledBytesMin = 128 << 10;
 

@@ -13,7 +13,8 @@ public static class KvStoreErrors
         "kvstore: the keys do not fit into this member's memory: compact, delete keys, or raise its memory limit";
 
     /// <summary>
-    /// Begins the error of a member without a vote that has stopped serving, in its status and for its clients.
+    /// The prefix of the error that a non-voting member reports, in its status and to its clients, once it has stopped
+    /// serving.
     /// </summary>
     public const string SuspendedPrefix = "kvstore: this member has stopped serving: ";
 

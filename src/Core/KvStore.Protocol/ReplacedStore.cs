@@ -11,8 +11,8 @@ public static class ReplacedStore
     private const string Heading = "kvstore: the store was restored or emptied: ";
 
     /// <summary>
-    /// <paramref name="current"/> is from a linearizable read; <paramref name="seen"/> is the store's earlier, higher
-    /// revision.
+    /// Builds the response that cancels a watch because the store's revision went back. <paramref name="current"/> is
+    /// from a linearizable read; <paramref name="seen"/> is the store's earlier, higher revision.
     /// </summary>
     public static WatchResponse Cancellation(ResponseHeader current, long seen) =>
         new()

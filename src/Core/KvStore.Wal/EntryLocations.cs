@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// A sparse index of the log's latest entries. A location says that its entry, and all later ones, were written there
-/// or after it, even if entries are overwritten. A segment's name says the same, so locations only save time.
+/// A sparse index from the log's latest entries to file positions. An indexed entry and all later entries lie at or
+/// after its position, even if entries are overwritten. A segment's name gives the same guarantee for the segment's
+/// start, so this index only saves time.
 /// </summary>
 internal sealed class EntryLocations
 {
@@ -40,7 +41,8 @@ internal sealed class EntryLocations
     public EntryLocation Before(LogIndex index, List<SegmentExtent> segments)
     {
         var segment = segments.FindLastIndex(segment => segment.Name.FirstIndex <= index);
-        // Entries that a later leader has overwritten may lie below the first index of the oldest segment.
+        // Fall back to the oldest segment: entries that a later leader has rewritten may be stored in it with indexes
+        // below the first index in its name.
         var best = new EntryLocation(index, segments[Math.Max(segment, 0)].Name.Sequence, 0);
         foreach (var location in _locations)
         {

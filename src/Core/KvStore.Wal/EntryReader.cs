@@ -18,7 +18,8 @@ internal sealed class EntryReader(
     private const int WindowBytes = 64 << 10;
 
     /// <summary>
-    /// One call skips at most this much, because syncs wait meanwhile. The next call continues there.
+    /// The most bytes of unwanted records that one read skips, because the log's syncs wait meanwhile. The next read
+    /// continues where this one stopped.
     /// </summary>
     private const long SkippedBytesMax = 4 << 20;
 

@@ -95,8 +95,8 @@ internal sealed class Replay(long loadedBytesMax)
         };
     }
 
-    // The snapshot mark has the terms up to its index, and the entry records have the later terms. The mark may list
-    // terms of segments that are gone.
+    // Builds the list of all terms: the snapshot mark supplies those up to its index, and the entry records the later
+    // ones. The mark may list terms of segments that no longer exist.
     private void JoinTerms(LogIndex oldestOnDisk)
     {
         foreach (var (first, term) in Snapshot.Kept)
@@ -112,8 +112,8 @@ internal sealed class Replay(long loadedBytesMax)
         }
     }
 
-    // Checks that terms never decrease, also across the snapshot mark. Reading compared the entries only with each
-    // other.
+    // Checks that terms never decrease, also across the snapshot mark. The earlier check, while reading the records,
+    // compared entries only with each other, not with the mark.
     private void MustRise(List<(LogIndex First, Term Term)> runs)
     {
         for (var i = 1; i < runs.Count; i++)
@@ -211,8 +211,8 @@ internal sealed class Replay(long loadedBytesMax)
             Unload();
     }
 
-    // Drops old entries from memory; only committed ones, because no later record replaces those. Frees half of the
-    // limit, so that the list seldom moves.
+    // Drops old entries from memory until half of the memory limit is free, so that the list is seldom shifted. Drops
+    // only committed entries, because no later record replaces those.
     private void Unload()
     {
         var count = 0;

@@ -34,7 +34,8 @@ public sealed record WalOptions
     public int BufferBytesMax { get; init; } = 4 << 20;
 
     /// <summary>
-    /// Opening keeps about this much of the log in memory, and leaves older committed entries on disk.
+    /// The approximate maximum number of bytes of entries that opening the log keeps in memory. Older committed entries
+    /// stay only on disk.
     /// </summary>
     public long LoadedBytesMax { get; init; } = long.MaxValue;
 

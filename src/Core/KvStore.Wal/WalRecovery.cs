@@ -20,8 +20,8 @@ public sealed record WalRecovery
     public LogIndex Mark { get; init; }
 
     /// <summary>
-    /// The terms of the entries up to <see cref="Start"/> that are only on disk, each with its first index. The first
-    /// pair describes the entry just before the log's first.
+    /// The terms of the entries that are only on disk (those up to <see cref="Start"/>), as pairs of a term's first
+    /// index and the term. The first pair describes the entry just before the log's first entry.
     /// </summary>
     public IReadOnlyList<(LogIndex First, Term Term)> EarlierTerms { get; init; } = [];
 
@@ -54,6 +54,7 @@ public sealed record WalSnapshot(LogIndex Index, Term Term)
 }
 
 /// <summary>
-/// The effect of removing the oldest segment: the log then starts after <paramref name="Index"/>, and its size changes.
+/// The effect of removing the oldest segment: the log then starts after <paramref name="Index"/>, and shrinks from
+/// <paramref name="BytesBefore"/> to <paramref name="BytesAfter"/>.
 /// </summary>
 public readonly record struct WalCut(LogIndex Index, long BytesBefore, long BytesAfter);

@@ -21,8 +21,8 @@ namespace KvStore.Wal;
 public sealed class WriteAheadLog : IDisposable
 {
     /// <summary>
-    /// Zeros written ahead of the log's end. With 256 KiB, one sync in ten has to cover a new block of them in a busy
-    /// log, and one in a thousand in a quiet log (measured from 64 KiB to 4 MiB).
+    /// A block of zeros that is written ahead of the log's end. With 256 KiB, one sync in ten must also write a new
+    /// block in a busy log, and one in a thousand in a quiet log (sizes from 64 KiB to 4 MiB were measured).
     /// </summary>
     private static readonly byte[] _zeros = new byte[256 << 10];
 
@@ -438,8 +438,9 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     // Writes zeros ahead of the log's end, which makes syncs a third faster. The first write into preallocated space
-    // changes metadata, so its sync also commits the file system's journal and waits for other files' data; this pays
-    // that once for many syncs. Unwritten space reads as zeros anyway. Large batches need no help.
+    // changes metadata, so its sync also commits the file system's journal and waits for other files' data. Writing
+    // ahead pays that cost once for many syncs. The content stays the same, because unwritten space reads as zeros.
+    // Large batches do not need this, and skip it.
     private void ZeroAhead(long batchBytes)
     {
         if (_buffer.EndOffset <= _zeroedEnd || batchBytes > _zeros.Length / 4)

@@ -24,8 +24,8 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
     private volatile string? _top;
 
     /// <summary>
-    /// Creates an object. If its top-level folder has vanished, as by an unmount, an object directly in that folder
-    /// recreates it; one in a subfolder fails.
+    /// Creates an object. If its top-level folder has vanished (for example, by an unmount), creating an object
+    /// directly in that folder recreates the folder, but creating one in a subfolder fails.
     /// </summary>
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {
@@ -85,8 +85,8 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
                 }
 
                 var isNew = FileNames.TryLink(unfinished, path);
-                // Sync even if the name was taken: its creator may have failed before its own sync, and the caller
-                // builds on that object.
+                // Sync the directory even if the object already existed: its creator may have failed before syncing,
+                // and the caller relies on that object.
                 FileNames.Sync(path);
                 return isNew;
             }

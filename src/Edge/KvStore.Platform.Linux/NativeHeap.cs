@@ -22,9 +22,9 @@ public static class NativeHeap
     private const int MappedBytesMin = 256 << 10;
 
     /// <summary>
-    /// The free memory that an arena keeps at its end. With a fixed <see cref="MapThreshold"/>, glibc keeps only 128
-    /// KiB. The buffers of each scan were then given back and taken again, which cost a page of 500 keys 43 page
-    /// faults.
+    /// The free memory that a malloc arena keeps at its end. With a fixed <see cref="MapThreshold"/>, glibc would keep
+    /// only 128 KiB. Each scan's buffers would then be returned to the system and allocated again, which caused 43 page
+    /// faults per read of 500 keys.
     /// </summary>
     private const int KeptBytesMax = 1 << 20;
 

@@ -11,8 +11,8 @@ namespace KvStore.Platform.Linux;
 public sealed class ThreadPoolGuard : IDisposable
 {
     /// <summary>
-    /// The time between two checks: the longest normal sync of the log on a healthy disk. Shorter waits are common;
-    /// callers notice longer ones.
+    /// The time between two checks of the pool. It equals the longest normal sync of the log on a healthy disk: shorter
+    /// waits for a thread are common, and callers notice longer ones.
     /// </summary>
     private static readonly TimeSpan _checkInterval = TimeSpan.FromMilliseconds(10);
 
@@ -23,8 +23,8 @@ public sealed class ThreadPoolGuard : IDisposable
     private const int IdleChecks = 100;
 
     /// <summary>
-    /// If a tick woke the guard, it pauses again after only this many idle checks: the waiting work was usually about
-    /// to start anyway.
+    /// If a tick restarted the checks, they pause again after only this many checks without waiting work: the work that
+    /// the tick found waiting was usually about to start anyway.
     /// </summary>
     private const int IdleChecksAfterTick = 3;
 
@@ -37,7 +37,8 @@ public sealed class ThreadPoolGuard : IDisposable
     private const int AddedToWaitMax = 64;
 
     /// <summary>
-    /// Maximum number of added threads while some compute. They share the processors, and each may hold a large answer.
+    /// The maximum number of added threads while some pool threads are computing, not blocked. It is low because they
+    /// share the processors, and each may hold a large response in memory.
     /// </summary>
     private const int AddedToComputeMax = Step;
 

@@ -10,7 +10,8 @@ namespace KvStore.RocksDb;
 internal readonly record struct TableSizes(long WriteBufferBytes, long TableFileBytes, long LevelBaseBytes)
 {
     /// <summary>
-    /// A table is between an eighth and a sixteenth of the store. Tables are merged into files of the same size.
+    /// The store's size is divided by this to size a memory table; after rounding, a table is between a sixteenth and
+    /// an eighth of the store. Tables are merged into files of the same size.
     /// </summary>
     private const int StoreShare = 8;
 
@@ -32,8 +33,8 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
     }
 
     /// <summary>
-    /// True if the wanted sizes are larger, or much smaller. Resizing delays a write by some syncs, so it must not
-    /// follow each of the store's regular compactions.
+    /// True if the wanted sizes are larger than these, or much smaller. Resizing delays a write by several syncs, so it
+    /// must not happen after every regular compaction of the store.
     /// </summary>
     public bool ShouldBecome(TableSizes wanted) =>
         IsFar(TableFileBytes, wanted.TableFileBytes) || IsFar(LevelBaseBytes, wanted.LevelBaseBytes);

@@ -7,8 +7,9 @@ namespace KvStore.RocksDb;
 internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopping)
 {
     /// <summary>
-    /// Level 0 is merged at this size: four full-size tables. Each merge rewrites the per-key records, and in a small
-    /// store everything. Merging every four tables of 4 MiB took a tenth of the processor time at full load.
+    /// Level 0 is merged when it reaches this size: four full-size tables. Merges are costly: each rewrites the per-key
+    /// records, and in a small store all data. Merging after every four tables of 4 MiB took a tenth of the processor
+    /// time at full load.
     /// </summary>
     private const long MergedBytes = 256L << 20;
 
@@ -21,9 +22,9 @@ internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopp
     private const int MergedMax = 12;
 
     /// <summary>
-    /// With RocksDB's default margins, writes slow down at 16 tables above the merge threshold and stop at 32 above it,
-    /// so they go on during a long merge. If many recent tables have large values, they stop at
-    /// <paramref name="tablesMax"/>.
+    /// Computes the thresholds. As with RocksDB's default margins, writes slow down at 16 tables above the merge
+    /// threshold and stop at 32 above it, so they go on during a long merge. If many recent tables have large values,
+    /// writes stop at <paramref name="tablesMax"/> tables.
     /// </summary>
     public static WaitingTables For(long tableBytes, int tablesMax, int largeTables)
     {

@@ -47,8 +47,8 @@ public sealed record ArchiveLineage(ulong History, ulong Parent, Revision Branch
     }
 
     /// <summary>
-    /// The lineage of a store that now belongs to <paramref name="history"/>. If it belonged to another history, that
-    /// one becomes the parent, up to the revision <paramref name="opened"/>.
+    /// The lineage of a store that now belongs to <paramref name="history"/> (an archive folder). If the store belonged
+    /// to another history, that one becomes the parent, and <paramref name="opened"/> is their last shared revision.
     /// </summary>
     internal ArchiveLineage ContinuedAs(ulong history, Revision opened) =>
         History == history || History == 0

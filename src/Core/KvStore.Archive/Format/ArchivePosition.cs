@@ -16,8 +16,8 @@ public readonly record struct ArchivePosition(LogIndex Index, Revision Revision,
 public static class ArchiveTimes
 {
     /// <summary>
-    /// If the archive's last change is further in the future than this, a member's clock was wrong. Timestamps never
-    /// decrease, so later changes get the wrong time, too.
+    /// The tolerated clock error. If the archive's last change is dated further in the future than this, a member's
+    /// clock was wrong. Timestamps never decrease, so later changes get the wrong time, too.
     /// </summary>
     public static readonly TimeSpan ClockErrorMax = TimeSpan.FromMinutes(1);
 

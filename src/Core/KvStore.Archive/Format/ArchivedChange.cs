@@ -12,7 +12,10 @@ namespace KvStore.Archive;
 /// </summary>
 public sealed class ArchivedChange
 {
-    /// <summary>The field of a segment's body that holds a change. The other fields are those of a change.</summary>
+    /// <summary>
+    /// The protobuf field number of a change in a segment's body. The constants below number the fields inside a
+    /// change.
+    /// </summary>
     private const int ChangeField = 1;
 
     private const int IndexField = 1;
@@ -88,7 +91,8 @@ public sealed class ArchivedChange
     }
 
     /// <summary>
-    /// Begins a change in the body of a segment. Returns the space that the caller fills with the change's results.
+    /// Begins a change in the body of a segment. Returns the space that the caller fills with the change's results (its
+    /// encoded store writes).
     /// </summary>
     internal static Span<byte> Begin(ByteWriter body, ArchivePosition at, bool isDatedLate, int resultBytes)
     {

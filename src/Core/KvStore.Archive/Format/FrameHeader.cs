@@ -47,8 +47,8 @@ internal enum FrameKind : byte
 }
 
 /// <summary>
-/// The last log entry that changed something, and the revision after it. The fingerprint tells it from a clone's entry
-/// with the same index; zero is unknown, and matches any.
+/// Identifies the last log entry that changed the store, with the revision after it. The fingerprint distinguishes it
+/// from a cloned cluster's entry at the same index; a zero fingerprint is unknown, and matches any other.
 /// </summary>
 internal readonly record struct ChangePoint(LogIndex Index, ulong Fingerprint, Revision Revision)
 {

@@ -38,7 +38,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     private volatile QueueNeeds _needs = new() { StoreFileBytes = static () => 0 };
 
     /// <summary>
-    /// The ID that the cluster has chosen for its history. Nothing is archived while it is zero. Any thread.
+    /// The ID that the cluster has chosen for its history (archive folder). Nothing is archived while it is zero. Any
+    /// thread.
     /// </summary>
     public ulong ClusterHistory
     {
@@ -186,8 +187,9 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
             && LargeChange.TryWrite(directory, change, _results, laterRows, Queue.RoomBytes) is { } large
         )
             Queue.Ring.TryAdd(large with { Flags = ChangeTraits.HasOwnFile }, []);
-        // Drain a filling ring buffer early, and at once while the archive store is down: a kill loses changes that the
-        // member's store has flushed and the queue's files lack.
+        // Wake the queue's thread early if the ring buffer is filling, and for every change while the archive store is
+        // down: if the process is killed, changes that the member's store has flushed but the queue's files lack are
+        // never archived.
         if (_needs.IsBehind || Queue.Ring.UsedBytes > options.RingBytes / 8)
             WakeQueue();
     }

@@ -98,7 +98,10 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
         }
     }
 
-    /// <summary>Does one step. Returns the files that are due for a sync, if any.</summary>
+    /// <summary>
+    /// Moves the ring buffer's changes to the files, and removes files that are archived or exceed the size limit.
+    /// Returns the files that are due for a sync, if any.
+    /// </summary>
     private List<QueueFile>? Work(FeedHead head, QueueNeeds needs, DateTime now)
     {
         // Recreate the directory after a failure: an operator may have deleted it to make room.
@@ -106,16 +109,16 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
             directory.Files.CreateDirectory(directory.Path);
         if (!_isLoaded)
         {
-            // If loading failed at the start, the member has applied more entries since, so load only what precedes the
-            // ring.
+            // Load only the changes before the first one in the ring buffer: if loading failed at startup, the member
+            // has applied more entries since.
             _files.Load(Ring.UsedBytes > 0 ? Ring.HeadAt(Ring.Start).Point.Index.Previous : head.Applied);
             _isLoaded = true;
         }
 
         if (IsDue(_measured.At, _measureInterval, now))
             Measure(needs.StoreFileBytes(), now);
-        // Remove files whose changes are archived, but keep the newest: a late mount may still hide the directory that
-        // they were archived to.
+        // Remove files whose changes are archived, but keep the most recent of them: a file system may yet be mounted
+        // over the archive's directory, and hide what was archived there.
         while (_files.Bytes > Math.Min(options.RingBytes, _limit / 2) && _files.All[0].Last <= needs.Archived)
             _files.RemoveAt(0);
         // Shrink to the limit, even if changes are lost: the log, the store and other programs need the space.
@@ -242,8 +245,8 @@ internal sealed record QueueNeeds
     public LogIndex Archived { get; init; }
 
     /// <summary>
-    /// True if a full queue drops its newest changes, because the oldest continue the archive. Otherwise it drops the
-    /// oldest.
+    /// True if a full queue drops its newest changes, because the archive needs the oldest ones next to avoid a gap.
+    /// Otherwise it drops the oldest.
     /// </summary>
     public bool KeepsOldest { get; init; }
 
@@ -274,7 +277,7 @@ internal sealed record QueueView(QueueFile[] Files, FeedHead Head, DateTime Head
     /// <summary>The size of the files that have changes which are not known to be archived.</summary>
     public long WaitingBytes { get; init; }
 
-    /// <summary>How long the free space lasts at the present rate of changes, if none are archived.</summary>
+    /// <summary>How long until the queue is full, at the present rate of changes, if none are archived.</summary>
     public TimeSpan TimeLeft { get; init; }
 
     public string? Problem { get; init; }

@@ -23,8 +23,8 @@ internal sealed class ChangeRing(int capacity)
     public bool HasRoomFor(long bytes) => UsedBytes + bytes <= _bytes.Length;
 
     /// <summary>
-    /// False if the ring is full and the change is dropped. The next change reveals that through
-    /// <see cref="QueuedChange.Previous"/>.
+    /// Adds a change, or drops it and returns false if the ring buffer is full. A reader detects the loss from the next
+    /// change's <see cref="QueuedChange.Previous"/>.
     /// </summary>
     public bool TryAdd(in QueuedChange change, ReadOnlySpan<byte> results)
     {

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Compares the member's queue with the end of the archive, and takes the next segment from it. The writer's thread
-/// only.
+/// Compares the member's queue of changes with the archive's last segment, and builds the next segment from the queue.
+/// The archive writer's thread only.
 /// </summary>
 internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
 {
@@ -154,7 +154,9 @@ internal enum FeedState
     /// <summary>This member has not applied the archive's last change yet.</summary>
     Behind,
 
-    /// <summary>The queue has the change that follows the archive's end.</summary>
+    /// <summary>
+    /// The queue has the next change that the archive needs, so archiving can continue without a gap.
+    /// </summary>
     Continues,
 
     /// <summary>The queue lacks the change that follows the archive's end.</summary>

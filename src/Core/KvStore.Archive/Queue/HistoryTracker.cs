@@ -8,8 +8,9 @@ using KvStore.StateMachine;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Tracks and stores which history (archive folder) this member writes to, and its origin. It follows the branches that
-/// the leader commits (AR-7). The Apply lane only, except where noted.
+/// Tracks and stores which history (archive folder) this member writes to, and that history's origin. It switches to a
+/// new folder when the leader commits such a move (a branch, invariant AR-7). The Apply thread only, except where
+/// noted.
 /// </summary>
 internal sealed class HistoryTracker
 {
@@ -20,7 +21,9 @@ internal sealed class HistoryTracker
     private bool _isBranchAsked;
     private volatile Opening _opened = new(new ArchiveLineage(0, 0, Revision.Zero), Revision.Zero);
 
-    /// <summary>The ID that the cluster has chosen for its history; zero before that. Any thread.</summary>
+    /// <summary>
+    /// The ID that the cluster has chosen for its history (archive folder); zero until it has chosen one. Any thread.
+    /// </summary>
     public ulong ClusterHistory
     {
         get => Volatile.Read(ref _clusterHistory);

@@ -16,7 +16,9 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
 
     internal bool HasUrlNote(HistoryNote note) => Files.Exists(PathOf(note));
 
-    /// <summary>Records in an empty file that a history has segments at a URL.</summary>
+    /// <summary>
+    /// Creates an empty marker file, which records that a history (archive folder) has segments at an archive URL.
+    /// </summary>
     internal void TryAddUrlNote(HistoryNote note)
     {
         try

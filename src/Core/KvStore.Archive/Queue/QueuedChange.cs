@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The 72-byte header before a change's results, in the ring and in the queue's files, in this machine's layout. A
-/// release that changes it must use another directory.
+/// The 72-byte header that precedes a change's results (its encoded store writes) in the ring buffer and in the queue's
+/// files, in this machine's memory layout. A release that changes the layout must use another queue directory.
 /// </summary>
 /// <remarks>
 /// Previous is the preceding change, queued or not. Micros is when the leader logged the change. Only files have the
@@ -59,7 +59,8 @@ internal enum ChangeTraits
     IsDatedLate = 1,
 
     /// <summary>
-    /// Only in the ring: no results follow this header, because they are in the file of a <see cref="LargeChange"/>.
+    /// The change's results (its encoded store writes) do not follow this header, but are in the file of a
+    /// <see cref="LargeChange"/>. Set only in the ring buffer.
     /// </summary>
     HasOwnFile = 2,
 }

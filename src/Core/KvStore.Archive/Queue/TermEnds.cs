@@ -5,14 +5,16 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The last change of each term before <paramref name="Current"/> (the newest change's term), oldest first. It tells
-/// whether the archive ends with this member's change or a cloned cluster's, long after that change has left the queue:
-/// a clone elects its own leader, so its later terms have other fingerprints. The oldest change listed has no
-/// fingerprint, so changes up to it cannot be judged. Immutable.
+/// The last change of each term before <paramref name="Current"/> (the newest change's term), oldest first. The list
+/// shows whether the archive's last change came from this cluster or from a clone of it, long after that change has
+/// left the queue: a clone elects its own leader, so its later terms have other fingerprints. The oldest change listed
+/// has no fingerprint, so the origin of changes up to it is unknown. Immutable.
 /// </summary>
 internal sealed record TermEnds(Term Current, ChangePoint[] Points)
 {
-    /// <summary>This many terms take 4 KiB, which are written once per term.</summary>
+    /// <summary>
+    /// The maximum number of terms in the list. They take 4 KiB, and the list is stored once per term.
+    /// </summary>
     private const int PointsMax = 256;
     private const int PointBytes = 2 * sizeof(ulong);
 
@@ -59,8 +61,8 @@ internal sealed record TermEnds(Term Current, ChangePoint[] Points)
         );
 
     /// <summary>
-    /// True if <paramref name="change"/> is known not to be this member's. It must not be after the member's
-    /// <paramref name="last"/> change.
+    /// True if <paramref name="change"/> is known not to be one that this member applied. Its index must not exceed
+    /// that of the member's <paramref name="last"/> change.
     /// </summary>
     public bool Excludes(ChangePoint change, ChangePoint last)
     {

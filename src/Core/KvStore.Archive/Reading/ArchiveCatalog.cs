@@ -24,19 +24,20 @@ internal sealed class ArchiveCatalog
     public List<(ListedChanges Covered, ListedChanges By)> Covered { get; } = [];
 
     /// <summary>
-    /// Bases whose manifest arrived after their parts were deleted as unfinished. No writer has reported them as
-    /// written.
+    /// Bases (full backups) whose manifest was uploaded only after their parts had been deleted as an unfinished
+    /// upload. No writer has reported these bases as written.
     /// </summary>
     public List<ListedBase> Abandoned { get; } = [];
 
     /// <summary>
-    /// Uploads of bases that are withdrawn (marked for deletion, AR-8): the number of the last part, by the base's ID.
+    /// Maps the ID of each base (full backup) whose upload is marked for deletion (AR-8) to the number of the last part
+    /// marked.
     /// </summary>
     public Dictionary<ulong, long> WithdrawnUploads { get; } = [];
 
     /// <summary>
-    /// Merged objects that are withdrawn (marked for deletion, AR-8): the number of the last segment, by name. Most are
-    /// already gone.
+    /// Maps the name of each merged object that is marked for deletion (AR-8) to the number of its last segment. Most
+    /// of these objects are already deleted.
     /// </summary>
     public SortedDictionary<string, long> WithdrawnMerges { get; } = new(StringComparer.Ordinal);
 
@@ -155,7 +156,8 @@ internal sealed class ArchiveCatalog
     }
 
     /// <summary>
-    /// True if merging has skipped a segment from this number on, which it does only at damage (AR-5).
+    /// True if a segment with this number or a higher one is unmerged although later segments are merged. Merging skips
+    /// segments only where it finds damage (AR-5).
     /// </summary>
     public bool HasUnmergedFrom(long number) =>
         Changes.FindIndex(listed => !listed.IsMerged && listed.First >= number) is >= 0 and var slot
@@ -170,9 +172,9 @@ internal sealed class ArchiveCatalog
     }
 
     /// <summary>
-    /// True if the parts of this base (full backup) were deleted as unfinished. If no deletion marker exists (an
-    /// earlier release, or a full store), true if it has no parts and an earlier base of the same span (gapless range)
-    /// can restore the same states.
+    /// True if the parts of this base (full backup) were deleted as an unfinished upload. Normally a deletion marker
+    /// shows that, but an earlier release or a full store leaves no marker. The base then counts as abandoned if it has
+    /// no parts and an earlier base of the same span (gapless range) can restore the same states.
     /// </summary>
     private bool IsAbandoned(int slot)
     {

@@ -70,8 +70,8 @@ public sealed class ArchiveReader : IDisposable
     )
     {
         var first = Catalog.Changes is [var oldest, ..] ? oldest.First : long.MaxValue;
-        // Skip objects before the last hole that precedes the oldest full backup: they may be leftovers of an
-        // interrupted deletion.
+        // If segment numbers are missing before the oldest full backup, start after the last missing one: earlier
+        // objects may be leftovers of an interrupted deletion.
         var firstNeeded = Catalog.Bases is [var oldestBase, ..] ? Catalog.SlotOf(oldestBase.Resume) : 0;
         for (var at = firstNeeded; at > 0 && at < Catalog.Changes.Count; at--)
         {
@@ -151,8 +151,8 @@ public sealed class ArchiveReader : IDisposable
         ArchivedChange.ReadAll(segment, Open(segment));
 
     /// <summary>
-    /// True if no restore needs the segment and its encryption key is not given. Such a segment is kept while others in
-    /// its merged object are needed.
+    /// True if no restore needs the segment, and the given keys lack its encryption key. Such a segment stays in the
+    /// archive while other segments of the same merged object are needed.
     /// </summary>
     internal bool IsRetired(ArchiveFrame segment) =>
         Catalog.Bases is [var oldest, ..]
@@ -210,8 +210,8 @@ public sealed class ArchiveReader : IDisposable
     }
 
     /// <summary>
-    /// The error for missing segments. It cannot name a missing merged object, whose name has a time that is now
-    /// unknown.
+    /// The error for missing segments. It cannot give the name of a missing merged object, because that name contains a
+    /// timestamp that is no longer known.
     /// </summary>
     private ArchiveException Missing(long first, long last) =>
         ArchiveException.Missing(

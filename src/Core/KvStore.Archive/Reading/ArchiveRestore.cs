@@ -10,8 +10,8 @@ namespace KvStore.Archive;
 public static class ArchiveRestore
 {
     /// <summary>
-    /// A margin for revisions that clients saw but the archive lacks: a week at 1,650 a second. etcd's manual uses the
-    /// same.
+    /// A margin for revisions that clients saw but the archive lacks: enough for a week at 1,650 revisions a second.
+    /// etcd's manual uses the same number.
     /// </summary>
     private const long UnarchivedRevisions = 1_000_000_000;
 
@@ -23,18 +23,19 @@ public static class ArchiveRestore
     private const int SweepVersions = 4096;
 
     /// <summary>
-    /// What to add to a restored revision so that it exceeds all that clients can have seen. The sum is at least the
-    /// time in microseconds, because an earlier restore may have left no trace in this archive. Members that got
-    /// different bumps refuse each other (ADR 0039).
+    /// The amount to add to a restored revision so that it exceeds every revision that clients can have seen. The new
+    /// revision is at least the current time in microseconds, because an earlier restore may have left no trace in this
+    /// archive. Members restored with different amounts refuse each other (ADR 0039).
     /// </summary>
     public static long BumpAbove(Revision highest, Revision restored, DateTime now) =>
         Math.Max(Math.Max(highest.Value, restored.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now))
         - restored.Value;
 
     /// <summary>
-    /// Replays into an empty store, which the caller must flush, and returns its revision. <paramref name="bumpOf"/> is
-    /// added to the revision; unless it is zero, all lower revisions are compacted. <paramref name="onStep"/> is called
-    /// often while nothing is read, and may throw to cancel.
+    /// Replays the archive into an empty store, which the caller must flush, and returns the store's revision. The
+    /// result of <paramref name="bumpOf"/> is added to the revision; unless it is zero, all lower revisions are
+    /// compacted. <paramref name="onStep"/> is called often during work that reads nothing from the archive, and may
+    /// throw to cancel.
     /// </summary>
     public static Revision Run(
         ArchiveReplay replay,
@@ -92,8 +93,8 @@ public static class ArchiveRestore
     }
 
     /// <summary>
-    /// Records in <paramref name="store"/>, which was filled from a member's <paramref name="former"/> store, that it
-    /// continues that member's history after <paramref name="branch"/>.
+    /// Records the origin of <paramref name="store"/>, which was filled from a member's <paramref name="former"/>
+    /// store: it continues that member's history (archive folder) after the revision <paramref name="branch"/>.
     /// </summary>
     public static void MarkAsContinued(IOrderedStore store, IOrderedStore former, Revision branch)
     {

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Finds the ranges of a history that can be restored. It needs no key, and a damaged object hides only the states that
-/// depend on it.
+/// Finds the ranges of states in a history (archive folder) that can be restored. It needs no encryption key, and a
+/// damaged object excludes only the states that depend on it.
 /// </summary>
 public static class ArchiveSpans
 {
@@ -23,7 +23,8 @@ public static class ArchiveSpans
     }
 
     /// <summary>
-    /// The name of the first missing segment of each hole. The states from there to the next base cannot be restored.
+    /// The name of the first segment in each range of missing segments. The states from that segment to the next base
+    /// (full backup) cannot be restored.
     /// </summary>
     public static List<string> Holes(ArchiveReader reader)
     {
@@ -89,7 +90,8 @@ public static class ArchiveSpans
     }
 
     /// <summary>
-    /// The segments of the last readable object from <paramref name="slot"/> down to <paramref name="low"/>.
+    /// Searches backwards from the position <paramref name="slot"/> down to <paramref name="low"/>, and returns the
+    /// segments of the first readable object; empty if there is none.
     /// </summary>
     private static List<ArchiveFrame> ReadBackwards(
         ArchiveReader reader,
@@ -131,7 +133,9 @@ public sealed class ArchiveSpan
 
     public int BaseCount => Bases.Count;
 
-    /// <summary>False if this history (archive folder) has later objects: beyond a gap, or damaged ones.</summary>
+    /// <summary>
+    /// False if the history (archive folder) has objects after this range: objects beyond a gap, or damaged ones.
+    /// </summary>
     public bool IsLast { get; }
 
     internal List<ListedBase> Bases { get; }

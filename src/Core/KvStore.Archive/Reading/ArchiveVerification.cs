@@ -1,7 +1,8 @@
 namespace KvStore.Archive;
 
 /// <summary>
-/// Verifies a whole history: every hash, every link between segments, and the replay from each base to the next.
+/// Verifies a whole history (archive folder): every hash, every link between segments, and the replay from each base
+/// (full backup) to the next.
 /// </summary>
 public sealed class ArchiveVerification
 {
@@ -39,8 +40,8 @@ public sealed class ArchiveVerification
                 verification.Verify(span, span.Bases[i], i + 1 < span.Bases.Count ? span.Bases[i + 1] : null);
         }
 
-        // Now check what no replay has read: changes without a base, single segments that are also merged, and all that
-        // follows a fault.
+        // Now check the objects that the replays above have not read: changes that no full backup precedes, single
+        // segments that also exist in a merged object, and everything after a fault.
         reader.TakesClearFrames = true;
         var hasFaults = verification._faults.Count > 0;
         foreach (var listed in catalog.Changes.FindAll(listed => hasFaults || !verification.WasReplayed(listed)))

@@ -47,8 +47,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     public bool IsUnreadable(ListedBase listed) => _unreadable.Contains(listed.Id);
 
     /// <summary>
-    /// The deletion jobs of one maintenance round, which may fail independently. Grace periods count only up to
-    /// <paramref name="listed"/>, when the listing began, because this member may have been frozen since.
+    /// The deletion jobs of one maintenance round, which may fail independently. Grace periods are measured up to
+    /// <paramref name="listed"/> (when the listing began), not up to now, because this process may have been paused
+    /// since.
     /// </summary>
     public IEnumerable<TimeSpan>[] Jobs(ArchiveReader reader, Instant listed)
     {
@@ -203,8 +204,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     }
 
     /// <summary>
-    /// Deletes the parts of bases that have expired or were never finished. Another member's upload is safe while it
-    /// adds parts.
+    /// Deletes the parts of bases (full backups) that have expired or were never finished. It spares another member's
+    /// upload as long as that member keeps adding parts.
     /// </summary>
     private IEnumerable<TimeSpan> DeleteParts(ArchiveCatalog catalog)
     {

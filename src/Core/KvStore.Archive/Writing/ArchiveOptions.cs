@@ -40,8 +40,8 @@ public sealed record ArchiveOptions
     public int ObjectBytes => RingBytes / 16;
 
     /// <summary>
-    /// The largest segment when there is a backlog. Uploads go one at a time, so this bounds the rate of changes. Also
-    /// the size of a queue file.
+    /// The maximum size of a segment when there is a backlog. Segments are uploaded one at a time, so this limits the
+    /// rate at which changes can be archived. Also the size of a queue file.
     /// </summary>
     public int SegmentBytesMax => RingBytes / 4;
 
@@ -107,8 +107,8 @@ public sealed record ArchiveOptions
         Retention > TimeSpan.Zero && Retention < BaseInterval ? Retention : BaseInterval;
 
     /// <summary>
-    /// A new base is also due when the changes since the last base exceed both its size and this. That bounds the time
-    /// of a restore.
+    /// A new base (a full backup) is also due when the changes since the last base are larger than both that base and
+    /// this many bytes. That bounds the time of a restore.
     /// </summary>
     public long BaseAfterBytes { get; init; } = 64L << 20;
 

@@ -36,7 +36,8 @@ public sealed record ArchivePlatform
             }
             catch (StorageException)
             {
-                // Retry on any error, and then assume a full store: not all stores have a known code for that.
+                // Retry after any error. If all attempts fail, assume that the store is full: not all stores report
+                // that with a known error code.
             }
         }
 

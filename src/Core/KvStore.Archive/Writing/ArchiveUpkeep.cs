@@ -193,7 +193,7 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     private bool IsBackingOff(FullStoreBackoff job) => job.ProblemAt(_platform.Node.Now) is not null;
 
-    /// <summary>Does one step of a job. False if the job has ended or failed.</summary>
+    /// <summary>Runs a maintenance job up to its next yield. False if the job has ended or failed.</summary>
     private bool TryStep(IEnumerator<TimeSpan> steps, FullStoreBackoff? backoff)
     {
         try
@@ -202,7 +202,7 @@ internal sealed class ArchiveUpkeep : IDisposable
         }
         catch (StorageException refused) when (refused.Failure == StorageFailure.PermissionDenied && backoff is null)
         {
-            // A refused deletion is no failure: a store may keep its objects on purpose.
+            // Do not count a refused deletion as a failure: the archive store may be set up to keep its objects.
             _bases.Unfinished.Clear();
             _cleaner.OnRefused();
             _platform.OnEvent(ArchiveEvent.DeletionRefused, refused.Message);

@@ -39,7 +39,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     private Instant _retryDue = new(long.MinValue);
     private volatile WriterState _state = new() { BehindSince = feed.WallTime };
 
-    /// <summary>Thread-safe.</summary>
+    /// <summary>The writer's last published state. Thread-safe.</summary>
     public WriterState State => _state;
 
     public ulong History => history;
@@ -71,8 +71,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     }
 
     /// <summary>
-    /// Makes the writer check the segments and the folder's <c>history</c> object again, because other objects have
-    /// vanished. Thread-safe.
+    /// Call this when objects have vanished from the archive. The writer then checks again that its segments and the
+    /// folder's <c>history</c> object exist. Thread-safe.
     /// </summary>
     public void OnObjectsMissing() => _hasLostObjects = true;
 
@@ -89,7 +89,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         _cursor.Dispose();
     }
 
-    /// <summary>False if there is nothing to do now.</summary>
+    /// <summary>Does the writer's next piece of work. False if there is nothing to do now.</summary>
     private bool Work(NodeStatus status)
     {
         var (duty, feedState) = Judge(status);
@@ -145,7 +145,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     }
 
     /// <summary>
-    /// Updates <see cref="State"/>. It runs before any call to the archive store, which may never return.
+    /// Updates <see cref="State"/>. This runs before any call to the archive store, because such a call may never
+    /// return.
     /// </summary>
     private void Publish(Duty duty, bool writes, FeedState feedState)
     {
@@ -169,7 +170,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             HasDuty = writes,
             IsWriter = isWriter,
             End = end,
-            // False while the archive's end is unknown: the queue would keep changes that are already archived.
+            // False while the archive's last segment is unknown, because a full queue might otherwise keep changes that
+            // are already archived.
             KeepsOldest = writes && !mustFindEnd && feedState != FeedState.Gap,
             ArchivedUpTo =
                 feedState == FeedState.Archived ? _cursor.Head.Applied : end?.Header.End.Index ?? LogIndex.Zero,
@@ -234,8 +236,9 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             );
         }
 
-        // A leader whose log is shorter than the archive is either deposed or a clone. Propose a new archive folder,
-        // valid only if committed at or below the archived index, which only a clone can still do.
+        // A leader whose log ends before the archive's last change is either deposed or belongs to a cloned cluster.
+        // Propose a new archive folder, on condition that the proposal commits at or below that change's index: only a
+        // clone can still commit there.
         if (feedState != FeedState.Behind || !status.IsLeader)
             return;
         var archived = _chain.End!.Header.End.Index;
@@ -276,11 +279,12 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     {
         var last = _chain.End?.Header;
         var beginsEncryption = changesKey && last!.KeyId == 0;
-        // After a gap, segments resume at the newest change: the full backup that the gap requires will not be older.
+        // After a gap, resume the segments at the member's newest change. Older changes are not needed: the gap
+        // requires a new full backup, which will include them.
         if (feedState == FeedState.Gap || beginsEncryption)
             return duty == Duty.Stopping ? null : _chain.FirstOfSpan(beginsEncryption ? last!.End : feed.Head.Last);
-        // After a key rotation, an idle cluster adds an empty segment: the newest segment is never deleted, and writers
-        // need its key.
+        // After a key rotation, an idle cluster adds an empty segment with the new key. Otherwise writers would still
+        // need the old key: they need the key of the newest segment, which is never deleted.
         if (changesKey && feedState == FeedState.Archived)
             return last! with { Number = last.Number + 1, After = last.End.Index };
         var isDue = duty == Duty.Stopping || Now >= _segmentDue || _cursor.HasWaiting(_options.ObjectBytes);

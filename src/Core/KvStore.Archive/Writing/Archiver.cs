@@ -94,7 +94,8 @@ public sealed class Archiver : IDisposable
             _platform.OnEvent(ArchiveEvent.Failed, problem);
         }
 
-        // Poll faster while changes arrive, because the writer's poll interval adds to this delay.
+        // Poll twice as often while changes arrive: a change waits for this poll and then for the archive writer's
+        // poll.
         return _feed.Queue.View.Head.Last == before ? _feed.Options.PollInterval : _feed.Options.PollInterval / 2;
     }
 
@@ -176,8 +177,8 @@ public sealed class Archiver : IDisposable
         var history = _feed.History;
         if (history == old.History)
             return;
-        // Moving to a new folder counts as a gap: the changes between the clone's first change and the new folder's
-        // full backup are in neither folder.
+        // Moving to a new folder, because a cloned cluster wrote into the old one, counts as a gap: neither folder has
+        // this cluster's changes between the clone's first change and the new folder's full backup.
         var health = Health;
         var isBranch = old.History != 0 && old.State.Problem is not null;
         _jobs = JobsFor(history, health.Failures - Volatile.Read(ref _queueFailures), health.Gaps + (isBranch ? 1 : 0));
@@ -207,7 +208,7 @@ public sealed class Archiver : IDisposable
 /// <summary>The archive as one member sees it.</summary>
 public sealed record ArchiveHealth
 {
-    /// <summary>The ID of the archive's history; zero until the cluster has chosen it.</summary>
+    /// <summary>The ID of the history (the cluster's archive folder); zero until the cluster has chosen it.</summary>
     public required ulong History { get; init; }
 
     public required bool IsWriter { get; init; }
@@ -224,14 +225,16 @@ public sealed record ArchiveHealth
     public required long WaitingBytes { get; init; }
 
     /// <summary>
-    /// How long this member's queue would last in an outage from now on, at the present rate of changes. At most a
-    /// month.
+    /// How long until this member's queue of changes would be full if the archive store failed now, at the present rate
+    /// of changes. At most a month.
     /// </summary>
     public required TimeSpan TimeLeft { get; init; }
 
-    /// <summary>Failed attempts since the member's start.</summary>
+    /// <summary>
+    /// The number of failures of the archive's queue, writer and maintenance since the member started.
+    /// </summary>
     public required long Failures { get; init; }
 
-    /// <summary>Gaps that this member has left or found since its start.</summary>
+    /// <summary>The number of gaps in the archive that this member has caused or found since it started.</summary>
     public required long Gaps { get; init; }
 }

@@ -7,9 +7,9 @@ namespace KvStore.Archive;
 /// </summary>
 /// <remarks>
 /// A cluster with changes writes bases at known intervals. A longer time between two bases, or since the newest, means
-/// an idle cluster or a wrong clock, and does not count. The time for which this member has seen a base always counts,
-/// because it is measured on the monotonic clock. So a wrong clock costs at most one interval of the retention, and
-/// idleness only keeps a base longer.
+/// an idle cluster or a wrong clock, and is not added to a base's age. The time since this member first listed a base
+/// always counts, because it is measured on the monotonic clock. So a wrong clock shortens the retention by at most one
+/// interval, and in an idle cluster a base is only kept longer.
 /// </remarks>
 internal sealed class BaseAges(ArchiveOptions options)
 {

@@ -14,7 +14,9 @@ internal sealed class BaseFrames
     private readonly ByteWriter _body;
     private readonly int _partBytes;
 
-    /// <summary>The table that is being read. None stands for the versions of keys, which come first.</summary>
+    /// <summary>
+    /// The table that is being read. <c>RecordTable.None</c> means the key versions, which are read first.
+    /// </summary>
     private RecordTable _table = RecordTable.None;
     private byte[]? _from;
     private Revision _last = new(1);

@@ -29,7 +29,8 @@ internal sealed class BaseJudge(
     public long SpanWithBase => Volatile.Read(ref _spanWithBase);
 
     /// <summary>
-    /// When the changes since the last gap were last found to have lost their usable base (full backup). Thread-safe.
+    /// The last time at which the current span (the segments since the last gap) was found to have lost its usable base
+    /// (full backup). Thread-safe.
     /// </summary>
     public DateTime BaseLostAt => new(Volatile.Read(ref _baseLostTicks), DateTimeKind.Utc);
 
@@ -104,7 +105,8 @@ internal sealed class BaseJudge(
     }
 
     /// <summary>
-    /// The ID of the base's encryption key. Null if a restore from the base would fail, as far as a listing shows.
+    /// The ID of the key that encrypts a base (a full backup). Null if a listing of the archive indicates that a
+    /// restore from that base would fail.
     /// </summary>
     private ulong? KeyIfUsable(ArchiveReader reader, ListedBase listed)
     {

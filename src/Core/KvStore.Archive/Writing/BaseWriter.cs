@@ -10,7 +10,8 @@ namespace KvStore.Archive;
 /// archive's maintenance thread only.
 /// </summary>
 /// <remarks>
-/// AR-4: a base is written only when its span has every change up to it. Its position is read from the copy itself.
+/// AR-4: a base is written only when its span (gapless range of segments) has every change up to the base's log index.
+///   That index is read from the copy itself.
 /// </remarks>
 internal sealed class BaseWriter(
     ArchivePlatform platform,
@@ -24,13 +25,15 @@ internal sealed class BaseWriter(
     private readonly List<StoreCopy> _unreturned = [];
 
     /// <summary>
-    /// The parts of a failed upload, for the caller to delete. Parts that a manifest may name are left out.
+    /// The parts of a full backup whose upload failed, for the caller to delete. Once the upload of a manifest has
+    /// begun, its parts are left out, because that upload may have succeeded.
     /// </summary>
     public List<string> Unfinished { get; } = [];
 
     /// <summary>
-    /// Writes one base, yielding the waits between its steps. Passes the base's span to <paramref name="onWritten"/>,
-    /// or gives up if that span ends first.
+    /// Writes one base (a full backup), yielding each time for which the caller should wait. Passes the ID of the
+    /// base's span (gapless range of segments) to <paramref name="onWritten"/>, or gives up if a gap ends that span
+    /// first.
     /// </summary>
     public IEnumerable<TimeSpan> Run(SegmentEnd end, Action<long> onWritten)
     {
@@ -96,8 +99,8 @@ internal sealed class BaseWriter(
         {
             var began = platform.Node.Now;
             var isLast = frame.Header.Kind == FrameKind.Base;
-            // Give up after half of DeletionGrace without a new part: after the whole of it, another member deletes the
-            // uploaded parts (AR-2).
+            // Give up if no part was uploaded for half of DeletionGrace: after a full DeletionGrace without a new part,
+            // another member deletes the uploaded parts (AR-2).
             var deadline = (lastBegan ?? began) + (_options.DeletionGrace / 2);
             if (isLast)
                 Unfinished.RemoveRange(earlier, Unfinished.Count - earlier);

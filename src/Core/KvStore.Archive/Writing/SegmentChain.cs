@@ -32,8 +32,8 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     private Instant? _missingSince;
 
     /// <summary>
-    /// True if the archive was begun in an empty directory, which a late mount may still hide. Each upload then first
-    /// checks that the previous segment is still there.
+    /// True if the archive was begun in an empty directory, over which a file system may yet be mounted. Each upload
+    /// then first checks that the previous segment is still visible.
     /// </summary>
     private bool _mayBeCovered;
 
@@ -114,7 +114,8 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     }
 
     /// <summary>
-    /// Creates the object that describes the history, and checks that the store refuses to overwrite it.
+    /// Creates the object that describes the history (archive folder), and checks that the archive store refuses to
+    /// overwrite it.
     /// </summary>
     public void Probe()
     {
@@ -231,8 +232,8 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     public void Dispose() => _codec.Dispose();
 
     /// <summary>
-    /// Treats "no space" as "exists" if the archive has segments: a full store may refuse before it checks the name,
-    /// and that must not keep this member from deleting old objects.
+    /// Creates an object; false if it exists. If the archive has segments, a "no space" error also returns false: a
+    /// full store may refuse before it checks the name, and that must not keep this member from deleting old objects.
     /// </summary>
     private bool TryCreate(ArchiveFrame frame)
     {
@@ -247,8 +248,8 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     }
 
     /// <summary>
-    /// Throws until the mount timeout if a known archive is empty. A mount point without its mount looks like a new
-    /// archive, and the mount would hide changes written there.
+    /// Throws if an archive that this cluster has written is now empty, until the mount timeout has passed. An
+    /// unmounted mount point looks like a new archive, and mounting it later would hide the changes written meanwhile.
     /// </summary>
     private void AwaitMount()
     {
@@ -339,7 +340,8 @@ internal enum UploadResult
     Lost,
 
     /// <summary>
-    /// The upload took so long that its number may have been free only because an older segment was deleted (AR-2).
+    /// The upload succeeded, but took so long that another segment with the same number may have been created and
+    /// deleted meanwhile (AR-2).
     /// </summary>
     Late,
 }

@@ -7,8 +7,8 @@ namespace KvStore.Archive;
 /// needed. The archive's maintenance thread only.
 /// </summary>
 /// <remarks>
-/// AR-5: a segment is merged only if the next one follows it. A delayed writer may have created a deleted number again
-///   (AR-2), and such a segment has no successor.
+/// AR-5: a segment is merged only if the next segment names it as its predecessor. A delayed writer may have reused the
+///   number of a deleted segment (AR-2), and no segment names such a one.
 /// </remarks>
 internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions options, ByteWriter joined)
 {
@@ -60,14 +60,16 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     }
 
     /// <summary>
-    /// Call this when merging has filled the store. Deletes the objects just merged, unless another member may already
-    /// rely on them (AR-8). Later attempts create half as many, until all is merged.
+    /// Call this when merging has filled the archive store. Deletes the objects just merged, unless another member may
+    /// already rely on them (AR-8). Later attempts create at most half as many merged objects each, until all segments
+    /// are merged.
     /// </summary>
     public void GiveBack(ulong history)
     {
         _objectsMax = Math.Max(_created.Count / 2, 1);
         // Delete the newest first, because all segments before a merged object count as merged. Keep an object whose
-        // segments were merged once before: older releases count a segment's grace period from its first merged object.
+        // segments were also in an earlier merged object: older releases start the grace period before a segment's
+        // deletion at its first merge.
         while (
             _created is [.., (var name, var created, IsFirstAttempt: true)]
             && IsYoung(created)
@@ -132,8 +134,9 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     }
 
     /// <summary>
-    /// Uploads the joined segments as one object. Its name has their range; if that name is marked for deletion, the
-    /// object takes one more segment, or the segments wait for the next merge.
+    /// Uploads the joined segments as one object, named by their range of numbers. If that name is marked for deletion,
+    /// nothing is uploaded now: either one more segment is added, which changes the name, or the segments wait for the
+    /// next merge.
     /// </summary>
     private void Flush(ArchiveCatalog catalog, bool canGrow)
     {

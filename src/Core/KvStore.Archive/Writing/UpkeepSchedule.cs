@@ -20,8 +20,8 @@ internal sealed class UpkeepSchedule(ArchiveOptions options)
     private ulong _keyId;
 
     /// <summary>
-    /// The segment writer's count of failures when the last maintenance round failed; -1 if the writer was failing
-    /// then, too.
+    /// The archive writer's failure count at the time of the last failed maintenance round; -1 if the writer was also
+    /// failing at that time. Used to detect that the archive store has recovered.
     /// </summary>
     private long _writerFailures;
     private volatile string? _problem;
@@ -86,7 +86,7 @@ internal enum UpkeepState
     BackingOff,
 
     /// <summary>
-    /// The interval between maintenance rounds is not over. One begins early only to write a missing full backup.
+    /// The interval between maintenance rounds is not over. A round begins early only to write a missing full backup.
     /// </summary>
     Waiting,
     Due,

@@ -45,7 +45,8 @@ internal sealed class WriterDuty(ArchiveOptions options)
     /// <param name="lacksChanges">The member knows the archive's end, but lacks the next change.</param>
     public Duty Of(NodeStatus status, bool isBarred, bool lacksChanges)
     {
-        // A member that writes in place of the leader has uploaded all that it had, so it goes back to watching.
+        // If a member that writes in place of the leader lacks the next change and may not leave a gap, it has uploaded
+        // all that it could, so it stops writing and only watches.
         if (_standsIn && lacksChanges && !_mayLeaveGap)
         {
             _standsIn = false;
@@ -64,7 +65,8 @@ internal sealed class WriterDuty(ArchiveOptions options)
     public void BeginStop() => _isStopping = true;
 
     /// <summary>
-    /// True if a watching member should check the archive's progress now. One without unarchived changes need not.
+    /// True if a member that is not writing should now check whether the archive has advanced. A member without
+    /// unarchived changes never needs to.
     /// </summary>
     public bool IsCheckDue(FeedState feed, bool hasListed, Instant now)
     {
@@ -79,9 +81,9 @@ internal sealed class WriterDuty(ArchiveOptions options)
     }
 
     /// <summary>
-    /// Checks the archive's progress, and decides whether this member stands in as the writer.
-    /// <paramref name="findEnd"/> returns false if the archive has not advanced. If it throws, counting starts over,
-    /// because that proves nothing about the other members.
+    /// Checks the archive's progress, and decides whether this member takes over the writing.
+    /// <paramref name="findEnd"/> returns false if the archive has not advanced. If it throws, the count of checks
+    /// without progress is reset, because the failure does not show whether other members are writing.
     /// </summary>
     public void Check(Func<bool> findEnd, FeedState feed, bool leads, Instant now)
     {
@@ -111,7 +113,9 @@ internal sealed class WriterDuty(ArchiveOptions options)
 
 internal enum Duty
 {
-    /// <summary>The member only checks now and then that its changes are being archived.</summary>
+    /// <summary>
+    /// The member does not write; it only checks now and then that another member archives its changes.
+    /// </summary>
     Watching,
 
     /// <summary>
@@ -125,8 +129,8 @@ internal enum Duty
     StandingIn,
 
     /// <summary>
-    /// The member is shutting down. It uploads what it has at once, even as a follower, unless that would leave a gap
-    /// or otherwise begin a new span.
+    /// The member is shutting down. It uploads its queued changes at once, even as a follower, unless that would begin
+    /// a new span (a range of segments that needs its own full backup), as after a gap.
     /// </summary>
     Stopping,
 }

@@ -25,7 +25,8 @@ internal sealed record WriterState
     public DateTime? BehindSince { get; init; }
 
     /// <summary>
-    /// When this member began to wait for the first full backup since the last gap, if there is none.
+    /// When this member began to wait for the first full backup after the last gap. Relevant only while that backup is
+    /// missing.
     /// </summary>
     public DateTime SpanSince { get; init; }
 

@@ -25,7 +25,7 @@ internal sealed class FileWindow
 
     public long Length { get; }
 
-    /// <summary>Valid until the next call.</summary>
+    /// <summary>The file's bytes at an offset. Valid until the next call.</summary>
     public ReadOnlySpan<byte> At(long offset, int count)
     {
         Check.That(offset >= 0 && count >= 0 && offset + count <= Length, "a window stays inside its file");

@@ -3,8 +3,9 @@ using System.Numerics;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Finds the one bit that would make an invalid record valid (D10). Such a record can look torn, by a grown length or
-/// zeros in its data, but was written completely and may have been acknowledged.
+/// Finds the one bit that would make an invalid record valid (D10). A record with a flipped bit can look like a torn
+/// write, because its length has grown or its data contains zeros, but it was written completely and may have been
+/// acknowledged.
 /// </summary>
 internal static class FlippedBit
 {
@@ -12,9 +13,9 @@ internal static class FlippedBit
     private const uint Polynomial = 0x82F63B78;
 
     /// <summary>
-    /// The largest record in which every bit is tried. A torn record looks like a flipped bit by chance, at this size
-    /// once in 32,000 times, and the member would then refuse a healthy log. In larger records only the length and the
-    /// checksum are searched.
+    /// The largest record in which every bit is tested for a flip. By chance, a torn record can look as if it had one
+    /// flipped bit (at this size, once in 32,000 times), and the member would then refuse a healthy log. In larger
+    /// records only the bits of the length and the checksum are tested.
     /// </summary>
     private const int SearchedBytesMax = 16 << 10;
 
@@ -23,8 +24,8 @@ internal static class FlippedBit
     private const int AfterChecksum = 8;
 
     /// <summary>
-    /// The offset of the byte with the flipped bit in the record after the reader's last one. Null if no single bit
-    /// explains it.
+    /// Searches the invalid record after the reader's last valid one for a flipped bit, and returns the offset of that
+    /// bit's byte. Null if no single bit explains the damage.
     /// </summary>
     public static long? Find(SegmentReader reader, long lastWritten)
     {

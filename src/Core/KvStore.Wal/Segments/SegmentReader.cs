@@ -72,7 +72,7 @@ internal sealed class SegmentReader
     public uint ChecksumAt(long offset, int payloadLength) =>
         RecordFrame.ChecksumOf(_window.At(offset, RecordFrame.HeaderBytes + payloadLength), _sequence, offset);
 
-    /// <summary>Valid until the next call of this reader.</summary>
+    /// <summary>The segment's bytes at an offset. Valid until the next call of this reader.</summary>
     public ReadOnlySpan<byte> Bytes(long offset, int count) => _window.At(offset, count);
 
     private bool TryReadAt(long offset, out RecordFrame frame)

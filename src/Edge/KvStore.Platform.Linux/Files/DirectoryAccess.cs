@@ -3,7 +3,7 @@ namespace KvStore.Platform.Linux;
 /// <summary>Who can access a directory after <see cref="OsFileSystem.PrepareDataDirectory"/>.</summary>
 public enum DirectoryAccess
 {
-    /// <summary>Only the owner has access, as before.</summary>
+    /// <summary>Only the owner has access, and no other user had access before.</summary>
     Private,
 
     /// <summary>Only the owner has access now; before, other users had, too.</summary>

@@ -21,8 +21,8 @@ public sealed class SpaceRelease : IDisposable
     private const long StepBytes = 8L << 20;
 
     /// <summary>
-    /// Pause between two steps, so 400 MB/s are freed. Freeing six table files within 150 ms delays every read by 120
-    /// ms.
+    /// The pause between two truncations, so that 400 MB are freed per second. Without pauses, freeing six table files
+    /// within 150 ms delays every read by 120 ms.
     /// </summary>
     private static readonly TimeSpan _stepPause = TimeSpan.FromMilliseconds(20);
 
@@ -110,7 +110,9 @@ public sealed class SpaceRelease : IDisposable
             Hold(directory);
     }
 
-    /// <summary>Frees one step's space. False if there is nothing to free.</summary>
+    /// <summary>
+    /// Frees some space by truncating the oldest removed file, or closing it. False if there is nothing to free.
+    /// </summary>
     internal bool Step()
     {
         if (!_removed.TryPeek(out var file))

@@ -28,7 +28,8 @@ internal sealed class LaneRuns
 
     /// <summary>
     /// Runs the lane on this thread: now, or after the lane that is already running here. False if the lane's own
-    /// thread must run it, as when it would wait here behind long work while no other thread can run it.
+    /// thread must run it instead, for example because the lane would have to wait for this thread's long work, and no
+    /// other thread could run it meanwhile.
     /// </summary>
     public bool TryAdd(IThreadLane lane, LaneRunPolicy policy, PostingThread poster)
     {
@@ -57,8 +58,8 @@ internal sealed class LaneRuns
     }
 
     /// <summary>
-    /// Runs the lanes that this thread has taken over. Once <paramref name="own"/> has a message, wakes the remaining
-    /// lanes' threads instead.
+    /// Runs the lanes that this thread has taken over. As soon as this thread's <paramref name="own"/> lane has a
+    /// message, it leaves the remaining lanes to their own threads, and wakes those.
     /// </summary>
     public void RunTaken(IThreadLane? own)
     {

@@ -30,9 +30,9 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     private const int LoneBatchesMin = 16;
 
     /// <summary>
-    /// For a lane that any thread may run: how many brief batches in a row a sender handles itself. With many clients,
-    /// a message often comes during a batch. With <see cref="LongRunsMin"/>, this cuts the wake-ups per 1,000 ranges
-    /// from 30 to 2 (measured).
+    /// For a lane that any thread may run: the most brief batches that a sender handles itself in a row. With many
+    /// clients, a new message often arrives during a batch. Together with <see cref="LongRunsMin"/>, this cuts the
+    /// thread wake-ups per 1,000 range requests from 30 to 2 (measured).
     /// </summary>
     private const int BatchesHereMax = 5;
 
@@ -280,8 +280,9 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     private struct Slot
     {
         /// <summary>
-        /// The slot's state: the first position of the current lap if it is free, one more if it contains a message. So
-        /// all slots start with zero, and memory of unused slots is never touched.
+        /// The slot's state. If the slot is free, this is the queue position at which the current lap around the buffer
+        /// began; if it contains a message, that position plus one. So all slots start with zero, and the memory of
+        /// unused slots is never touched.
         /// </summary>
         public long Sequence;
 
@@ -295,8 +296,8 @@ internal interface IThreadLane : IDisposable
     bool HasNext { get; }
 
     /// <summary>
-    /// Whether the current batch has no long work left, so that lanes that it posts to may run on this thread
-    /// afterwards.
+    /// True if the current batch has no long work left. Other lanes that its handler posts to may then run on this
+    /// thread after the batch.
     /// </summary>
     bool PostsLast { get; }
 

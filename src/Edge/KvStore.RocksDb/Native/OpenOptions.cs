@@ -21,8 +21,8 @@ internal static class OpenOptions
     private const string InsertHints = "memtable_insert_with_hint_prefix_extractor=rocksdb.FixedPrefix.1";
 
     /// <summary>
-    /// Evicts the blocks of a deleted file from the cache; 10000 means always. By default they stay, and each merge
-    /// adds the indexes of its files.
+    /// Evicts the blocks of a deleted file from the cache; 10000 means always. By default those blocks stay cached, so
+    /// each merge of table files leaves more stale index blocks in the cache.
     /// </summary>
     private const string Uncaching = "uncache_aggressiveness=10000";
 
@@ -80,8 +80,8 @@ internal static class OpenOptions
         // Compactions stay off until the first table is written, so that they do not slow the start; see
         // RocksOrderedStore.
         RocksDbNative.rocksdb_options_set_disable_auto_compactions(options, 1);
-        // Point reads use only revisions that the index contains. So the last level, with nine tenths of the keys,
-        // needs no filter.
+        // Point reads ask only for revisions that the in-memory key index lists, so they find their key. The last
+        // level, with nine tenths of the keys, therefore needs no Bloom filter.
         RocksDbNative.rocksdb_options_set_optimize_filters_for_hits(options, 1);
     }
 
