@@ -15,8 +15,8 @@ internal static class Completer
     public const string BareWord = "__completeNoDesc";
 
     /// <summary>
-    /// Returns a line for each completion of the last word, which may be empty, with a tab before its description.
-    /// Without any, the shell completes file names. `words` excludes the program's name.
+    /// Returns the completions of the last word (which may be empty), one per line, with a tab before the description.
+    /// If there are none, the shell completes file names. `words` excludes the program's name.
     /// </summary>
     public static IEnumerable<string> Of(Command root, IReadOnlyList<string> words)
     {
@@ -46,7 +46,8 @@ internal static class Completer
     }
 
     /// <summary>
-    /// Saved bash scripts of older releases split words at the equals sign: "--order", "=", "A" becomes "--order", "A".
+    /// Removes "=" words: "--order", "=", "A" becomes "--order", "A". Bash scripts saved from older releases split
+    /// words at the equals sign.
     /// </summary>
     private static List<string> Rejoined(IReadOnlyList<string> words)
     {

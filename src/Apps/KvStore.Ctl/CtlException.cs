@@ -42,7 +42,8 @@ internal static class ErrorText
 {
     public static string Of(GrpcException failure)
     {
-        // The client gives a write with an unknown outcome the code Unavailable. etcdctl shows the server's own code.
+        // If a write's outcome is unknown, the client wraps the error in one with the code Unavailable. Unwrap it,
+        // because etcdctl shows the server's own code.
         if (
             failure is { Code: StatusCode.Unavailable, InnerException: GrpcException original }
             && original.Status.Message == failure.Status.Message

@@ -50,14 +50,15 @@ internal sealed class Interruption : IDisposable
             SystemCalls.StopIgnoring(Terminate);
             if (holdsLock)
                 SystemCalls.StopIgnoring(Interrupt);
-            // By default, .NET would reset the terminal to the settings that it had at the start of this program.
+            // Cancel .NET's default handling of SIGCONT, which would reset the terminal to the settings that it had at
+            // the start of this program.
             _registrations.Add(
                 PosixSignalRegistration.Create(PosixSignal.SIGCONT, static context => context.Cancel = true)
             );
         }
 
-        // While a lock is held, only a second SIGINT ends the program at once. Other signals do not count, because
-        // handlers run on different threads, in any order.
+        // While a lock is held, only a second SIGINT ends the program at once. A SIGINT after a different signal does
+        // not count as the second, because handlers run on different threads, in any order.
         Handle(PosixSignal.SIGINT, Interrupt, () => !holdsLock || Interlocked.Increment(ref _interrupts) > 1);
         // `timeout` and a closing terminal send their signal twice, which must not leave the lock behind.
         Handle(PosixSignal.SIGTERM, Terminate, () => !holdsLock);
@@ -100,8 +101,8 @@ internal sealed class Interruption : IDisposable
     }
 
     /// <summary>
-    /// The signal to end with, or 0. SIGINT wins over SIGPIPE: a terminal interrupts both programs of a pipe, and the
-    /// shell checks how the first ended.
+    /// The signal by which the program should end, or 0. SIGINT wins over SIGPIPE: Ctrl+C interrupts both programs of a
+    /// pipeline, and the shell checks how the first program ended.
     /// </summary>
     private int SignalBehind(ExitCode code)
     {

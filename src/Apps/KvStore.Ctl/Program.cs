@@ -6,7 +6,9 @@ namespace KvStore.Ctl;
 
 internal static class Program
 {
-    /// <summary>With .NET's default buffer, writing a megabyte takes a thousand system calls.</summary>
+    /// <summary>
+    /// The size of the output buffer. With .NET's default size, writing a megabyte takes a thousand system calls.
+    /// </summary>
     private const int OutputBufferBytes = 32 * 1024;
 
     public static async Task<int> Main(string[] arguments)
@@ -168,7 +170,10 @@ internal static class Program
         return await DiscoveredEndpoints.FindAsync(line, environment.Names, environment.Errors, stopping);
     }
 
-    /// <summary>As in etcdctl, wrong usage is reported twice: by the parser and by the program.</summary>
+    /// <summary>
+    /// Prints the error that ended the command. As in etcdctl, a usage error is printed twice: before and after the
+    /// usage text or hint.
+    /// </summary>
     private static void Report(CtlException ended, TextWriter output, TextWriter errors)
     {
         if (ended.UsageOf is { } command)
@@ -194,7 +199,7 @@ internal static class Program
         }
         catch (IOException)
         {
-            // The error itself is reported elsewhere.
+            // Ignore a failure to write the usage text; the error is reported elsewhere.
         }
     }
 }

@@ -7,7 +7,10 @@ namespace KvStore.Decoding;
 
 public enum ValueKind
 {
-    /// <summary>Unknown, damaged, past a limit, or hidden as a whole.</summary>
+    /// <summary>
+    /// A value shown as raw bytes: its format is unknown, or it is damaged, exceeds a decoding limit, or is hidden as a
+    /// whole.
+    /// </summary>
     Bytes,
 
     /// <summary>UTF-8 that is neither a JSON object nor a JSON array.</summary>
@@ -207,9 +210,9 @@ public sealed class DecodedValue
     }
 
     /// <summary>
-    /// Guesses where an encryption key's name ends; except with KMS v2, it may contain colons. The name continues while
-    /// the next part looks like a time (as in k3s), a name or a number. Ciphertext is mistaken for that once in 5,000
-    /// values; never with KMS v1, where it starts with a length.
+    /// Guesses where an encryption key's name ends, because the name may contain colons (except with KMS v2). The name
+    /// is extended while the next colon-separated part looks like a time (as in k3s), a name or a number. Ciphertext is
+    /// mistaken for such a part once in 5,000 values, but never with KMS v1, whose ciphertext starts with a length.
     /// </summary>
     private static string WholeName(string name, string rest, bool isCertain)
     {

@@ -6,15 +6,15 @@ namespace KvStore.Decoding;
 /// </summary>
 internal sealed class DecodingLimits
 {
-    /// <summary>Ten times what etcd accepts by default.</summary>
+    /// <summary>The size limit for a value to decode: ten times what etcd accepts by default.</summary>
     public const int ValueBytesMax = 16 << 20;
 
     /// <summary>Maximum nesting depth. Large custom resource schemas have about 40 levels.</summary>
     public const int DepthMax = 100;
 
     /// <summary>
-    /// Maximum of fields and list items in one value. Each takes about 100 bytes of memory, but as little as two of
-    /// input.
+    /// Maximum number of fields and list items in one value. Each takes about 100 bytes of memory, but as little as two
+    /// bytes of input.
     /// </summary>
     public const int PartsMax = 500_000;
 

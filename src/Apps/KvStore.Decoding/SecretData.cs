@@ -13,8 +13,8 @@ internal static class SecretData
     private const string LastApplied = "kubectl.kubernetes.io/last-applied-configuration";
 
     /// <summary>
-    /// A Secret's longer annotations are hidden: some tools keep a token or a compressed copy of the object there.
-    /// Names and IDs are shorter.
+    /// Annotations of a Secret that are longer than this are hidden, because some tools keep a token or a compressed
+    /// copy of the object in one. Names and IDs are shorter.
     /// </summary>
     private const int AnnotationLengthMax = 100;
 
@@ -56,8 +56,8 @@ internal static class SecretData
             });
 
     /// <summary>
-    /// Hides Secrets embedded in another kind of object. If the kind is unknown (its fields are numbered), the object
-    /// may be that Secret with a damaged kind, so all of it is treated as a Secret.
+    /// Hides Secrets embedded in an object of another kind. If one is found and the object's kind is unknown (its
+    /// fields have only numbers), the whole object is treated as a Secret: it may be one whose kind is damaged.
     /// </summary>
     public static bool HideInOther(TreeMap other)
     {

@@ -52,9 +52,12 @@ public sealed record LatencySummary
 
     public double StandardDeviationMicros { get; init; }
 
-    /// <summary>In ascending order.</summary>
+    /// <summary>The latencies at selected percentiles, in ascending order.</summary>
     public required IReadOnlyList<LatencyPercentile> Percentiles { get; init; }
 
-    /// <summary>One of <see cref="Percentiles"/>. 0 if nothing was measured.</summary>
+    /// <summary>
+    /// The latency in microseconds at a percentile, which must be in <see cref="Percentiles"/>. 0 if nothing was
+    /// measured.
+    /// </summary>
     public double Micros(double percent) => Percentiles.FirstOrDefault(each => each.Percent == percent)?.Micros ?? 0;
 }

@@ -94,7 +94,9 @@ internal static class EventStamp
         BinaryPrimitives.WriteInt64LittleEndian(value[Marker.Length..], timestamp);
     }
 
-    /// <summary>Reads the first stamp in the message and moves behind it. False if there is none.</summary>
+    /// <summary>
+    /// Reads the first embedded timestamp in the message, and advances `message` past it. False if there is none.
+    /// </summary>
     public static bool TryRead(ref ReadOnlySpan<byte> message, out long timestamp)
     {
         timestamp = 0;

@@ -54,7 +54,9 @@ public sealed class CompactionSweep
     /// <summary>The last finished compaction; below <see cref="Scheduled"/> while the sweep has work.</summary>
     public Revision Finished => _state.Finished;
 
-    /// <summary>True if another compaction waits for the current sweep to finish.</summary>
+    /// <summary>
+    /// True if a later compaction has been scheduled while the sweep is still removing the versions of an earlier one.
+    /// </summary>
     public bool IsBehind => _target > _state.Finished && _target < _state.Scheduled;
 
     /// <summary>Removes a limited number of compacted versions, in one store write.</summary>

@@ -29,7 +29,9 @@ internal sealed class FrequentPairs(int slots)
         return true;
     }
 
-    /// <summary>Call this with a pair that had to be read from the store.</summary>
+    /// <summary>
+    /// Records a cache miss, and may cache the pair. Call this with a pair that had to be read from the store.
+    /// </summary>
     public void OnMissed(ItemRevision revision, ReadOnlySpan<byte> pair)
     {
         if (pair.Length > PairBytesMax)

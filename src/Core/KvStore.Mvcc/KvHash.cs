@@ -108,8 +108,8 @@ public sealed class KvHash
 
     /// <summary>
     /// True if etcd's index would keep at least one key when compacting at a revision. etcd keeps the live keys, except
-    /// those that this revision deleted and put again, for which it finds the tombstone (key_index.go, doCompact). So
-    /// the loop skips at most the keys of one transaction.
+    /// those that were deleted and put again in that revision, because for them it finds the tombstone (key_index.go,
+    /// doCompact). So the loop skips at most the keys of one transaction.
     /// </summary>
     private static bool KeepsAny(MvccView view, Revision at)
     {

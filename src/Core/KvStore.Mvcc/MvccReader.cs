@@ -101,8 +101,8 @@ public abstract class MvccReader
     public abstract bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
 
     /// <summary>
-    /// Call this before reading many keys. Adjacent pairs are then read with a scan instead of lookups, from the first
-    /// pair on.
+    /// Call this before reading many keys. Pairs with adjacent revisions are then read with a store scan instead of
+    /// point lookups, starting with the very first pair.
     /// </summary>
     public virtual void ExpectList() { }
 

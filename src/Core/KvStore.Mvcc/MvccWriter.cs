@@ -111,7 +111,8 @@ public sealed class MvccWriter : MvccReader
         PutBytesMax + (2L * keyBytes) + valueBytes + BytesOfDelete(keyBytes);
 
     /// <summary>
-    /// The maximum number of bytes that the deletion of one key adds to the batch. The key is in both rows.
+    /// The maximum number of bytes that the deletion of one key adds to the batch. The key counts twice: it is written
+    /// to the revision table and to the key table.
     /// </summary>
     public static long BytesOfDelete(int keyBytes) => DeleteBytesMax + (2L * keyBytes);
 

@@ -105,8 +105,8 @@ internal sealed class StoreLoading
     }
 
     /// <summary>
-    /// Inserts the rows that were read out of key order, because their key is a prefix of another key (see
-    /// <see cref="StoreKeys"/>). Such rows are rare.
+    /// Inserts the key table's rows that were read out of key order, which happens if one key is a prefix of another
+    /// (see <see cref="StoreKeys"/>). Such rows are rare.
     /// </summary>
     private IndexRoot AddStragglers(IndexRoot root)
     {

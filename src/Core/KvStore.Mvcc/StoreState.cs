@@ -39,7 +39,7 @@ internal sealed class StoreState
     /// <summary>The revision of the last scheduled compaction. Lower revisions cannot be read.</summary>
     public Revision Scheduled { get; set; }
 
-    /// <summary>The revision of the last compaction whose sweep is finished.</summary>
+    /// <summary>The revision of the last compaction whose old versions have all been removed.</summary>
     public Revision Finished { get; set; }
 
     public long RetainedBytes { get; set; }

@@ -150,8 +150,8 @@ internal static class CommandLine
         Environment.SetEnvironmentVariable("NO_COLOR", "1");
         using var said = new StringWriter();
         line.Invoke(new InvocationConfiguration { Output = said, Error = TextWriter.Null });
-        // System.CommandLine allows three wrong letters, which matches any short word. So the first letter must be the
-        // same.
+        // System.CommandLine suggests names with up to three wrong letters, so any short word gets suggestions. Keep
+        // only those with the same first letter.
         var names = said.ToString()
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Skip(1)

@@ -5,13 +5,13 @@ namespace KvStore.Ctl;
 
 internal static class GlobalFlags
 {
-    // as in gRPC's client; servers reject more frequent pings
+    // The shortest keepalive interval, as in gRPC's client. Servers reject more frequent pings.
     private static readonly TimeSpan _keepAliveTimeMin = TimeSpan.FromSeconds(10);
 
     // gRPC's default, used for --keepalive-timeout=0
     private static readonly TimeSpan _keepAliveTimeoutDefault = TimeSpan.FromSeconds(20);
 
-    // as in etcd's client: more than a server accepts by default, less than gRPC's 4 MiB
+    // The default of etcd's client. It is more than a server accepts by default, and less than gRPC's limit of 4 MiB.
     private const int SendBytesDefault = 2 * 1024 * 1024;
 
     public static Option<string[]> Endpoints { get; } =
@@ -132,8 +132,8 @@ internal static class GlobalFlags
     public static int SendBytesMax(ParseResult flags) => Bytes(flags, "--max-request-bytes", SendBytesDefault);
 
     /// <summary>
-    /// The connect timeout. The flag's default (2 s) does not end a slow attempt, as in etcdctl; it only starts a
-    /// second one in parallel.
+    /// The connect timeout. As in etcdctl, a slow attempt goes on after the flag's default (2 s); that time only starts
+    /// a second attempt in parallel.
     /// </summary>
     private static TimeSpan DialTimeout(ParseResult flags)
     {

@@ -16,7 +16,8 @@ internal static class Variables
     private static readonly string[] _nonFlagSuffixes = ["WATCH_KEY", "WATCH_RANGE_END", "API"];
 
     /// <summary>
-    /// Reads the command line again, with each variable as a flag at its start, unless the line already has that flag.
+    /// Parses the command line again, with a flag inserted at its start for each environment variable that sets a
+    /// global flag. Flags that the line already has are not inserted.
     /// </summary>
     public static ParseResult AddTo(
         ParseResult line,

@@ -91,7 +91,8 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
         }
         catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.Compacted.Text)
         {
-            // The watch fails next, and names the revision of the compaction.
+            // Ignore a compacted revision: the watch that follows fails too, and its error names the compaction
+            // revision.
         }
     }
 

@@ -243,8 +243,8 @@ internal static class MakeMirrorCommand
 /// <summary>
 /// Mirrors the keys of one cluster to another. It copies all keys at one revision, then every change from the next
 /// revision on. A transaction at the source is one transaction at the destination, unless it is too large there. Only
-/// keys and values are copied; the destination has its own revisions, and the keys there have no leases. Used for one
-/// run. Any thread may read the figures.
+/// keys and values are copied; the destination has its own revisions, and the keys there have no leases. Use an
+/// instance for one run. Any thread may read its progress counters.
 /// </summary>
 internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan plan)
 {
@@ -389,8 +389,9 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
 }
 
 /// <summary>
-/// What to mirror. `Prefix` (empty: all keys) becomes `DestinationPrefix`. A `FirstRevision` of 0 or 1 copies the
-/// current keys before their changes. `TxnOperationsMax` should fit the destination's limit, by default 128.
+/// What to mirror. Keys with `Prefix` (empty: all keys) are copied, with `DestinationPrefix` in its place. If
+/// `FirstRevision` is 0 or 1, the current keys are copied first, and then their changes. `TxnOperationsMax` should not
+/// exceed the destination's limit, by default 128.
 /// </summary>
 internal sealed record MirrorPlan(
     ByteString Prefix,

@@ -66,8 +66,8 @@ internal static class MemberReplaceCommand
     }
 
     /// <summary>
-    /// Requests the replacement if necessary. True when the new member is in the member list and the user knows how to
-    /// start it.
+    /// Requests the replacement if necessary, and prints how to start the new member if it has not started. True once
+    /// the new member is in the member list; false if the request must be retried.
     /// </summary>
     private static async Task<bool> AskAsync(
         Invocation call,
@@ -125,7 +125,8 @@ internal static class MemberReplaceCommand
 }
 
 /// <summary>
-/// The state of a replacement, from the member list alone, so that any run of the command can continue it.
+/// The state of a member replacement. It is derived from the member list alone, so that any run of the command can
+/// continue the replacement.
 /// </summary>
 internal sealed record ReplacementState
 {
@@ -191,8 +192,8 @@ internal sealed record ReplacementState
     }
 
     /// <summary>
-    /// Whether a word may denote this removed member. Any name may, because the cluster forgets the names of removed
-    /// members.
+    /// Whether `idOrName` may refer to the removed member with this ID. An ID must be equal. Any name is accepted,
+    /// because the cluster forgets the names of removed members.
     /// </summary>
     private static bool IsOrWas(ulong id, string idOrName) =>
         !GoNumbers.TryParseHexUInt64(idOrName, out var given, out _) || given == id;
@@ -203,7 +204,7 @@ internal sealed record ReplacementState
 
 /// <summary>
 /// A client whose callers may retry after a member failure or an election, until no answer has come for `limit`. It
-/// also learns endpoints from answers, because the given members may be removed.
+/// also learns further endpoints from the answers, because the members in --endpoints may be removed.
 /// </summary>
 internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposable
 {
@@ -253,7 +254,8 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     public void Dispose() => _learned?.Dispose();
 
     /// <summary>
-    /// Whether an error is transient. A learner's refusal is, because it may be about to be promoted.
+    /// Whether an error is transient. A learner's refusal counts as transient, because the learner may be about to be
+    /// promoted.
     /// </summary>
     private bool MayRetry(GrpcException unanswered) =>
         !call.Stopping.IsCancellationRequested

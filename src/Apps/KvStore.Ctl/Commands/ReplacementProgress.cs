@@ -51,8 +51,8 @@ internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, T
     }
 
     /// <summary>
-    /// The progress as one short line. A member publishes its name only when it has caught up, and an older leader
-    /// sends no `behind`.
+    /// Describes the replacement's progress in one short line. `behind` is the leader's report on the new member's
+    /// catching up; a leader of an older release sends none. A member publishes its name only when it has caught up.
     /// </summary>
     private static string Text(ReplacementState state, CatchUpLine? behind) =>
         state.Joining switch

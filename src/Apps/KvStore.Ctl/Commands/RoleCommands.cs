@@ -146,7 +146,7 @@ internal static class RoleCommands
             RangeEnd = keys.RangeEnd,
         };
         var answer = await call.Client.Auth.RoleRevokePermissionAsync(request, call.Stopping);
-        // Shows the key as the user typed it. An empty key is sent to the server as the lowest possible key.
+        // Print the key as the user typed it, not as it was sent: an empty key is sent as the lowest possible key.
         var key = call.Arguments[1];
         call.Printer.Confirm(
             answer,

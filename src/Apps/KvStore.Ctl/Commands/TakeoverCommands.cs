@@ -7,7 +7,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Commands for starting KvStore on etcd's data directory (docs/operate/takeover.md).</summary>
+/// <summary>Commands for a takeover: starting KvStore on etcd's data directory (docs/operate/takeover.md).</summary>
 internal static class TakeoverCommands
 {
     public static Command Group { get; } =
@@ -207,8 +207,8 @@ internal static class TakeoverCommands
     }
 
     /// <summary>
-    /// Prints the order of the takeover. A minority without the leader goes first. Then the remaining etcd members each
-    /// have every committed entry, and need no snapshot from each other.
+    /// Prints the order in which to switch the members from etcd to KvStore. A minority that excludes the leader goes
+    /// first. Then the remaining etcd members each have every committed entry, and need no snapshot from each other.
     /// </summary>
     /// <remarks>
     /// After SIGTERM, etcd waits up to 7 s for client streams, and a leader as long for a successor. That is harmless

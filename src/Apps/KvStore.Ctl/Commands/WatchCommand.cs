@@ -240,12 +240,15 @@ internal static class WatchCommand
 
 internal sealed record WatchArguments(WatchCreateRequest Request, IReadOnlyList<string> Program)
 {
-    /// <summary>An error that does not end the interactive mode, or null.</summary>
+    /// <summary>
+    /// The error for conflicting arguments, or null. It is not thrown, because it must not end the interactive mode.
+    /// </summary>
     public string? Conflict { get; private init; }
 
     /// <summary>
-    /// The words before `--` are the key and range end, those after it the program. As in etcdctl, of three or more
-    /// words before it only the first counts. `key` and `end` are defaults from the environment.
+    /// Parses the arguments of `watch`: the key and range end before `--`, and the program to run after it. As in
+    /// etcdctl, if three or more words precede `--`, only the first is used. `key` and `end` are defaults from the
+    /// environment.
     /// </summary>
     public static WatchArguments Of(ParseResult line, string? key, string? end)
     {

@@ -8,7 +8,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class AlteredSnapshot
 {
-    /// <summary>A snapshot's length is a multiple of this, plus its hash.</summary>
+    /// <summary>A snapshot's length without its trailing hash is a multiple of this.</summary>
     private const int SectorBytes = 512;
     private const int SumBytes = 32;
 
@@ -21,7 +21,8 @@ internal static class AlteredSnapshot
     private const string CopyAgain = "copy the original again as a binary file";
 
     /// <summary>
-    /// How the file was altered and how to repair it, worded to follow its name. Null if nothing is detected.
+    /// Says how the file was altered and how to repair it, as the rest of a sentence that begins with the file's name.
+    /// Null if nothing is detected.
     /// </summary>
     public static string? CauseOf(IFile file)
     {

@@ -52,7 +52,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
 
     private string Act => IsRecovery ? "member recover" : "--replace";
 
-    /// <summary>The advice if the directories cannot be exchanged.</summary>
+    /// <summary>The advice for the user if the old and the new member directory cannot be swapped atomically.</summary>
     private string InPlaceAdvice =>
         IsRecovery
             ? "keep a copy of the member's directories, and start it once with --force-new-cluster"
@@ -129,7 +129,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         return work(
             (plan, revision, fill) =>
             {
-                // Checked only here, so that a dry run shows the member's data even if this fails.
+                // The paths are checked this late so that a dry run first shows the member's data, even if the check
+                // then fails.
                 CheckPaths();
                 CheckExchange(WorkingCopy.PathIn(live));
                 if (Outcome.IsDryRun(call))
@@ -197,7 +198,10 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             );
     }
 
-    /// <summary>Refuses a store whose WAL is missing: a WAL left elsewhere would be applied to the new store.</summary>
+    /// <summary>
+    /// Throws if the member has a store, but no WAL in the expected directory. The WAL may be in another directory, and
+    /// would then be replayed onto the restored store.
+    /// </summary>
     private void CheckLog()
     {
         bool HasFiles(string directory) => _files.List(directory).Any(static name => name != "LOCK");
@@ -377,7 +381,8 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         {
             if (_hasOwnLog && Directory.Exists($"{live.WalDirectory}.{kept}"))
                 MoveLogIntoPlace($"{live.WalDirectory}.{kept}");
-            // Delete the before-TIME file first, so that half-deleted data is not mistaken for the old data.
+            // Delete the marker file before-TIME first. Otherwise, after a crash, the half-deleted staged data could be
+            // mistaken for the member's old data.
             _files.Delete($"{_work}/{kept}");
             _files.SyncDirectory(_work);
         }

@@ -120,8 +120,8 @@ internal static class FoundingFlags
     }
 
     /// <summary>
-    /// A peer URL in the form that etcd stores. Other members must be able to connect to it, unless it is the restored
-    /// member's own.
+    /// Normalizes a peer URL to the form that etcd stores. Throws for a URL that other members could not connect to,
+    /// unless it is the restored member's own URL.
     /// </summary>
     public static string PeerUrl(string text, bool isOwn = false)
     {

@@ -4,7 +4,7 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
-/// <summary>Opens a snapshot for a command. An error of the file or the disk ends the program with one line.</summary>
+/// <summary>Opens a snapshot for a command. A file or disk error ends the program with a one-line message.</summary>
 internal static class SnapshotReading
 {
     private const string Remedy = "take backups with `kvctl snapshot save`";

@@ -223,7 +223,8 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
     }
 
     /// <summary>
-    /// For most answers about users and roles, only the header is printed. etcdctl does not support some of them.
+    /// Prints an answer that has no method of its own. For most answers about users and roles, that is only the header.
+    /// Answers that etcdctl does not support in this format are refused.
     /// </summary>
     protected override void Message(IMessage answer)
     {

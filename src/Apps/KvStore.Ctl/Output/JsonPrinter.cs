@@ -132,7 +132,10 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
         GoJson.Append(GoJson.AppendName(json.Append(','), name), answer);
     }
 
-    /// <summary>Starts a Go struct that embeds the header. The text ends with a comma.</summary>
+    /// <summary>
+    /// Starts the JSON object of a Go struct that embeds the header: a brace and the header's fields, with a comma
+    /// after the last field.
+    /// </summary>
     private static StringBuilder Embedded(ResponseHeader header)
     {
         var json = new StringBuilder("{");
@@ -151,7 +154,9 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
         Line(json.Append(']').ToString());
     }
 
-    /// <summary>Prints an answer about members. Only in these does `--hex` make ids hexadecimal strings.</summary>
+    /// <summary>
+    /// Prints an answer about members. These are the only answers in which `--hex` prints IDs as hexadecimal strings.
+    /// </summary>
     private void Members(IMessage answer, ResponseHeader header, IEnumerable<Member> members, Member? changed = null)
     {
         if (!hex)

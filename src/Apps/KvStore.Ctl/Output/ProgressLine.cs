@@ -34,7 +34,7 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
         return await work;
     }
 
-    /// <summary>Writes a whole line in place of the progress, which comes back below it.</summary>
+    /// <summary>Writes a permanent line over the progress line. The progress line then reappears below it.</summary>
     public Task InsertAsync(string line) => WriteAsync(hasTerminal ? Wiped + line : line);
 
     /// <summary>Formats a progress bar, such as "12 / 60 [======>                       ] 20 %".</summary>

@@ -125,7 +125,10 @@ internal sealed class ValueDisplay
             json["key_base64"] = key.ToBase64();
     }
 
-    /// <summary>Replaces the stored value, which may be a Secret, by the decoded one.</summary>
+    /// <summary>
+    /// Sets the JSON object's `value` to the decoded value, and adds its format and summary. This replaces the stored
+    /// bytes, which may contain a Secret.
+    /// </summary>
     public static void AddValue(JsonObject json, DecodedValue value)
     {
         json["format"] = value.Kind switch

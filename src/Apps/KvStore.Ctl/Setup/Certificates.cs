@@ -105,7 +105,10 @@ internal static class Certificates
         }
     }
 
-    /// <summary>Checks only the signature, because an expired certificate still shows its cluster.</summary>
+    /// <summary>
+    /// Whether one of the CAs signed the certificate. Only the signature is checked, because even an expired
+    /// certificate shows which cluster it belongs to.
+    /// </summary>
     public static bool IsIssuedBy(X509Certificate2 certificate, IEnumerable<X509Certificate2> authorities) =>
         authorities.Any(authority =>
         {

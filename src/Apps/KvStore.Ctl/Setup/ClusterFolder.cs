@@ -16,7 +16,7 @@ internal sealed class ClusterFolder : IDisposable
     /// <summary>The suffix of an empty file in `.pending` that marks a staged deletion.</summary>
     private const string Deleted = ".deleted";
 
-    /// <summary>Four times the size of a bundle of all public CAs.</summary>
+    /// <summary>The size limit for a file in the folder: four times the size of a bundle of all public CAs.</summary>
     private const int FileBytesMax = 1 << 20;
 
     private readonly OsFileSystem _files = new();

@@ -84,7 +84,7 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
             );
     }
 
-    /// <summary>Gives a listed member the settings for its first start.</summary>
+    /// <summary>Sets the first-start settings of a member that is already in this record.</summary>
     public void Describe(MemberAddress address, bool joins)
     {
         var at = Members.FindIndex(member => member.Name == address.Name);
@@ -161,8 +161,9 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
 }
 
 /// <summary>
-/// A member in the folder's record. `PeerUrls` identify it, because the cluster knows no name until it starts.
-/// `ClientUrls` are for kvctl.env. `Settings` are for its first start, and empty if it was added without this folder.
+/// A member as recorded in the setup folder. `PeerUrls` identify it, because the cluster does not know a member's name
+/// until the member starts. `ClientUrls` are for kvctl.env. `Settings` are for its first start, and empty if it was
+/// added without this folder.
 /// </summary>
 internal sealed record RecordedMember(
     string Name,

@@ -51,7 +51,9 @@ internal sealed class ConfigDirectory : IDisposable
     public EnvironmentFile Settings =>
         field ??= File.Exists(SettingsPath) ? EnvironmentFile.Read(SettingsPath) : new EnvironmentFile("");
 
-    /// <summary>A warning of `kvstore check` to hide, because the caller is about to remove its cause.</summary>
+    /// <summary>
+    /// A warning of `kvstore check` that is not shown, because the caller is about to remove its cause.
+    /// </summary>
     public string? OutdatedWarning { get; set; }
 
     private string StagedSettings => SettingsPath + ".new";

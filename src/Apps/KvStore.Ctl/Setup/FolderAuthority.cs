@@ -29,7 +29,7 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
 
     private readonly DateTimeOffset _now = call.Environment.Time.GetUtcNow();
 
-    // `cluster remove` has no --days, and issues no certificate.
+    // The lifetime of new certificates. `cluster remove` has no --days flag and issues none, so it gets the default.
     private readonly TimeSpan _life = (call.Command.Options.Contains(Days) ? call.Line.GetValue(Days) : DaysDefault)
         is > 0
             and <= DaysMax
@@ -172,7 +172,8 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
             : [];
 
     /// <summary>
-    /// Whether this folder's CA issued this non-CA certificate. If the CA's key is lost, any trusted CA counts.
+    /// Whether the certificate is not a CA's, and was issued by this folder's CA. If the CA's key is lost, any trusted
+    /// CA is accepted as the issuer.
     /// </summary>
     private bool IsOwn(X509Certificate2 certificate) =>
         !certificate

@@ -7,8 +7,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// All that a member's machine needs, in one file of JSON with a checksum. Without settings, it can only renew
-/// certificates.
+/// The settings and certificates that a member's machine needs, in one JSON file with a checksum. A file without
+/// settings can only renew certificates.
 /// </summary>
 internal sealed record MemberFile(
     string Name,
@@ -50,8 +50,8 @@ internal sealed record MemberFile(
     {
         var damaged =
             $"{path} is damaged, or is not a member's file; copy NAME{Suffix} from the cluster's folder again";
-        // Undo the line breaks and non-breaking spaces that email adds. In real values both are JSON-escaped, and
-        // covered by the checksum.
+        // Undo the line breaks and non-breaking spaces that email adds. Where a value really contains these characters,
+        // they are JSON-escaped and covered by the checksum.
         var text = SmallFiles.ReadSavedText(path, BytesMax).ReplaceLineEndings("").Replace('\u00A0', ' ');
         return FolderJson.Read(text, damaged, root =>
         {

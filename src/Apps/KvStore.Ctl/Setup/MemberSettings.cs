@@ -55,8 +55,8 @@ internal sealed class MemberSettings(EnvironmentFile file)
     }
 
     /// <summary>
-    /// Whether installing a member file keeps this variable's current value. A data path that looks empty may still be
-    /// in use: its disk may be unmounted.
+    /// Whether installing a member file keeps this variable's current value. A data or WAL directory that looks empty
+    /// may still be in use, because its disk may not be mounted.
     /// </summary>
     public bool Keeps(string variable, MemberFile installed) =>
         this[variable] is { } value

@@ -14,11 +14,15 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     private static readonly TimeSpan _retryBackoff = TimeSpan.FromMilliseconds(200);
 
     /// <summary>
-    /// Outlasts an election, and the time for which a cluster refuses membership changes after a member has connected.
+    /// How long to retry. It outlasts an election, and the time for which a cluster refuses membership changes after a
+    /// member has connected.
     /// </summary>
     private static readonly TimeSpan _retryTimeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>How long to wait for a replacement. A ready member has caught up, so it takes about a second.</summary>
+    /// <summary>
+    /// How long to wait for the cluster to finish replacing a member. If the new member is ready, it has caught up, so
+    /// this takes about a second.
+    /// </summary>
     private static readonly TimeSpan _replacementTimeout = TimeSpan.FromSeconds(60);
 
     private bool _isChanged;
@@ -66,7 +70,8 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     }
 
     /// <summary>
-    /// Removes a member; false if the cluster has no such member. If it is being replaced, waits for that to remove it.
+    /// Removes a member; false if the cluster has no such member. If the member is being replaced, waits for the
+    /// replacement to remove it.
     /// </summary>
     public async Task<bool> RemoveAsync(string name)
     {

@@ -37,8 +37,8 @@ internal sealed class OutputDescriptor : Stream
         SystemCalls.IsGiven(descriptor) ? new OutputDescriptor(descriptor, onReaderGone) : Null;
 
     /// <summary>
-    /// Calls <paramref name="onReaderGone"/> when the output pipe is closed, without waiting for a write to fail: after
-    /// `watch key | head -1`, none may follow.
+    /// Calls <paramref name="onReaderGone"/> as soon as the output pipe is closed. It does not wait for a write to
+    /// fail, because with `watch key | head -1` there may be no further write.
     /// </summary>
     public static void Attend(Action onReaderGone)
     {

@@ -40,7 +40,7 @@ internal static class SystemCalls
 
     public static bool IsTerminal(int descriptor) => IsATty(descriptor) == 1;
 
-    /// <summary>Zeros if the size is not known.</summary>
+    /// <summary>The terminal's columns and rows, or zeros if the size is not known.</summary>
     public static (int Width, int Height) TerminalSize(int descriptor)
     {
         const nuint getWindowSize = 0x5413; // TIOCGWINSZ
@@ -58,7 +58,8 @@ internal static class SystemCalls
         Control(descriptor, GetDescriptorFlags) is >= 0 and var flags && (flags & CloseOnExec) == 0;
 
     /// <summary>
-    /// Waits until a descriptor is ready. Another process that shares it may have made it non-blocking.
+    /// Waits until a descriptor can be read or written. This is needed because another process that shares the
+    /// descriptor may have made it non-blocking.
     /// </summary>
     public static void WaitUntilReady(int descriptor, bool forReading)
     {

@@ -69,7 +69,9 @@ internal sealed class WireFields
 
     public long TakeInteger(int field) => Take(field)?.Integer ?? 0;
 
-    /// <summary>Throws if unknown fields remain. For messages whose JSON cannot show them.</summary>
+    /// <summary>
+    /// Throws if unknown fields remain. Used for messages whose JSON form has no place for unknown fields.
+    /// </summary>
     public void CheckAllTaken()
     {
         if (_fields.Count > 0)

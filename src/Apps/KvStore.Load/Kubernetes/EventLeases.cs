@@ -42,7 +42,8 @@ internal sealed class EventLeases(ServerLink link)
 
     public async Task<EventLease> GrantAsync(long seconds)
     {
-        // The ID is chosen here, so that the clean-up also finds a lease whose answer was lost.
+        // The client chooses the lease ID, so that the clean-up can revoke the lease even if the answer to its grant
+        // was lost.
         var lease = new EventLease(
             Random.Shared.NextInt64(1, long.MaxValue),
             Stopwatch.GetTimestamp() + ((seconds - ClockMarginSeconds) * Stopwatch.Frequency)

@@ -32,7 +32,7 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
             _keys[number] = new KnownKey { Version = version, Expires = expires };
     }
 
-    /// <summary>Call this before the delete is sent.</summary>
+    /// <summary>Notes that the key may be deleted from now on. Call this before the delete is sent.</summary>
     public void OnDeleting(long number)
     {
         lock (_lock)
@@ -46,8 +46,8 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
     }
 
     /// <summary>
-    /// Records a failed write, which may still take effect until the key's next acknowledged write. After that, its
-    /// revision comparison fails.
+    /// Records a failed write, which may still take effect until the key's next acknowledged write. It cannot later,
+    /// because its comparison of the mod revision then fails.
     /// </summary>
     public void OnFailed(long number)
     {
@@ -63,8 +63,8 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
         Check(number, before with { MayBeNewer = true, MayBeDeleted = this[number].MayBeDeleted }, found);
 
     /// <summary>
-    /// Checks a read made while no write of the key ran. The ledger then adopts the found version, so that a fault
-    /// counts once.
+    /// Checks a read that was made while no write of the key was running. The version found then becomes the expected
+    /// one, so that a fault is counted only once.
     /// </summary>
     public void CheckAndAdopt(long number, ObjectVersion found)
     {

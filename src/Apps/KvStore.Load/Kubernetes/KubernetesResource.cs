@@ -54,7 +54,7 @@ internal sealed class KubernetesResource
 
     public KeyLedger Keys { get; }
 
-    /// <summary>Null if the resource is not watched.</summary>
+    /// <summary>Checks the watch events of this resource. Null if the resource is not watched.</summary>
     public ChangeLedger? Changes { get; }
 
     /// <summary>A positive number that identifies one put and its value.</summary>

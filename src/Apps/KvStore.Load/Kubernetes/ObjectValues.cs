@@ -9,7 +9,9 @@ namespace KvStore.Load;
 /// </summary>
 internal static class ObjectValues
 {
-    /// <summary>The stamp of a value that no put has written.</summary>
+    /// <summary>
+    /// Returned instead of a stamp (the number that identifies a put) for a value that no put has written.
+    /// </summary>
     public const long Damaged = 0;
 
     // Each line of a value has this many random bytes, followed by a fixed text.

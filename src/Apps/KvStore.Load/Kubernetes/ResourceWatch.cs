@@ -104,8 +104,8 @@ internal sealed class ResourceWatch(
     }
 
     /// <summary>
-    /// Sends one progress request for all waiters, at most twice per polling interval. With a limit of one, an early
-    /// timer would skip a request.
+    /// Sends one progress request for all waiters, at most twice per polling interval. If only one were allowed per
+    /// interval, a timer that fires early would skip a request.
     /// </summary>
     private void RequestProgress()
     {

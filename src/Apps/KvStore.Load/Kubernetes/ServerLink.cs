@@ -12,7 +12,8 @@ namespace KvStore.Load;
 internal sealed class ServerLink(int number, KubernetesPlan plan)
 {
     /// <summary>
-    /// Far longer than any call of a passing run, and than the 7 s after which a member times out a write.
+    /// The timeout of a call. It is far longer than any call of a run that passes, and than the 7 s after which a
+    /// member times out a write.
     /// </summary>
     public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(30);
 

@@ -109,7 +109,8 @@ internal sealed class SimulatedApiServer
     }
 
     /// <summary>
-    /// Compacts to the revision that the previous call noted. The first call has none, and is not measured.
+    /// Compacts to the store revision that was read in the previous call of this method. The first call only reads the
+    /// revision, and is not measured.
     /// </summary>
     private async Task CompactAsync(KubernetesResource resource, long due, CancellationToken cancellationToken)
     {

@@ -26,7 +26,8 @@ internal sealed class ChangeSearch
     private const int KeysMax = 1 << 16;
 
     /// <summary>
-    /// The search gives up above this many changes: each read repeats the search, yet returns at most a few hundred.
+    /// The search gives up above this many changes. Each read of past events repeats the whole search, yet returns at
+    /// most a few hundred of the changes.
     /// </summary>
     private const int ChangesMax = 1 << 12;
 
@@ -46,7 +47,8 @@ internal sealed class ChangeSearch
         Revision from
     )
     {
-        // The index cannot tell which changes of the compacted revision the sweep has left; only the store can.
+        // Give up if the search includes the compacted revision. Only the store, not the index, can tell which of its
+        // changes the compaction sweep has left.
         if (from <= version.Compacted)
             return null;
         var keysMax = Math.Clamp(
@@ -87,7 +89,8 @@ internal sealed class ChangeSearch
     }
 
     /// <summary>
-    /// Collects the changes of a leaf's keys, including deleted keys that no sweep has removed yet. False at a limit.
+    /// Collects the changes of a leaf's keys, including deleted keys that no compaction sweep has removed yet. False if
+    /// the limit of visited keys or of changes is exceeded.
     /// </summary>
     private bool TryVisit(in Slots leaf, in KeyBounds range)
     {

@@ -54,8 +54,9 @@ internal static class IndexSearch
     }
 
     /// <summary>
-    /// The number of keys in a range that are live at a revision. A child without later creations and deletions is
-    /// counted by its stored number. Only children at the bounds, or with later creations or deletions, are searched.
+    /// The number of keys in a range that are live at a revision. A subtree in which no key was created or deleted
+    /// after that revision contributes its stored count. Only the other subtrees, and those at the range's bounds, are
+    /// searched.
     /// </summary>
     public static long Count(IndexSlabs slabs, IndexRoot root, in KeyBounds range, long at) =>
         range.IsEmpty

@@ -13,7 +13,9 @@ namespace KvStore.Mvcc;
 /// </remarks>
 internal sealed class IndexTree
 {
-    /// <summary>A node with fewer slots is merged with a neighbour if the result leaves space for new keys.</summary>
+    /// <summary>
+    /// A node that uses fewer slots than this is merged with a neighbour, if the merged node has space for new keys.
+    /// </summary>
     private const int JoinBelow = Slots.Capacity / 4;
     private const int JoinedMax = Slots.Capacity * 3 / 4;
 

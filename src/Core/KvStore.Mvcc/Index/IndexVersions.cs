@@ -128,7 +128,7 @@ internal sealed class IndexVersion
     /// </summary>
     public RetiredList Retired { get; }
 
-    /// <summary>For the published version: true if a view holds it.</summary>
+    /// <summary>True if a view holds this version. Valid only for the currently published version.</summary>
     public bool HasReaders => Volatile.Read(ref _holders) > 1;
 
     /// <summary>The number of open views of this version. Any thread; the number may change at any time.</summary>
@@ -137,8 +137,8 @@ internal sealed class IndexVersion
     public bool IsHeld => Volatile.Read(ref _holders) > 0;
 
     /// <summary>
-    /// Takes a reference to this version. False if it has none left: it may then be freed at any moment, and a newer
-    /// version is published. Thread-safe.
+    /// Takes a reference to this version. False if its reference count is already zero: the version may then be freed
+    /// at any moment, and a newer one has been published. Thread-safe.
     /// </summary>
     public bool TryHold()
     {

@@ -8,8 +8,8 @@ using KvStore.RocksDb;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Creates a member's data directory, or a snapshot, from an archived moment. Standard output gets only the flags with
-/// which the other members reach the same state, so that a script can pass them on.
+/// Creates a member's data directory, or a snapshot, from one point in time of the backup archive. Standard output gets
+/// only the flags that restore the other members to the same state, so that a script can pass them on.
 /// </summary>
 internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archive, long? givenBump)
 {
@@ -113,8 +113,8 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         );
 
     /// <summary>
-    /// Restores over a member's existing data. A repeated run is recognized only by the --to-index and --bump-revision
-    /// that the first run printed.
+    /// Restores over a member's existing data. A run counts as a repeat of an earlier one only if it is given the
+    /// --to-index and --bump-revision that the earlier run printed.
     /// </summary>
     private Outcome Replace(DataReplacement replacement, BootstrapPlan plan)
     {
@@ -222,8 +222,8 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     }
 
     /// <summary>
-    /// The highest revision in any of the archive's histories (timelines): clients may have seen an earlier restored
-    /// cluster. Zero with --bump-revision.
+    /// The highest revision in any of the archive's histories (timelines). All count, because clients may have seen the
+    /// revisions of a cluster that was restored earlier. Zero if --bump-revision is given.
     /// </summary>
     private Revision HighestRevision() =>
         givenBump is null

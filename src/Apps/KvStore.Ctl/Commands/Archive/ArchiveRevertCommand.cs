@@ -14,7 +14,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
     /// <summary>An error names at most this many concurrently changed keys. Standard output lists all.</summary>
     private const int NamesMax = 10;
 
-    /// <summary>The finished steps, each with its final action.</summary>
+    /// <summary>The per-key reverts that are finished, each with the action that was finally taken.</summary>
     private readonly List<RevertStep> _done = [];
     private readonly ValueDisplay? _display = ValueDisplay.Of(call.Line, call);
 
@@ -63,8 +63,8 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
         var steps = await call.Progress.WhileAsync(plan.MakeAsync(then, prefixes), static () =>
             "comparing with the cluster"
         );
-        // Refuse if the archive ends before the requested time: the revert could undo writes between the two, which
-        // exist only in the cluster.
+        // Refuse if the archive ends before the requested time. The revert could undo writes made between the archive's
+        // end and that time, which exist only in the cluster.
         if (isAfterEnd && steps.Exists(static step => step.Writes))
         {
             throw new CtlException(

@@ -5,7 +5,8 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads selected keys as they were at an archived moment, by replaying the whole base snapshot and later changes.
+/// Reads selected keys as they were at a point in time, by replaying the backup archive's whole base snapshot and the
+/// later changes.
 /// </summary>
 internal static class ArchivedKeys
 {

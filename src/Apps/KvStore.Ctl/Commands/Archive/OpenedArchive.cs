@@ -72,7 +72,8 @@ internal sealed class OpenedArchive : IDisposable
             );
 
     /// <summary>
-    /// Runs a command's work, and shows its progress. A fault of the archive ends the program with one line.
+    /// Opens the archive, runs a command's work on it, and shows the progress. An archive error ends the program with a
+    /// one-line message.
     /// </summary>
     public static async Task<T> WithAsync<T>(
         Invocation call,
@@ -149,7 +150,9 @@ internal sealed class OpenedArchive : IDisposable
         };
     }
 
-    /// <summary>Prepares a replay up to a moment. Warns if that is after the archive's end.</summary>
+    /// <summary>
+    /// Prepares a replay of the archived changes up to a point in time. Warns if that point is after the archive's end.
+    /// </summary>
     public ArchiveReplay Replay(ArchiveMoment moment)
     {
         var reader = Reader;

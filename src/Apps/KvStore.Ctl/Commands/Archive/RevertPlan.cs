@@ -135,7 +135,10 @@ internal sealed record RevertStep(RevertAction Action, ByteString Key, long Seen
     /// <summary>The archived pair. Null if the key did not exist at that moment.</summary>
     public KeyValue? Then { get; init; }
 
-    /// <summary>The value in the cluster, if there is one and the plan keeps it.</summary>
+    /// <summary>
+    /// The key's current value in the cluster. Null if the key does not exist, or if the plan does not record current
+    /// values.
+    /// </summary>
     public ByteString? Now { get; init; }
 
     public bool IsLeaseGone { get; init; }

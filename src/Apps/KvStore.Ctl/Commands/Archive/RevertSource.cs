@@ -8,8 +8,8 @@ namespace KvStore.Ctl;
 internal static class RevertSource
 {
     /// <summary>
-    /// How many times to list an archive that lags: three seconds in all. A healthy archive has each change within one
-    /// second.
+    /// How many times to list the archive again while it lags behind the cluster; this takes three seconds in all. A
+    /// healthy archive receives each change within one second.
     /// </summary>
     private const int Listings = 6;
     private static readonly TimeSpan _listingInterval = TimeSpan.FromMilliseconds(500);

@@ -18,7 +18,8 @@ internal sealed class RevertWriter(
 )
 {
     /// <summary>
-    /// Half of a server's default limit of operations per transaction. If it refuses that, transactions get smaller.
+    /// Maximum number of keys per transaction: half of a server's default limit of operations. If a server refuses this
+    /// many, transactions get smaller.
     /// </summary>
     private const int TxnKeysMax = 64;
     private const int TxnBytesMax = 512 << 10;
@@ -28,7 +29,7 @@ internal sealed class RevertWriter(
 
     private int _keysMax = TxnKeysMax;
 
-    /// <summary>The first step of the last transaction that was sent.</summary>
+    /// <summary>The first per-key revert in the last transaction that was sent.</summary>
     public RevertStep? Current { get; private set; }
 
     /// <exception cref="GrpcException">
@@ -54,7 +55,7 @@ internal sealed class RevertWriter(
         }
     }
 
-    /// <summary>Returns the steps that are to be tried again.</summary>
+    /// <summary>Tries to write a batch of per-key reverts. Returns those that are to be tried again.</summary>
     private async Task<List<RevertStep>> TryWriteAsync(List<RevertStep> batch)
     {
         Current = batch[0];

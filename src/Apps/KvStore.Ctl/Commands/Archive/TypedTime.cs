@@ -37,7 +37,8 @@ internal static partial class TypedTime
                     );
             if (text is ['@', .. var number] && OfEpoch(number) is { } epoch)
                 return epoch;
-            // A Unix timestamp, as from `date +%s`. If in the future, the digits are more likely a date or a revision.
+            // Accept a Unix timestamp, as from `date +%s`, unless it is in the future: such digits are more likely a
+            // date or a revision.
             if (text.Split('.')[0].Length == EpochDigits && OfEpoch(text) is { } bare && bare <= now)
                 return bare;
             return Clock().Match(text) is { Success: true } clock
@@ -84,8 +85,8 @@ internal static partial class TypedTime
 
         var day = DayOf(clock, time, zone, now, earliest);
         var moment = InUtc(day, time, zone);
-        // Refuse an out-of-season zone, such as CET in summer. A time with weekday, date and seconds is trusted,
-        // because a program printed it.
+        // Refuse an out-of-season zone, such as CET in summer. Skip this check for a time with weekday, date and
+        // seconds, which was printed by a program rather than typed.
         if (weekday.Length == 0 || !clock.Groups["day"].Success || !clock.Groups["second"].Success)
             TypedZone.CheckSeason(name, moment);
         return day.DayOfWeek.ToString().StartsWith(weekday, StringComparison.OrdinalIgnoreCase)

@@ -166,8 +166,8 @@ internal static class BenchKubernetesCommand
     }
 
     /// <summary>
-    /// Deletes the run's keys. With --allow-other-keys it does not compact, because other watchers would lose all
-    /// history.
+    /// Deletes the run's keys and compacts the store. With --allow-other-keys it does not compact, because other
+    /// applications' watchers would lose all past revisions.
     /// </summary>
     private static async Task<bool> TryCleanUpAsync(Invocation call, KubernetesRun run)
     {

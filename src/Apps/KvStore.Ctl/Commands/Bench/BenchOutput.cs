@@ -90,7 +90,7 @@ internal sealed class BenchOutput
 
     private static string ReportOf(Invocation call) => GoText.ToUnicode(call.Line.GetRequiredValue<string>("--report"));
 
-    /// <summary>A run without a successful call is an error.</summary>
+    /// <summary>Throws if one of the results has no successful call.</summary>
     private static void Check(params LoadResult[] results)
     {
         if (results.FirstOrDefault(result => result.Done == 0) is { } empty)

@@ -105,7 +105,9 @@ internal sealed record DatascaleLoad(int Pairs, int Clients)
         };
 }
 
-/// <summary>Checks the result of a run by etcd's criteria, and prints a line for each.</summary>
+/// <summary>
+/// Checks the result of a `check perf` run against etcd's criteria, and gives one output line per criterion.
+/// </summary>
 internal static class PerfVerdict
 {
     private const double ThroughputShareMin = 0.9;

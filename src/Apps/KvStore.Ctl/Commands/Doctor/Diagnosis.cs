@@ -90,7 +90,7 @@ internal sealed record Finding(Severity Severity, string Name, string Text, stri
 
 internal enum Severity
 {
-    /// <summary>May be intended, and does not change the exit code.</summary>
+    /// <summary>A finding about something that may be intended. It does not change the exit code.</summary>
     Notice,
     Warning,
     Critical,

@@ -45,7 +45,9 @@ internal static class Doctor
         return new Diagnosis(Summary(cluster), [.. findings], [.. Unchecked(cluster)]);
     }
 
-    /// <summary>The findings that are only warnings on a learner, because no write waits for a learner.</summary>
+    /// <summary>
+    /// Whether a finding is downgraded to a warning when it concerns a learner, because no write waits for a learner.
+    /// </summary>
     private static bool StopsOnlyItsMember(Ailment ailment) =>
         ailment == Ailment.NoLeader
         || ailment == Ailment.MemberStalled

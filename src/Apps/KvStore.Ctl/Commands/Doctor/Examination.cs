@@ -6,9 +6,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads a cluster in three rounds: the given endpoints, then members whose data is still incomplete, and after an
-/// interval all again. Each round calls in parallel, so frozen members cost at most one timeout per round. Then the
-/// servers are compared.
+/// Queries a cluster in three rounds: first the given endpoints, then the members that have not answered completely
+/// yet, and after an interval all of them again. The calls of a round run in parallel, so frozen members cost at most
+/// one timeout per round. Then the servers' answers are compared.
 /// </summary>
 internal sealed class Examination(Invocation call) : IDisposable
 {
@@ -115,7 +115,8 @@ internal sealed class Examination(Invocation call) : IDisposable
         ?? [];
 
     /// <summary>
-    /// The most complete answer from the member itself. Otherwise the result from one of its advertised addresses.
+    /// Picks the visit (the queries of one address) in which the member itself answered most completely. If it answered
+    /// in none, picks a visit to one of its advertised addresses.
     /// </summary>
     private MemberVisit? BestVisit(Member member, ulong? clusterId) =>
         _visits
@@ -176,7 +177,7 @@ internal sealed class Examination(Invocation call) : IDisposable
         catch (Exception unreadable)
             when (unreadable is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            // Connecting needs the same file, and reports this error.
+            // Ignore an unreadable file: the client reads it too when it connects, and reports the error then.
             return [];
         }
     }

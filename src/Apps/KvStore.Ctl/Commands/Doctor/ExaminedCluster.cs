@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// All that an <see cref="Examination"/>, ending at `Now`, has read. `Members` is sorted by name, and empty if no
-/// endpoint listed them. `Strays` are the given endpoints that belong to no member.
+/// Everything that an <see cref="Examination"/> has read. `Now` is the time at which it ended. `Members` is sorted by
+/// name, and empty if no endpoint returned a member list. `Strays` are the given endpoints that belong to no member.
 /// </summary>
 internal sealed record ExaminedCluster(
     DateTimeOffset Now,
@@ -24,7 +24,10 @@ internal sealed record ExaminedCluster(
 
     public Prescriptions Advice => new(this);
 
-    /// <summary>A reading for each member that answered. Without a member list, those of the given endpoints.</summary>
+    /// <summary>
+    /// The reading (collected answers) of each member that answered. If there is no member list, the readings of the
+    /// given endpoints.
+    /// </summary>
     public IEnumerable<MemberReading> Readings =>
         Members.Count > 0
             ? Members.Where(static member => member.HasAnswered).Select(static member => member.Reading!)
@@ -42,7 +45,9 @@ internal sealed record ExaminedCluster(
                 : null
         );
 
-    /// <summary>True if any member has a sample above zero with this ID in the label.</summary>
+    /// <summary>
+    /// True if any member reports a value above zero for the metric, in a series whose `label` is this member ID.
+    /// </summary>
     public bool IsNamedBy(string metric, string label, ulong id) =>
         Readings
             .SelectMany(reading => reading.Metrics?.All(metric) ?? [])
@@ -72,8 +77,8 @@ internal sealed record ExaminedCluster(
 internal sealed record ExaminedMember(Member Member, MemberReading? Reading)
 {
     /// <summary>
-    /// Whether the answer is from another cluster. Its member ID may still match, if the member was bootstrapped alone
-    /// by mistake.
+    /// Whether the answer came from another cluster. The member ID in it may still match, if the member was
+    /// bootstrapped as a cluster of its own by mistake.
     /// </summary>
     public bool IsForeign { get; init; }
 

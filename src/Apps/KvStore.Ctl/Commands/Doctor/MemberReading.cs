@@ -7,8 +7,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// What one address has answered. Any part may be missing: metrics need no log-in, so they are there without a quorum,
-/// and a port that serves only gRPC has a status but no metrics.
+/// The answers collected from one address. Any part may be missing: metrics need no log-in, so they are available even
+/// without a quorum, and a port that serves only gRPC has a status but no metrics.
 /// </summary>
 internal sealed record MemberReading(EndpointName Name)
 {
@@ -37,7 +37,7 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>The alarms. Fetched only if this user may not read the status, which has them too.</summary>
     public IReadOnlyList<AlarmMember> Alarms { get; init; } = [];
 
-    /// <summary>The member whose token this server has refused.</summary>
+    /// <summary>The ID of the member that issued an auth token which this server refused, or null.</summary>
     public ulong? RefusesTokenOf { get; init; }
 
     /// <summary>Whether authentication is on.</summary>
@@ -52,7 +52,7 @@ internal sealed record MemberReading(EndpointName Name)
     public bool IsAtRest { get; init; }
 
     /// <summary>
-    /// The members whose linearizable read showed a higher revision than a later read from this server.
+    /// The members at which an earlier linearizable read returned a higher revision than a later one at this server.
     /// </summary>
     public IReadOnlyList<ulong> LowerThan { get; init; } = [];
 
@@ -62,10 +62,13 @@ internal sealed record MemberReading(EndpointName Name)
     /// </summary>
     public long? OddCompaction { get; init; }
 
-    /// <summary>Whether reads are denied to this user, and so show no revision.</summary>
+    /// <summary>Whether the server denies reads to this user, so that a read does not reveal its revision.</summary>
     public bool MayNotRead { get; init; }
 
-    /// <summary>All hashes of one examination are of the same revision and compaction.</summary>
+    /// <summary>
+    /// The server's HashKV answer, or null. All hashes of one examination have the same revision and compaction
+    /// revision.
+    /// </summary>
     public HashKVResponse? Hash { get; init; }
 
     public string? WhyNoHash { get; init; }
@@ -99,7 +102,10 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>The bytes in use, without the free pages that etcd reuses before its file grows.</summary>
     public double? UsedBytes => Status is { DbSizeInUse: > 0 } ? Status.DbSizeInUse : SizeBytes;
 
-    /// <summary>Null if there is no quota, or if it is not known. etcd has it in the status only since 3.6.</summary>
+    /// <summary>
+    /// The storage quota in bytes. Null if there is none, or if it is not known. etcd has it in the status only since
+    /// 3.6.
+    /// </summary>
     public double? QuotaBytes =>
         (Status is { DbSizeQuota: not 0 } ? Status.DbSizeQuota : Metrics?.Value("etcd_server_quota_backend_bytes"))
             is > 0

@@ -9,15 +9,16 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Collects the doctor's reading of one address: first everything in parallel, later the changes. Each step ends at
-/// about the call timeout, and stores its failures in the reading. Not thread-safe.
+/// Queries one address for the doctor: first with all calls in parallel, later again to see what has changed. Each of
+/// these queries takes at most about the call timeout, and records its failures in the reading (the collected answers).
+/// Not thread-safe.
 /// </summary>
 internal sealed class MemberVisit(string endpoint, KvClientOptions options, TimeProvider time) : IDisposable
 {
     /// <summary>Added to the timeout, so that a call's own timeout fires first: its error names the cause.</summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
-    /// <summary>Enough to hash the largest store on a slow disk.</summary>
+    /// <summary>The timeout of a HashKV call: enough to hash the largest store on a slow disk.</summary>
     private static readonly TimeSpan _hashTimeout = TimeSpan.FromHours(1);
 
     private static readonly RangeRequest _anyRead = new() { Key = ByteString.CopyFromUtf8("health"), CountOnly = true };
@@ -121,8 +122,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     }
 
     /// <summary>
-    /// Returns the revision of a linearizable read, or null if it fails. Members with a higher revision in
-    /// <paramref name="seen"/> are added to the reading's LowerThan.
+    /// Returns the revision of a linearizable read, or null if it fails. <paramref name="seen"/> has the revisions of
+    /// earlier reads by member ID; the members with a higher one are added to the reading's LowerThan.
     /// </summary>
     public async Task<long?> ReadRevisionAsync(IReadOnlyDictionary<ulong, long> seen, CancellationToken stopping)
     {

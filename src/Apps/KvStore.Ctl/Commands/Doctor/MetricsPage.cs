@@ -31,7 +31,9 @@ internal sealed partial class MetricsPage(string text)
 
     public double? Value(string name) => _samples[name].FirstOrDefault()?.Value;
 
-    /// <summary>A histogram, or the one of its series whose label `To` names a peer.</summary>
+    /// <summary>
+    /// The histogram with this name. With `peer`, only its series whose label `To` is that peer's ID.
+    /// </summary>
     public Timings Timings(string name, ulong? peer = null) =>
         new([
             .. _samples[name + "_bucket"]
@@ -87,7 +89,7 @@ internal sealed record Timings((double Seconds, double Count)[] Buckets)
     public double Count => Buckets.Length > 0 ? Buckets[^1].Count : 0;
 
     /// <summary>
-    /// Counts the samples that certainly took longer than `seconds`, without the bucket that contains this limit.
+    /// Counts the samples that certainly took longer than `seconds`. The bucket that contains `seconds` is not counted.
     /// </summary>
     public double Above(double seconds) =>
         Count - Buckets.FirstOrDefault(bucket => bucket.Seconds >= seconds, (Seconds: seconds, Count)).Count;

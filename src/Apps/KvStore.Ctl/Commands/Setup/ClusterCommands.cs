@@ -231,8 +231,8 @@ internal static class ClusterCommands
     }
 
     /// <summary>
-    /// Removes the replaced member from the folder. An unknown name is allowed only if an earlier run has already
-    /// replaced it.
+    /// Removes the replaced member from the setup folder. Throws if the folder does not know its name, unless an
+    /// earlier run has already replaced it.
     /// </summary>
     private static void MakeRoom(ClusterFolder folder, ClusterRecord record, string replaced, MemberAddress member)
     {

@@ -4,8 +4,8 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The row of a prefix, user or client, summed over the members. Sizes come only from `newest`, the row with the
-/// highest revision, because every member has all keys.
+/// One table row of `top` (a prefix, user or client), summed over the members. Sizes are not summed, because every
+/// member has all keys: they come from `newest`, the row of the member with the highest revision.
 /// </summary>
 internal sealed class TopLine(TopRow newest)
 {
@@ -37,7 +37,8 @@ internal sealed class TopLine(TopRow newest)
     public TopFigure ReadBytes { get; private set; }
 
     /// <summary>
-    /// Adds a member's row. Each member has its own window, so rates are summed separately from counts.
+    /// Adds one member's figures. Each member measures over its own time window, so rates are summed separately from
+    /// counts.
     /// </summary>
     public void Add(TopRow row, long windowMicros)
     {

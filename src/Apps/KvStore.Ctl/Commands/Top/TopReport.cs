@@ -11,8 +11,8 @@ internal sealed class TopReport
     private readonly TimeSpan _measured;
 
     /// <summary>
-    /// At least one member must have an answer. Growth is measured against `previous`, if that has the same kind of
-    /// rows.
+    /// Combines the members' answers; at least one member must have answered. Growth is measured against the report
+    /// `previous`, if that has the same prefix, delimiter and depth.
     /// </summary>
     public TopReport(TopQuery query, DateTimeOffset time, IReadOnlyList<TopMember> members, TopReport? previous)
     {
@@ -82,8 +82,8 @@ internal sealed class TopReport
         var lines = new Dictionary<ByteString, TopLine>();
         foreach (var answer in _answers)
         {
-            // A row that is missing from the newest, untruncated answer has no keys any more. So ignore its sizes from
-            // lagging members.
+            // If the answer with the highest revision is not truncated, a row that it lacks has no keys any more. So
+            // ignore the sizes that lagging members report for such a row.
             var hasSizes = ReferenceEquals(answer, _answers[0]) || _answers[0].Truncated;
             foreach (var row in table(answer))
             {

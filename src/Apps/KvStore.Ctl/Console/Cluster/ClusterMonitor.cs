@@ -82,8 +82,8 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
         try
         {
             _alarms = errors.Count == 0 ? [] : (await client.Maintenance.AlarmsAsync(stopping)).Alarms;
-            // If the list is empty, list again next time: an alarm disarmed just after the status call may return
-            // before the next sample.
+            // If no alarm was listed, list them again next time: an alarm that was disarmed just after the status call
+            // may be raised again before the next sample.
             _errorsOfAlarms = _alarms.Count == 0 ? [] : errors;
             return null;
         }

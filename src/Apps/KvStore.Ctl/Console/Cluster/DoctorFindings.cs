@@ -13,7 +13,10 @@ internal sealed class DoctorFindings(Invocation call)
     private readonly Lock _lock = new();
     private Task<Diagnosis>? _examination;
 
-    /// <summary>All callers must pass the same cancellation token, because they share one examination.</summary>
+    /// <summary>
+    /// Returns the doctor's findings as JSON. All callers must pass the same cancellation token, because they share one
+    /// examination.
+    /// </summary>
     public async Task<JsonObject> ReadAsync(CancellationToken stopping)
     {
         Task<Diagnosis> examination;

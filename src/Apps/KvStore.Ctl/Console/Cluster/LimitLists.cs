@@ -4,7 +4,10 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads the limits by prefix and their use. A cluster has at most a thousand, so the page gets all.</summary>
+/// <summary>
+/// Reads the per-prefix limits (quotas and rate limits) and their current usage. A cluster has at most a thousand, so
+/// the console's page gets all of them.
+/// </summary>
 internal static class LimitLists
 {
     public static async Task<JsonObject> ReadAsync(KvClient client, CancellationToken cancellation)

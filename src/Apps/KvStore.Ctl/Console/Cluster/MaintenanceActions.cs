@@ -8,7 +8,9 @@ namespace KvStore.Ctl;
 /// <summary>The console's maintenance operations. <see cref="ConsoleApi"/> creates this only with `--write`.</summary>
 internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor)
 {
-    /// <summary>etcd rewrites its whole file, which takes far longer than `--command-timeout`.</summary>
+    /// <summary>
+    /// The timeout of a defragmentation. etcd rewrites its whole file, which takes far longer than `--command-timeout`.
+    /// </summary>
     private static readonly TimeSpan _defragmentTimeout = TimeSpan.FromMinutes(10);
 
     /// <summary>Disarms only the alarm that the operator was asked about, not one that was raised since.</summary>

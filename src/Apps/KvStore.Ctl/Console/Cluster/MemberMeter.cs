@@ -18,8 +18,8 @@ internal sealed class MemberMeter(KvClient client)
     private MetricsPage? _metrics;
 
     /// <summary>
-    /// Returns the reading that the last call started, and starts the next. While that reading still runs, starts none
-    /// and returns the previous one without durations.
+    /// Returns the measurement that the previous call started, and starts the next one. If that measurement is still
+    /// running, starts none, and returns the last finished one without its latencies.
     /// </summary>
     public async Task<MeterReading> TakeAsync(CancellationToken cancellation)
     {

@@ -19,7 +19,8 @@ internal sealed class StatusProbe(string endpoint, KvClientOptions options) : ID
         if (_outage is { Retry.IsCompleted: false } outage)
             return outage.Reply;
         var reply = _outage is { } ended ? await ended.Retry : null;
-        // A retry's status is too old to compare with other members', so ask again.
+        // Ask the member now, unless the background retry has failed. A status from a successful retry is too old to
+        // compare with the other members' statuses.
         if (reply?.Failure is null)
             reply = await CallAsync(cancellation);
         _outage = reply.Failure is null ? null : (reply, CallAsync(cancellation));

@@ -11,10 +11,13 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ConsoleRequest(Dictionary<string, string> fields)
 {
-    /// <summary>Enough for two keys of 1.5 MiB in base64.</summary>
+    /// <summary>The size limit for a request's body: enough for two keys of 1.5 MiB in base64.</summary>
     private const int BytesMax = 5 * 1024 * 1024;
 
-    /// <summary>Folders per request: five pages of the key tree. They fit even with the longest names.</summary>
+    /// <summary>
+    /// Maximum number of folders per request: five pages of the key tree. Even with the longest names, they fit the
+    /// size limit of a request.
+    /// </summary>
     private const int FoldersMax = 500;
 
     public static async Task<ConsoleRequest> ReadAsync(HttpListenerRequest request, CancellationToken cancellation)

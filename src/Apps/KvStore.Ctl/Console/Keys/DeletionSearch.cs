@@ -11,7 +11,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class DeletionSearch
 {
-    /// <summary>About as long as a user will wait for a search.</summary>
+    /// <summary>The time limit of a search: about as long as a user will wait.</summary>
     private static readonly TimeSpan _searchTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>
@@ -20,7 +20,7 @@ internal static class DeletionSearch
     /// </summary>
     private static readonly TimeSpan _progressInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The revisions of the last deletions up to a revision, oldest first.</summary>
+    /// <summary>The revisions of the key's last `count` deletions up to revision `until`, oldest first.</summary>
     public static async Task<IReadOnlyCollection<long>> FindAsync(
         KvClient client,
         ByteString key,

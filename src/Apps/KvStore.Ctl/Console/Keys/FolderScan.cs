@@ -42,12 +42,14 @@ internal sealed class FolderScan(
     private const int BatchKeysMin = 8;
 
     /// <summary>
-    /// Short ranges are guessed only once a range has this many keys. Counting fewer costs etcd about one extra call.
+    /// The scan starts to guess short ranges only after it has seen a range with this many keys. For a smaller range,
+    /// etcd's counting costs only about as much as one extra call.
     /// </summary>
     private const int GuessFromKeys = 10_000;
 
     /// <summary>
-    /// How many bytes of the last name are raised in turn to guess a range end: enough to carry from 0999 to 1000.
+    /// How many byte positions of the last child's name are incremented, one after the other, to guess a range end.
+    /// Four are enough to get from 0999 to 1000.
     /// </summary>
     private const int GuessedPositionsMax = 4;
 
@@ -70,8 +72,8 @@ internal sealed class FolderScan(
         ByteString? cursor = from;
         while (cursor is not null && new ScanRange(cursor, null).Within(readable).FirstOrDefault() is { } rest)
         {
-            // The time limit never ends a page at one child: the tree auto-expands an only child, and must know that
-            // there is no other.
+            // The time limit ends a page only if it has two or more children: the key tree expands an only child
+            // automatically, and so must know that there is no other.
             if (IsFull || (_children.Count > 1 && time.GetElapsedTime(started) > _pageTime))
                 return new(_children, cursor);
             var guess = GuessedEnds()
@@ -83,8 +85,8 @@ internal sealed class FolderScan(
     }
 
     /// <summary>
-    /// Guesses ever larger range ends after the last child's name, by raising the byte in which the last two names
-    /// differ, then earlier bytes.
+    /// Yields increasingly distant guesses for the end of the next range to read. Each is the last child's name with
+    /// one byte increased: first the byte in which the last two names differ, then earlier bytes.
     /// </summary>
     private IEnumerable<ByteString> GuessedEnds()
     {
@@ -97,7 +99,8 @@ internal sealed class FolderScan(
             position--
         )
         {
-            // +2 includes the next digit or letter; +12 about half the alphabet.
+            // Adding 2 to the byte makes the range include the next digit or letter; adding 12, about half the
+            // alphabet.
             yield return Raised(last.Path, position, by: 2);
             yield return Raised(last.Path, position, by: 12);
         }
@@ -106,7 +109,10 @@ internal sealed class FolderScan(
     private static ByteString Raised(ByteString path, int position, int by) =>
         ByteString.CopyFrom([.. path.Span[..position], (byte)Math.Min(path[position] + by, byte.MaxValue)]);
 
-    /// <summary>Adds the children of one batch. Returns where to continue, or null at the end of all keys.</summary>
+    /// <summary>
+    /// Reads one batch of keys, and adds its keys and subfolders to the page. Returns the key to continue at, or null
+    /// at the end of the key space.
+    /// </summary>
     private async Task<ByteString?> StepAsync(ScanRange window, CancellationToken cancellation)
     {
         var batch = await ReadBatchAsync(window, cancellation);

@@ -97,7 +97,8 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
     }
 
     /// <summary>
-    /// Describes one version. `readAt` is a revision at which it can be read, because its own may be compacted.
+    /// Describes one version of the key. `readAt` is a revision at which that version can be read, because its mod
+    /// revision may be compacted.
     /// </summary>
     private static JsonObject Describe(KeyValue entry, ShownValue? shown, long readAt) =>
         new()

@@ -15,7 +15,10 @@ internal static class LiveChanges
     /// </summary>
     private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(1);
 
-    /// <summary>Without <paramref name="decoder"/>, the rows have the first bytes of the stored values.</summary>
+    /// <summary>
+    /// Watches the range, and yields a line for each batch of events. Without <paramref name="decoder"/>, each event
+    /// shows the first bytes of its stored value.
+    /// </summary>
     public static async IAsyncEnumerable<JsonObject> ReadAsync(
         KvClient client,
         KeyRange range,

@@ -7,15 +7,15 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks KvStore's Top service for the sizes of folders, which it knows without reading a value. The answer leaves out
-/// what Top cannot tell: all folders on etcd or without the root role, and those with long names.
-/// <see cref="KeyScans.MeasureAsync"/> can read those.
+/// Asks KvStore's Top service for the sizes of folders, which it knows without reading a value. The answer omits
+/// folders with long names, and omits all folders if the server is etcd or the user lacks the root role.
+/// <see cref="KeyScans.MeasureAsync"/> can measure the omitted ones.
 /// </summary>
 internal sealed class FolderSizes(KvClient client, ScanPace pace)
 {
     /// <summary>
-    /// Maximum of extra Top calls for folders missing from the parent's report. Bounded because closing the page does
-    /// not cancel the request.
+    /// Maximum number of extra Top calls, one for each folder that the report on its parent folder lacks. They are
+    /// limited because closing the page does not cancel the request.
     /// </summary>
     public const int OwnReportsMax = 10;
 

@@ -17,7 +17,9 @@ namespace KvStore.Ctl;
 /// </remarks>
 internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
 {
-    /// <summary>The client library's page size, and twice that of Kubernetes.</summary>
+    /// <summary>
+    /// Maximum number of keys per batch. It equals the client library's page size, and is twice Kubernetes' page size.
+    /// </summary>
     public const int BatchKeysMax = 1000;
 
     /// <summary>The smallest batch: eight values of the default maximum size fit into one answer.</summary>
@@ -26,12 +28,14 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
     private const int BatchBytesMax = 4 * 1024 * 1024;
 
     /// <summary>
-    /// Only a range with this many keys is narrowed. etcd counts fewer faster than it returns a batch.
+    /// The requested range is narrowed only if it has at least this many keys. For a smaller range, etcd needs less
+    /// time to count the keys than to return a batch.
     /// </summary>
     private const int NarrowFromKeys = 20_000;
 
     /// <summary>
-    /// Maximum length of the key prefix that narrows a range. A request has it twice, and must fit the server's limit.
+    /// Maximum length of the key prefix that narrows a range. A request contains the prefix twice (as key and range
+    /// end), and must fit the server's size limit.
     /// </summary>
     private const int SharedBytesMax = 4096;
 
@@ -65,8 +69,8 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
                 }
                 else if (batch.Count >= NarrowFromKeys)
                 {
-                    // Use the previous batch's last key: if this batch is one whole folder, its own common prefix
-                    // matches no further keys.
+                    // Take the common prefix from the previous batch's last key, not from this batch's first. If this
+                    // batch is exactly one folder, the prefix of its own keys would match no further keys.
                     var common = (lastKey ?? batch.Kvs[0].Key).Span.CommonPrefixLength(batch.Kvs[^1].Key.Span);
                     sharedBytes = Math.Clamp(common, sharedBytes, SharedBytesMax);
                 }

@@ -10,7 +10,9 @@ internal sealed class ScanPace(TimeProvider time) : IDisposable
     private long _endedAt;
     private TimeSpan _took;
 
-    /// <summary>Returns the answer, and the time of the call without the wait before it.</summary>
+    /// <summary>
+    /// Runs the call after the throttling delay. Returns its answer and its duration, which excludes that delay.
+    /// </summary>
     public async Task<(T Answer, TimeSpan Took)> RunAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
     {
         await _permit.WaitAsync(cancellation);

@@ -11,7 +11,9 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ShownValue(ByteString key, ByteString value, bool showsSecrets)
 {
-    /// <summary>A row names this many changed fields, and counts the rest.</summary>
+    /// <summary>
+    /// A row of a history or watch names at most this many changed fields, and shows only the number of the others.
+    /// </summary>
     private const int FieldsMax = 4;
 
     /// <summary>Bytes shown of a changed field's path or value.</summary>
@@ -25,8 +27,8 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
     public bool HasFields => _decoded.Kind is ValueKind.Kubernetes or ValueKind.Json;
 
     /// <summary>
-    /// False for text and plain JSON, which the page shows as they are stored, and for bytes that nothing is known
-    /// about.
+    /// Whether the page gets a decoded form of the value. False for text and plain JSON, which the page shows as they
+    /// are stored, and for bytes in no recognized format.
     /// </summary>
     private bool IsDecoded =>
         _decoded.SecretsHidden

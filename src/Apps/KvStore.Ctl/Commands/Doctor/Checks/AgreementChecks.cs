@@ -4,8 +4,8 @@ using static System.FormattableString;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Checks that the servers are one cluster with one state. Each address counts separately, because a cloned member has
-/// the same ID. Only one difference is reported, because it explains the rest.
+/// Checks that the servers form one cluster and have the same state. Servers are compared by address, because a cloned
+/// member has the same ID as its original. Only one difference is reported, because it explains the others.
 /// </summary>
 internal static class AgreementChecks
 {
@@ -76,8 +76,8 @@ internal static class AgreementChecks
             : null;
 
     /// <summary>
-    /// Compares revisions at the same applied index. Only idle members count, because a status does not read these two
-    /// atomically.
+    /// Compares the revisions of members that have the same applied index. Only idle members are compared, because a
+    /// status does not read the revision and the index atomically.
     /// </summary>
     private static Symptom? OfRevisions(ExaminedCluster cluster) =>
         cluster
@@ -93,8 +93,9 @@ internal static class AgreementChecks
             .FirstOrDefault(static symptom => symptom is not null);
 
     /// <summary>
-    /// Reports members whose linearizable read returned a lower revision than an earlier read elsewhere. A member is
-    /// named as faulty only if it was below a majority: under writes, a healthy member can be below one faulty member.
+    /// Reports members whose linearizable read returned a lower revision than an earlier read at another member. A
+    /// member is named as faulty only if its revision was lower than those of a majority: during writes, a healthy
+    /// member's revision can be lower than that of one faulty member.
     /// </summary>
     private static Symptom? OfReads(ExaminedCluster cluster, List<MemberReading> serving) =>
         Difference(
@@ -151,7 +152,10 @@ internal static class AgreementChecks
             "Check the network between it and the leader."
         );
 
-    /// <summary>Groups the readings by a fact, largest group first. Null if all agree.</summary>
+    /// <summary>
+    /// Groups the readings by the text that `fact` returns for each, largest group first. Null if all have the same
+    /// text.
+    /// </summary>
     private static List<IGrouping<string, MemberReading>>? Sides(
         IEnumerable<MemberReading> readings,
         Func<MemberReading, string> fact

@@ -11,7 +11,7 @@ internal static class DiskChecks
     private const double FreeRatioMin = 0.15;
     private const double FreeBytesMin = 10e9;
 
-    /// <summary>Room for two more WAL files. Less is critical.</summary>
+    /// <summary>Free space below this is critical. It is enough for two more WAL files.</summary>
     private const double FreeBytesCritical = 128e6;
 
     private static readonly TimeSpan _horizon = TimeSpan.FromHours(4);

@@ -26,14 +26,14 @@ internal static partial class HealthChecks
     private const int ArchiveLagSecondsMax = 30;
 
     /// <summary>
-    /// An archive problem is reported only above this lag, which allows for retrying a failed upload before a follower
-    /// takes over.
+    /// An archive problem is reported only if the archive lags by more than this. That leaves time to retry a failed
+    /// upload before a follower takes over the archiving.
     /// </summary>
     private const int ArchiveRetrySeconds = 5;
 
     /// <summary>
-    /// Maximum of entries that were committed at the previous reading and are still unapplied. At 5,000, a member
-    /// refuses writes.
+    /// A member is reported if more than this many entries that were committed at the previous reading are still not
+    /// applied. At 5,000 unapplied entries, a member refuses writes.
     /// </summary>
     private const ulong EntriesBehindMax = 1000;
 
@@ -103,8 +103,8 @@ internal static partial class HealthChecks
             : cluster.Advice.MakeRoom;
 
     /// <summary>
-    /// The used fraction of the memory for keys. Without metrics it is 0 or 1: the status only tells whether it is
-    /// full.
+    /// The fraction of the memory allowed for keys that a member uses. Without metrics it is 0 or 1, because the status
+    /// only tells whether that memory is full.
     /// </summary>
     private static double KeyMemory(MemberReading reading) =>
         reading.Metrics?.Value(KeysRatio)

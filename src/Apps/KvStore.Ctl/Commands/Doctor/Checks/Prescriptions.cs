@@ -5,7 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The pieces of the doctor's advice that depend on the kind of server and installation. Each completes a sentence.
+/// The parts of the doctor's advice that depend on the kind of server and installation. Each is worded as the end of a
+/// sentence that the caller begins.
 /// </summary>
 internal sealed partial class Prescriptions
 {

@@ -65,8 +65,8 @@ internal static class Presences
         reading.Status is { } status && status.Leader == status.Header.MemberId;
 
     /// <summary>
-    /// Whether the peer was heard from during the interval. etcd's round trips are ignored, because it also counts
-    /// failed probes.
+    /// Whether the member received anything from the peer between its two readings. On etcd the round-trip metric is
+    /// ignored, because etcd counts failed probes in it too.
     /// </summary>
     private static bool HasHeard(MemberReading reading, ulong peer) =>
         HasGrown(reading, "etcd_network_peer_received_bytes_total", "From", peer)

@@ -8,7 +8,7 @@ internal static class SecurityChecks
 {
     public const string Expirations = "kvstore_certificate_expiration_timestamp_seconds";
 
-    /// <summary>As in the alert CertificateExpires.</summary>
+    /// <summary>Warn this long before a certificate expires, as the alert CertificateExpires does.</summary>
     private static readonly TimeSpan _warnBefore = TimeSpan.FromDays(30);
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
@@ -92,7 +92,8 @@ internal static class SecurityChecks
 
     private static IEnumerable<Symptom> OfUsers(ExaminedCluster cluster)
     {
-        // A required client certificate also counts as authentication: Kubernetes uses no other.
+        // A port that requires a client certificate counts as authenticated: Kubernetes uses no other kind of
+        // authentication.
         var open = cluster
             .Members.SelectMany(static member =>
                 ClientUrls(member)

@@ -21,7 +21,7 @@ internal static class SpaceChecks
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster)
     {
-        // The members store the same data, so each symptom is reported for only one.
+        // All members store the same data, so each symptom is reported for only one member.
         Symptom?[] symptoms =
         [
             cluster
@@ -79,8 +79,8 @@ internal static class SpaceChecks
             return null;
         var uptime = reading.UptimeSeconds(now);
         var compactions = reading.Metrics?.Value("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count");
-        // If compactions come before the quota fills, only live data counts. Its growth rate is at most used bytes /
-        // uptime.
+        // If the next compaction is expected before the quota is full, only the growth of live data counts. That rate
+        // is at most used bytes / uptime.
         var isCompactedInTime = compactions > 0 && uptime / compactions < free / reading.Growth;
         return free
             / (isCompactedInTime ? Math.Min(reading.Growth, reading.UsedBytes!.Value / uptime!.Value) : reading.Growth);
@@ -98,7 +98,8 @@ internal static class SpaceChecks
         );
         var isOverdue = idle > _compactionPeriodMax.TotalSeconds;
         var isCostly = Fill(reading) > 0.5 && kept > 2 * keys;
-        // `kept - keys` estimates the old versions: each revision that did not create a current key left one.
+        // `kept - keys` estimates the number of old versions: each retained revision that did not create a current key
+        // left an old version behind.
         if ((compacted > 0 && !isOverdue) || (kept - keys < OldVersionsMax && !isCostly))
             return null;
         return new(

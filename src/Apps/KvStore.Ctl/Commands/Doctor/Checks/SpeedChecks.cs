@@ -12,14 +12,15 @@ internal static class SpeedChecks
     private const string MoveData = "Look for other users of the disk, or move the data to a faster one.";
 
     /// <summary>
-    /// As in the alert LeaderChangesOften. The leader that a member finds at its start does not count.
+    /// This many leader changes per 15 minutes are reported, as in the alert LeaderChangesOften. The leader that a
+    /// member finds at its start does not count as a change.
     /// </summary>
     private const int LeaderChangesMax = 4;
 
     private static readonly TimeSpan _leaderChangesTime = TimeSpan.FromMinutes(15);
 
-    // Each list starts with the Prometheus alert's threshold, rounded to the next histogram bucket. A second, lower one
-    // catches steady slowness, which never reaches the first.
+    // The first limit in each list is the Prometheus alert's threshold, rounded to the next histogram bucket. A second,
+    // lower limit catches steady slowness that never reaches the first limit.
     private static readonly Limit[] _logSyncs =
     [
         new(0.512, Share: 0.01, CountMin: 3),
@@ -109,8 +110,8 @@ internal static class SpeedChecks
     }
 
     /// <summary>
-    /// Exceeded if more than `Share` of the samples take over `Seconds`. `CountMin` keeps one slow moment from being a
-    /// finding.
+    /// A latency limit, exceeded if more than the fraction `Share` of the samples take longer than `Seconds`. The
+    /// minimum count `CountMin` keeps one slow moment from being reported.
     /// </summary>
     private readonly record struct Limit(double Seconds, double Share, int CountMin);
 }
