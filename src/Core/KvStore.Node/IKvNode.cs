@@ -35,8 +35,8 @@ public interface IKvNode
     LimitTable Limits { get; }
 
     /// <summary>
-    /// True if <paramref name="table"/> matches all views that were opened since it was read from <see cref="Limits"/>
-    /// (N-7).
+    /// True if <paramref name="table"/>, read earlier from <see cref="Limits"/>, is still valid for all views of the
+    /// store opened since then (N-7).
     /// </summary>
     bool IsCurrent(LimitTable table);
 

@@ -93,9 +93,9 @@ internal static class MembershipCodec
     }
 
     /// <summary>
-    /// Returns the entry, or an empty one in place of an unknown kind of membership change, which the member table and
-    /// raft could apply differently. So a new kind of step may be logged only when every member supports it; otherwise
-    /// older members would continue with other voters.
+    /// Returns the entry unchanged, or an empty entry if it is a membership change of an unknown kind, which the member
+    /// table and raft could apply differently. So a new kind of membership step may be logged only when every member
+    /// supports it; otherwise older members would skip it and keep a different set of voters.
     /// </summary>
     public static LogEntry OrNothing(in LogEntry entry) =>
         entry.Kind != LogEntryKind.Membership || entry.Data.IsEmpty || TryDecode(entry.Data.Span) is not null

@@ -38,7 +38,10 @@ public sealed record MembershipRequest() : NodeRequest(NodeLane.Consensus)
     public MemberId Replaces { get; init; }
 }
 
-/// <summary>The numbers are the same as in the stored steps (<c>kvstore.snapshot.MembershipStep.Kind</c>).</summary>
+/// <summary>
+/// The kind of a membership change. The numbers are the same as those stored in the log
+/// (<c>kvstore.snapshot.MembershipStep.Kind</c>).
+/// </summary>
 public enum MembershipRequestKind
 {
     AddVoter = 0,

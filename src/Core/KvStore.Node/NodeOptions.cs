@@ -70,17 +70,17 @@ public sealed record NodeOptions
     public TimeSpan PublishRetryInterval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Extra time before a lane counts as stalled, on top of an election timeout, for each step of its batch (about one
-    /// key, see <see cref="WorkMeter"/>). It is several times the cost of a key in memory, and allows for a disk of 50
-    /// MB/s.
+    /// The time that each unit of work in a lane's batch (about one key, see <see cref="WorkMeter"/>) adds to the
+    /// election timeout after which the lane counts as stalled. It is several times the cost of handling a key in
+    /// memory, and allows for a disk of 50 MB/s.
     /// </summary>
     public TimeSpan StepAllowance { get; init; } = TimeSpan.FromMicroseconds(10);
 
     // Admission
 
     /// <summary>
-    /// The maximum number of committed entries that are not applied yet. Above it, proposals are refused with "too many
-    /// requests" (etcd's number).
+    /// The maximum number of committed entries that are not applied yet; the default is etcd's. Above it, proposals are
+    /// refused with "too many requests".
     /// </summary>
     public ulong CommitApplyGapMax { get; init; } = 5000;
 
@@ -93,8 +93,8 @@ public sealed record NodeOptions
     public EntryLimits Entries { get; init; } = new();
 
     /// <summary>
-    /// The maximum number of proposals that wait for a leader: the calls of a busy member during an election. Further
-    /// ones are refused.
+    /// The maximum number of proposals that wait for a leader; further ones are refused. The default is enough for the
+    /// calls that a busy member gets during an election.
     /// </summary>
     public int HeldProposalsMax { get; init; } = 16_384;
 
@@ -111,8 +111,8 @@ public sealed record NodeOptions
     public long UncommittedBytesMax { get; init; } = 256L << 20;
 
     /// <summary>
-    /// The maximum number of committed bytes that a follower has not applied; it then takes no entries until it has
-    /// caught up. Also the maximum size of the events that wait for a Watch lane that stands still.
+    /// The maximum bytes of committed entries that a follower has not applied. Above it, the follower accepts no
+    /// entries until it has caught up. It also limits the size of the events queued for a stalled Watch lane.
     /// </summary>
     public long BacklogBytesMax { get; init; } = 64L << 20;
 
@@ -182,9 +182,9 @@ public sealed record NodeOptions
     public WatchLaneOptions Watch { get; init; } = new() { Prng = new Prng(0) };
 
     /// <summary>
-    /// The log may keep this many bytes even if the disk is tight and no follower needs them; at least half is always
-    /// kept. So a briefly disconnected member needs no snapshot. <see cref="LogTrimmer"/> keeps more for members that
-    /// are behind.
+    /// The size of the newest part of the log that may stay even if disk space is low and no follower needs it; at
+    /// least half of this size always stays. So a briefly disconnected member needs no snapshot.
+    /// <see cref="LogTrimmer"/> keeps more for members that are behind.
     /// </summary>
     public long CatchUpBytes { get; init; } = 64L << 20;
 
@@ -201,9 +201,9 @@ public sealed record NodeOptions
     public long InflightBytesMax { get; init; } = 64L << 20;
 
     /// <summary>
-    /// The number of applied entries to keep, if the operator sets it and the disk has room. The receiver of a snapshot
-    /// still gets all later entries. Null: keep what lagging members need, or <see cref="LoneCatchUpEntries"/> in a
-    /// cluster of one.
+    /// The number of applied entries that the log keeps if the disk has room, as set by the operator. A member that
+    /// receives a snapshot still gets all entries after that snapshot. If null, the log keeps what lagging members
+    /// need, or <see cref="LoneCatchUpEntries"/> in a cluster of one.
     /// </summary>
     public ulong? CatchUpEntries { get; init; }
 
@@ -229,9 +229,9 @@ public sealed record NodeOptions
     public ulong FlushAfterEntries { get; init; } = 100_000;
 
     /// <summary>
-    /// The store is flushed early after this many bytes of applied entries, because a restart replays them, and 100,000
-    /// puts of 10 KB would be a gigabyte. It is twice what the store buffers before it flushes by itself, so ordinary
-    /// loads do not flush more often.
+    /// The store is flushed early after this many bytes of applied entries, because a restart replays them: with only
+    /// <see cref="FlushAfterEntries"/>, 100,000 puts of 10 KB would be a gigabyte. The default is twice what the store
+    /// buffers before it flushes by itself, so it causes no extra flushes under ordinary load.
     /// </summary>
     public long FlushAfterBytes { get; init; } = 128L << 20;
 
@@ -287,8 +287,9 @@ public sealed record NodeOptions
     // Leases
 
     /// <summary>
-    /// How long leases keep aging after the leader stops answering renewals. Checking that it can answer takes up to
-    /// two ticks, and a third allows for late ticks. The shortest TTL is five times as long.
+    /// How long leases keep aging after the leader has become unable to answer renewals. The leader's check that it can
+    /// answer takes up to two ticks, and a third tick allows for late ticks. The shortest TTL is five times this
+    /// duration.
     /// </summary>
     public TimeSpan LeaseClockCreditMax => TickInterval * Math.Max(3, ElectionTicks * 3 / 10);
 
@@ -337,8 +338,8 @@ public sealed record NodeOptions
 
     /// <summary>
     /// A learner is promoted automatically only if it lacks at most this many entries (and meets
-    /// <see cref="PromotePercent"/>), because it must keep up with the quorum at once. A thousand entries are 0.1 s at
-    /// 10,000 small writes per second.
+    /// <see cref="PromotePercent"/>), because as a voter it must keep up with the quorum from the start. A thousand
+    /// entries are 0.1 s at 10,000 small writes per second.
     /// </summary>
     public ulong AutoPromoteLagEntriesMax { get; init; } = 1_000;
 
@@ -363,8 +364,9 @@ public sealed record NodeOptions
     public int SnapshotChunkBytes { get; init; } = 512 * 1024;
 
     /// <summary>
-    /// The maximum bytes of a snapshot chunk; a longer record continues in the next chunk. It is the most that older
-    /// releases accept in a frame, because they cannot reassemble a split record.
+    /// The maximum bytes of a snapshot chunk; a longer record continues in the next chunk. The default is the largest
+    /// size that older releases accept in a frame. So any record that they can receive stays whole, as they cannot
+    /// reassemble a split one.
     /// </summary>
     public int SnapshotChunkBytesMax { get; init; } =
         RequestSizes.FormerFrameBytesMax - PeerCodec.AroundOneEntryBytesMax;
@@ -389,8 +391,8 @@ public sealed record NodeOptions
     public TimeSpan SnapshotStallTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
     /// <summary>
-    /// The time without progress after which both sides abandon a snapshot. It outlasts the restart of a switch or a
-    /// VPN. Meanwhile the leader's copy keeps old files on disk.
+    /// The time without progress after which sender and receiver abandon a snapshot transfer. It is longer than the
+    /// restart of a network switch or a VPN. Meanwhile the leader's copy of its store keeps old files on disk.
     /// </summary>
     public TimeSpan SnapshotResumeTimeout { get; init; } = TimeSpan.FromMinutes(5);
 

@@ -34,8 +34,8 @@ public sealed record NodeStatus
     public IReadOnlyCollection<MemberId> RemovedMembers { get; init; } = [];
 
     /// <summary>
-    /// The history ID (new after each founding, restore or --force-new-cluster) from the log, or 0. Not every log has
-    /// one, so use <see cref="Acquaintances.History"/>.
+    /// The cluster's history ID as found in the log, or 0. That random ID is new after each founding, restore or
+    /// --force-new-cluster. Not every log has one, so prefer <see cref="Acquaintances.History"/>.
     /// </summary>
     public ulong History { get; init; }
 
@@ -121,8 +121,8 @@ public sealed record NodeStatus
     public bool IsLearner => Role == NodeRole.Learner;
 
     /// <summary>
-    /// True if the applied member list has this member as a voter. A joining member is none until it has applied its
-    /// own addition.
+    /// True if the applied member list has this member as a voter. False for a joining member until it has applied the
+    /// entry that adds it.
     /// </summary>
     public bool IsVoter => Members.Any(member => member.Id == Self && !member.IsLearner);
 

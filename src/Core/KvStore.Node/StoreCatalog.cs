@@ -50,8 +50,8 @@ internal sealed class StoreCatalog
 
     /// <summary>
     /// The entry after which the log must start. It is set before the store moves past the end of the log, and cleared
-    /// when a start has found a matching log. Only while it is set may the store be ahead of the whole log; otherwise
-    /// that means lost entries.
+    /// when the member, at startup, finds a log that matches the store. The store may be ahead of the whole log only
+    /// while this is set; at any other time, that means log entries were lost.
     /// </summary>
     public (LogIndex Index, Term Term)? LogBegins { get; private set; }
 

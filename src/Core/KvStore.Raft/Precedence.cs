@@ -13,8 +13,9 @@ namespace KvStore.Raft;
 internal sealed class Precedence
 {
     /// <summary>
-    /// How often a member yields to another candidate per lost leader. The second time covers a winner whose disk
-    /// hangs. Without a limit, a member that can send but not receive could block all elections.
+    /// How many times a member lets another candidate go first after losing its leader. The second time is for the case
+    /// that the first winner's disk hangs. Without a limit, a member that can send but not receive could block all
+    /// elections.
     /// </summary>
     private const int YieldsMax = 2;
 

@@ -382,7 +382,8 @@ public sealed class RaftCore
         Role == RaftRole.Leader && _leader.HasAnswered(member, roll);
 
     /// <summary>
-    /// Adds the status of all members, this one included. Adds nothing if this member is not the leader.
+    /// Adds the status of every member, including this one, to <paramref name="destination"/>. Adds nothing if this
+    /// member is not the leader.
     /// </summary>
     public void CopyPeersTo(List<PeerStatus> destination)
     {
@@ -598,10 +599,10 @@ public sealed class RaftCore
     // §4.2.3).
     private bool LeaderIsAlive() => Options.CheckQuorum && !Leader.IsNone && ElectionElapsed < Options.ElectionTicksMin;
 
-    // Tells the sender of a stale message the current term. A stale leader then steps down, and the next leader can
-    // include this member, which may be unable to win an election itself (R7). A stale candidate must learn the term
-    // too: it may be the only member that can win, and the voter with the higher term may not know it and so never
-    // contact it.
+    // Tells the sender of a stale message the current term. A stale leader then steps down, so that the next leader has
+    // a term that this member accepts; this member may be unable to win an election itself (R7). A stale candidate must
+    // learn the term too: it may be the only member that can win, and a voter with a higher term may not have the
+    // candidate in its membership, and so never contact it.
     private void AnswerEarlierTerm(in RaftMessage message)
     {
         if (message.Kind == RaftMessageKind.PreVote)

@@ -102,9 +102,9 @@ public enum RaftMessageKind : byte
     AppendResponse = 6,
 
     /// <summary>
-    /// Commit is never above the index that the receiver has acknowledged. Token identifies the round. HintIndex
-    /// carries <see cref="RaftCore.NeededFrom"/>, and Health the receiver's <see cref="RaftCore.HealthOfOthers"/>;
-    /// older releases send zero in both fields, and ignore them.
+    /// The leader's heartbeat. Its Commit is never above the index that the receiver has acknowledged. Token identifies
+    /// the heartbeat round. HintIndex carries <see cref="RaftCore.NeededFrom"/>, and Health carries the receiver's
+    /// <see cref="RaftCore.HealthOfOthers"/>; older releases send zero in these two fields, and ignore them.
     /// </summary>
     Heartbeat = 7,
 

@@ -109,8 +109,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _now = _clock();
         foreach (var message in batch)
             Handle(message);
-        // Let other lanes run on this thread (PostsLast): from here on, only short work follows a post, because Commit
-        // writes the store first.
+        // From here on, a lane that this one posts to may run next on this thread (PostsLast). Only short work follows
+        // such a post, because Commit writes the store before it posts.
         _endsBatch = true;
         Commit();
         ContinueSweep();

@@ -22,7 +22,8 @@ public interface IChangeObserver
     void OnStore(IOrderedStore store, LogIndex applied, Revision current);
 
     /// <summary>
-    /// Called after each entry, with the rows that it added to the batch and the store's revision after it.
+    /// Called after each entry is applied, with the records that it added to the store's write batch, and the store's
+    /// revision after the entry.
     /// </summary>
     void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision);
 

@@ -106,9 +106,9 @@ internal sealed class PrimaryLessor(
     }
 
     /// <summary>
-    /// Proposes the revocation of a group of expired leases. If there are more, the next group follows when this one is
-    /// applied, or after an election timeout if it was lost. So groups do not pile up before a slow disk or store, and
-    /// client calls are handled in between (L10).
+    /// Proposes the revocation of a group of expired leases. If more have expired, the next group follows when this
+    /// group is applied, or after an election timeout if its proposals were lost. So revocations do not pile up when
+    /// the disk or the store is slow, and client calls are handled between the groups (L10).
     /// </summary>
     private void RevokeExpired(Instant now)
     {
@@ -196,8 +196,8 @@ internal sealed class PrimaryLessor(
     }
 
     /// <summary>
-    /// Checks the caller's permissions for the lease's current keys (CVE-2023-32082). Every caller with an identity may
-    /// see the remaining time.
+    /// Returns an error if the caller lacks permission for the lease's current keys (CVE-2023-32082), or null. Any
+    /// authenticated caller may read the remaining time without the keys.
     /// </summary>
     private EtcdError? Refusal(NodeRequest.OfLease request)
     {

@@ -68,7 +68,10 @@ internal sealed class PublishedStore(OpenStore store)
         Publish(applier);
     }
 
-    /// <summary>Apply lane: call this at the start, and after each commit and each step of the sweep.</summary>
+    /// <summary>
+    /// Publishes the applied state to other threads. The Apply lane calls this at startup, after each commit, and after
+    /// each step of the compaction sweep.
+    /// </summary>
     public void Publish(Applier applier)
     {
         var writer = _current.Mvcc.Writer;

@@ -1,6 +1,6 @@
 namespace KvStore.Node;
 
-/// <summary>Owned by the Background lane.</summary>
+/// <summary>The objects that do the Background lane's long-running work. Only that lane uses them.</summary>
 internal sealed record BackgroundJobs(
     SnapshotSender Sender,
     SnapshotReceiver Receiver,

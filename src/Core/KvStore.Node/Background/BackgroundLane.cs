@@ -182,7 +182,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
             _flushDue = _now + _options.FlushInterval;
         _applied = applied.Index;
         _unflushedBytes += applied.Bytes;
-        // The first flush comes early, because the store may postpone merging its existing files until then.
+        // Flush earlier the first time after startup, because the store may postpone merging its existing files until
+        // its first flush.
         var bytesMax =
             _flushed == LogIndex.Zero
                 ? Math.Min(_options.FlushAfterBytes, _options.FirstFlushAfterBytes)

@@ -12,8 +12,8 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
 
     public void Make(RequestId request, StoreCopy copy, OpenStore of)
     {
-        // A copy takes several syncs, so skip it if the caller has gone. Requests of the continuous backup have no ID,
-        // and are always served.
+        // Skip the copy, which takes several syncs, if the caller has stopped waiting. Requests from the continuous
+        // backup have no request ID, and are always served.
         if (!request.IsNone && !options.Applier.IsAwaitedHere(request))
             return;
         if (_out.Count >= options.StoreCopiesMax)

@@ -24,8 +24,8 @@ public sealed class ForceMarker(IFileSystem files, NodeOptions options)
     public bool IsSpent => files.Exists(_forced) || (Armed is { } armed && !files.Exists(armed));
 
     /// <summary>
-    /// The path of the file that <see cref="Arm"/> creates to allow forcing again although the identity file records
-    /// forced removals. Null if it records none.
+    /// The path of the file that <see cref="Arm"/> creates. It lets --force-new-cluster act again although the identity
+    /// file records members removed by that flag. Null if the identity file records no such members.
     /// </summary>
     public string? Armed
     {

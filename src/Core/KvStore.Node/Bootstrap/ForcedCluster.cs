@@ -37,8 +37,8 @@ internal static class ForcedCluster
         var former = new Former(applier.State, applier.Cluster.Members, isChanged);
         if (!isChanged && !hasSkipped)
             return former;
-        // Use a new term: the old log ends before it, and the new log starts after it. A member that joins later gets
-        // the store, and never one of the skipped entries.
+        // Give this entry a new term. The old log ends before this entry, and the new log starts after it. So a member
+        // that joins later gets a snapshot of the store, and never one of the skipped membership changes.
         var entry = new LogEntry(
             new Term(Math.Max(recovered.HardState.Term.Value, applier.State.Term.Value) + 1),
             applier.State.Index.Next,

@@ -67,8 +67,8 @@ internal sealed record MemberRestore
             if (!platform.Files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
                 openedLog();
             var catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
-            // Old stores may fill the disk, and the log needs space, so remove them now. But if an adopted store was
-            // never checked against the log, keep the old ones: one of them may be the last valid store.
+            // Remove old stores now, because they may fill the disk and the log needs space. But keep them if the store
+            // that replaced them was never checked against the log: one of them may be the last valid store.
             if (catalog.LogBegins is null)
                 catalog.RemoveLeftBehind();
             if (catalog.WasEmpty && !IsBlank(openedLog().Recovered))
@@ -92,8 +92,8 @@ internal sealed record MemberRestore
             var isBeforeMark = applier.State.Index < log.Mark;
             ApplyUnloaded(log, recovered, starting, options);
             recovered = OfStore(recovered, applier.State, log);
-            // Flush a store that was replaced by an older one: it has just replayed entries that the log may remove at
-            // any time (N-1).
+            // Flush the store if it was behind the flushed index recorded in the log, as after its replacement by an
+            // older store. It has just replayed entries that the log may remove at any time (N-1).
             if (isBeforeMark)
                 ordered.Flush();
             ForcedCluster.Former? former = null;
@@ -132,8 +132,8 @@ internal sealed record MemberRestore
         files.CreateDirectory(options.StoreDirectory);
         files.SyncDirectory(options.MemberDirectory);
         files.SyncDirectory(options.DataDirectory);
-        // Only needed without a catalog: the catalog is written later, so its existence proves that the parent
-        // directories were synced.
+        // Sync the parent directories only if the store's catalog file is missing. That file is written after this
+        // sync, so its existence proves that they were synced.
         if (!files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
             SyncNamesAbove(files, options.DataDirectory, options.WalDirectory);
     }
@@ -208,10 +208,10 @@ internal sealed record MemberRestore
     }
 
     /// <summary>
-    /// Drops entries of the founding term if nothing is committed. They come from a torn first write, either of the
-    /// founding entries (which the same write commits) or of a first append, and no other member knows of them. If they
-    /// stayed, this member could become the only voter of a membership that never existed. Every elected leader has a
-    /// higher term.
+    /// Drops the entries of the founding term (term 1, before any election) if nothing is committed. They come from a
+    /// torn first write: either of the entries that add the founding members (the same write commits those), or of a
+    /// first append. No other member knows of them. If they stayed, this member could become the only voter of a
+    /// membership that never existed. Every elected leader has a higher term.
     /// </summary>
     private static WalRecovery WithoutTornFirstWrite(WalRecovery recovered)
     {
@@ -261,8 +261,8 @@ internal sealed record MemberRestore
     }
 
     /// <summary>
-    /// Drops the log's entries if they do not continue the store's last entry. Throws if entries between store and log
-    /// are missing.
+    /// Drops the recovered log entries if they do not follow on from the last entry that the store has applied. Throws
+    /// if there is a gap between the store's last entry and the log's start.
     /// </summary>
     private static WalRecovery OfStore(WalRecovery recovered, AppliedState store, WriteAheadLog log)
     {

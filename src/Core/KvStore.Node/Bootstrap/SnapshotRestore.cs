@@ -17,8 +17,8 @@ namespace KvStore.Node;
 public static class SnapshotRestore
 {
     /// <summary>
-    /// The suffix of the log's directory until the log records the snapshot's index. Before that, the log would look
-    /// like that of a new member without data.
+    /// The suffix that the log's directory has until the log records the snapshot's index. Without the suffix, the
+    /// unfinished log would look like that of a new member without data.
     /// </summary>
     internal const string Unfinished = ".part";
 
@@ -127,8 +127,8 @@ public static class SnapshotRestore
             log.Sync();
         }
 
-        // Between the deletion and the rename there is no log. After a crash there, the unfinished directory keeps the
-        // member from founding a new cluster (see MemberData).
+        // Between the deletion and the rename there is no log directory. After a crash at that point, the ".part"
+        // directory keeps the member from founding a new cluster (see MemberData).
         files.DeleteDirectory(options.WalDirectory);
         files.Rename(unfinished, options.WalDirectory);
         files.SyncDirectory(options.WalDirectory[..options.WalDirectory.LastIndexOf('/')]);

@@ -10,8 +10,8 @@ namespace KvStore.Node;
 internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes sizes, Instant began)
 {
     /// <summary>
-    /// A member counts as catching up only if its gap shrinks by this fraction of the bytes received. Less is noise:
-    /// catching up would take twenty times as long as in an idle cluster.
+    /// A member counts as catching up only if its lag in bytes shrinks by at least this fraction of the bytes that it
+    /// receives. A smaller gain is noise: catching up would take over twenty times as long as in an idle cluster.
     /// </summary>
     private const double GainMin = 0.05;
 

@@ -9,7 +9,9 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class LogSizes
 {
-    /// <summary>With this limit, the samples are about a thousandth of the log apart.</summary>
+    /// <summary>
+    /// The maximum number of samples. With it, neighbouring samples are about a thousandth of the log apart.
+    /// </summary>
     private const int SamplesMax = 2048;
 
     private const long StepBytesMin = 16 << 10;

@@ -27,8 +27,8 @@ internal sealed class Admission(
     private readonly ForwardedProposals _forwarded = new(options.HeldBytesMax);
     private bool _wasOverloaded;
 
-    // Set if the last proposal was a transaction whose memory need can be checked only after the applied index exceeds
-    // this value.
+    // Set if the last proposal was a transaction whose memory use cannot be checked yet. The check is repeated once the
+    // applied index exceeds this value.
     private LogIndex? _txnWaitsAt;
     private Instant? _dropLoggedAt;
 
@@ -69,8 +69,8 @@ internal sealed class Admission(
     }
 
     /// <summary>
-    /// True if, as far as this member knows, all members can apply a command from another member. A newer member may
-    /// use commands that this one does not know.
+    /// True if a command forwarded by another member may enter the log: as far as this member knows, all members can
+    /// apply it. A member of a newer release may forward commands that this member does not know.
     /// </summary>
     public bool MayBeLogged(ReadOnlySpan<byte> command) =>
         CommandFields.TryRead(command, out var fields) && fields.IsKnown && peers.CanTake(command.Length);

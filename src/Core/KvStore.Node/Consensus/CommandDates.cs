@@ -4,8 +4,9 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Adds a timestamp for the archive (the continuous backup) to each command that a leader logs, because a member that
-/// was down may apply an entry much later. It never affects how a command is applied, and earlier releases skip it.
+/// Adds a timestamp for the archive (the continuous backup) to each command that a leader logs. The time of applying
+/// would be wrong, because a member that was down may apply an entry much later. The timestamp never affects how a
+/// command is applied, and earlier releases ignore it.
 /// </summary>
 /// <param name="archive">Null if there is no archive; commands then get no timestamp.</param>
 internal sealed class CommandDates(IChangeObserver? archive)

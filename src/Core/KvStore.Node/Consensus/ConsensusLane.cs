@@ -95,7 +95,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     }
 
     /// <summary>
-    /// Always true: all work in this lane is short, so a lane that it posts to may run next on the same thread.
+    /// Always true: all work in the Consensus lane is short, so another lane that gets a message from it may run next
+    /// on the same thread.
     /// </summary>
     public bool PostsLast => true;
 
@@ -106,7 +107,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         if (_admission.MayHaveRoom)
             _admission.Release();
         if (!_publisher.IsDone)
-            ProposeOwnAttributes(); // clients wait until the member is published
+            ProposeOwnAttributes(); // clients wait until the attributes are in the log
         if (_rolls.AreOpen)
             _rolls.Complete(_now);
         _reads.TryAsk(_raft, _now);
@@ -451,8 +452,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void PublishStatus()
     {
-        // Raft may have lost its leader since the last Ready. Record the time of that loss, or calls would be refused
-        // at once.
+        // Raft may have lost its leader since the last Ready. Record the time of that loss now; otherwise the loss
+        // would look old, and calls would be refused at once.
         _status.OnLeaderChanged(_raft.Leader, _now);
         _status.Publish(_raft, _peers.Cluster, _admission, _publisher.IsDone);
     }

@@ -96,7 +96,10 @@ internal enum ConsensusMessageKind
     Event,
 }
 
-/// <summary>Messages to the Consensus lane that may be allocated, because they are rare or carry many calls.</summary>
+/// <summary>
+/// A message to the Consensus lane that is a heap object. The allocation is acceptable, because each such message is
+/// rare or carries many calls.
+/// </summary>
 internal abstract record ConsensusEvent
 {
     public sealed record Proposals(Proposal[] Group) : ConsensusEvent;
@@ -125,8 +128,8 @@ internal abstract record ConsensusEvent
     public sealed record SnapshotAdvanced(MemberId To, LogIndex Index, long Bytes) : ConsensusEvent;
 
     /// <summary>
-    /// The transfer was evicted by another member's snapshot, and will restart later. Raft still treats it as in
-    /// progress.
+    /// The snapshot transfer to this peer had to give its slot to another member's transfer, and will restart later.
+    /// Raft still treats it as in progress.
     /// </summary>
     public sealed record SnapshotPostponed(MemberId To) : ConsensusEvent;
 

@@ -26,9 +26,9 @@ internal sealed class ForwardedProposals(long bytesMax)
     public bool AreInDoubt(Term now) => _open.Count > 0 && _term < now;
 
     /// <summary>
-    /// True if this follower has forwarded its share of the leader's buffer, so further commands must wait; the leader
-    /// cannot refuse them. After <paramref name="ticksMax"/> ticks one command may go anyway, because its commit frees
-    /// the bytes of commands lost in transit.
+    /// True if further commands must wait, because this follower's uncommitted commands fill its share of the leader's
+    /// buffer, and the leader cannot refuse forwarded commands. After <paramref name="ticksMax"/> ticks one more may be
+    /// forwarded anyway: once it commits, earlier commands that were lost in transit no longer count.
     /// </summary>
     public bool HaveUsedUpShare(int members, int ticksMax) =>
         _bytes * members > bytesMax && _ticksSinceAdded < ticksMax;

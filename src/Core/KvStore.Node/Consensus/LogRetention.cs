@@ -26,7 +26,8 @@ internal sealed class LogRetention
     // assumed to need. Raft learns that entry only when they answer.
     private readonly Dictionary<MemberId, LogIndex> _catchingUp = [];
 
-    // On a leader: the earliest entry that active members lack, and the earliest that absent members lack.
+    // On a leader: the earliest entry that any recently active member lacks (_forPresent), and the earliest that any
+    // other member lacks (_forAbsent).
     private LogIndex? _forPresent;
     private LogIndex? _forAbsent;
     private Term _electedIn;
@@ -58,8 +59,8 @@ internal sealed class LogRetention
     private bool Leads => _raft.Role == RaftRole.Leader && _raft.Term == _electedIn;
 
     /// <summary>
-    /// Assumes that every member needs the retained log, because a new leader does not know for whom its predecessor
-    /// kept it.
+    /// Call this when this member becomes the leader. It assumes that every member needs the retained log entries,
+    /// because it does not know for which members the previous leader kept them.
     /// </summary>
     public void OnElected()
     {

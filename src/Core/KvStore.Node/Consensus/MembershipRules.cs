@@ -40,7 +40,8 @@ internal static class MembershipRules
         var isFirstGrowth = voters == 1 && started == 1;
         if (isVoter && !isFirstGrowth && started < Quorum(voters + 1))
             return EtcdErrors.MemberNotEnoughStarted;
-        // C7: some voters may be down, if the active ones are a quorum of the enlarged cluster without the new member.
+        // A member may be added while some voters are down, provided that the active voters alone, without the new
+        // member, are a quorum of the enlarged cluster (C7).
         var needed = isVoter && !isFirstGrowth ? Quorum(voters + 1) : Quorum(voters);
         if (health is null)
             return EtcdErrors.NotLeader;

@@ -51,8 +51,8 @@ internal sealed class PeerTable
             if (_known.TryGetValue(removed, out var urls) && !IsOfAMember(urls))
                 _leaving.TryAdd(removed, _now + _removedPeerGrace);
             else
-                // Dismiss it also after a restart of this member, so that the network refuses its connections and tells
-                // it why (C1).
+                // Dismiss the removed member even if this member has restarted since the removal, so that the network
+                // refuses the removed member's connections and tells it why (C1).
                 Dismiss(removed);
         }
     }

@@ -29,8 +29,8 @@ internal sealed class TxnGate(NodeOptions options, PublishedStore store)
         if (bytes > bytesMax)
             return TxnFit.TooLarge;
 
-        // Let unapplied entries exceed the limit by half. Otherwise a transaction close to the limit would wait until
-        // no write is in flight.
+        // The transaction and the unapplied entries together may exceed the limit by half. Otherwise a transaction
+        // close to the limit would wait until no write is in flight.
         return bytes + unappliedBytes - bytesMax > bytesMax / 2 ? TxnFit.Unknown : TxnFit.Fits;
     }
 }

@@ -30,7 +30,10 @@ public sealed class Acquaintances
 
     private readonly HashSet<MemberId> _foreign = [];
 
-    /// <summary>The peers that have refused this member for its cluster, history or directory.</summary>
+    /// <summary>
+    /// The peers that have refused this member because its cluster ID, history ID or data directory is not the one they
+    /// expect.
+    /// </summary>
     private readonly HashSet<MemberId> _refusing = [];
 
     /// <summary>
@@ -51,7 +54,8 @@ public sealed class Acquaintances
             && !opened.IsNew
             && (opened.RestoredAt == Revision.Zero || opened.RestoredAt.Value == stored.RestoredAt);
         _own = isOwn ? stored!.Clone() : Begin(opened, prng);
-        // A directory converted from etcd did not begin empty, whatever an older identity file in it says.
+        // Clear IsFounded (the directory began empty) if the directory was converted from etcd, even if an older
+        // identity file in it has the flag set.
         _own.IsFounded &= opened.MembersOfEtcd.Count == 0;
         foreach (var member in opened.MembersOfEtcd)
         {
@@ -84,8 +88,8 @@ public sealed class Acquaintances
     public static ulong NewId(Prng prng) => prng.Below(ulong.MaxValue) + 1;
 
     /// <summary>
-    /// The value of <see cref="Changes"/> that must be on disk before the peer's messages are accepted. It covers the
-    /// peer's directory ID and the history ID.
+    /// Returns the version (<see cref="Changes"/>) of the identity file that must be on disk before the peer's messages
+    /// are accepted. That version contains the peer's directory ID and the cluster's history ID.
     /// </summary>
     public long NeededFor(MemberId peer) => Math.Max(_historyChange, _directoryChanges.GetValueOrDefault(peer.Value));
 
@@ -160,7 +164,10 @@ public sealed class Acquaintances
         return verdict;
     }
 
-    /// <summary>Judges a peer without learning from it. The introduction may be a brief one.</summary>
+    /// <summary>
+    /// Decides whether to admit a peer, without storing anything from its introduction (the IDs and indexes that it
+    /// sends when it connects). The introduction may be a brief one, with only IDs.
+    /// </summary>
     /// <remarks>
     /// The first row that applies gives the verdict.
     /// <code>
@@ -199,7 +206,8 @@ public sealed class Acquaintances
         var restoresDiffer = IsOfAnotherRestore(peer, known, ofUs);
         if (IsRemoved(status, from.Value))
         {
-            // Report no removal to a peer of another restore: it would stop, and tell the operator to delete its data.
+            // Do not answer "removed" to a peer that belongs to another restore of the cluster: the peer would stop,
+            // and tell the operator to delete its data.
             if (restoresDiffer)
                 return PeerVerdict.OtherHistory;
             return historiesDiffer ? PeerVerdict.Removed : PeerVerdict.Admitted;
@@ -224,8 +232,8 @@ public sealed class Acquaintances
         if (isBrief)
             return PeerVerdict.Admitted;
 
-        // Introductions from one process of the peer may arrive out of order, so compare only with an index from before
-        // its restart.
+        // Compare the end of the peer's log only with an applied index that an earlier process of the peer reported,
+        // because introductions from the same process may arrive out of order.
         var peerLogLacksEntries = known is not null && known.Run != peer.Run && known.Applied > peer.LogEnd;
         if (peerLogLacksEntries)
             return PeerVerdict.DirectoryIsOld;
@@ -269,8 +277,9 @@ public sealed class Acquaintances
     /// <summary>True if this member leads a cluster that has no history ID yet, and may propose one.</summary>
     /// <remarks>
     /// An older release applies the entry with the ID but forgets the ID. After an upgrade, such a member must not
-    /// propose a second one. So unless this member has seen the whole history, it waits until every member has applied
-    /// as much as it had at its start, and still knows no ID.
+    /// propose a second ID. So unless this member has seen every entry since the founding, it waits until all other
+    /// members have applied as far as its own log reached at startup. It proposes an ID only if it has learned none by
+    /// then.
     /// </remarks>
     public bool MayProposeHistory(NodeStatus status)
     {
@@ -287,8 +296,8 @@ public sealed class Acquaintances
             allAgree &= applied >= _opened.LogEnd;
         }
 
-        // Only a founding member that has had no leader before this start has seen every entry. Its initial log has
-        // entries, whereas a joining member's is empty.
+        // This process has seen every entry only if the member is a founder and had no leader before this start. A
+        // founder is recognized by the entries in its initial log; a joining member's log is empty.
         var hasSeenAll = !_opened.HasHadLeader && _opened.LogEnd > LogIndex.Zero;
         return !anyIsOlder && (hasSeenAll || allAgree);
     }
@@ -312,9 +321,9 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// Decides who is wrong when the peer knows this member with another data directory. True if this member is, so it
-    /// must stop. A leftover peer of an old cluster must not stop a restored member, or a cluster that has begun again
-    /// with other members.
+    /// Decides which side is wrong when the peer remembers another data directory ID for this member. True if this
+    /// member is wrong and must stop. A leftover peer of an old cluster must not be able to stop a restored member, or
+    /// a cluster that has started again with other members.
     /// </summary>
     private bool IsOwnDirectoryAtFault(Introduction peer) =>
         (History != 0 && History == peer.History) || (_own.RestoredAt == 0 && (History == 0 || _own.Others.Count == 0));
@@ -327,8 +336,9 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// True if this member was restored, and the peer is neither in its member list nor known to have its history ID.
-    /// Raft would follow such a leader, but it may belong to the cluster from before the restore.
+    /// True if this member was restored from a snapshot, and the peer is neither in the restored member list nor known
+    /// to share this member's history ID. Raft would follow such a peer as leader, although it may belong to the
+    /// cluster from before the restore.
     /// </summary>
     private bool IsStrangerToRestore(Introduction peer, NodeStatus status) =>
         _own.RestoredAt != 0 && !IsListed(status, peer.Member) && (History == 0 || peer.History != History);
@@ -429,8 +439,8 @@ public sealed class Acquaintances
         known is { Directory: not 0 } && known.Directory != directory;
 
     /// <summary>
-    /// True if the member had a data directory of etcd, but now runs on one that began empty. etcd's directories have
-    /// no IDs to compare.
+    /// True if the member once had an etcd data directory, but now runs on a directory that began empty. This check is
+    /// needed because etcd's directories have no IDs to compare.
     /// </summary>
     private static bool LacksEtcdData(Acquaintance? known, Introduction member) =>
         known is { HasEtcdDirectory: true } && member.IsFounded;
@@ -481,7 +491,9 @@ public enum PeerVerdict
 {
     Admitted = 0,
 
-    /// <summary>The peer does not list this joining member yet. The peer may retry.</summary>
+    /// <summary>
+    /// This member is joining, and the peer's member list does not contain it yet. The peer may try to connect again.
+    /// </summary>
     NotYet,
 
     /// <summary>

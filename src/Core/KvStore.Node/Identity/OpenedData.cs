@@ -27,7 +27,8 @@ public sealed record OpenedData
     public bool WasForced { get; init; }
 
     /// <summary>
-    /// How many members were ever removed, if --force-new-cluster is set and the store has no history ID. Otherwise 0.
+    /// The number of members ever removed from the cluster, if --force-new-cluster is set and the store has no history
+    /// ID (the random ID of a founded, restored or forced cluster). Otherwise 0.
     /// </summary>
     public uint RemovedIfForced { get; init; }
 
@@ -42,7 +43,9 @@ public sealed record OpenedData
     /// <summary>True if this start founded a cluster in an empty directory.</summary>
     public bool HasFounded { get; init; }
 
-    /// <summary>If this start converted a data directory of etcd: the members that also have one.</summary>
+    /// <summary>
+    /// If this start converted an etcd data directory: the members that also have data from etcd. Otherwise empty.
+    /// </summary>
     public IReadOnlyList<MemberId> MembersOfEtcd { get; init; } = [];
 
     internal static OpenedData Of(MemberRestore restored, BootstrapPlan plan, NodeOptions options)

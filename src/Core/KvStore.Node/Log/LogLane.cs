@@ -23,8 +23,8 @@ internal sealed class LogLane(
 ) : ILaneHandler<LogMessage>
 {
     /// <summary>
-    /// The most segments deleted in one batch. No write is synced during a deletion, and all members trim a long log at
-    /// the same time.
+    /// The most log segments deleted in one batch. The number is small because no write is synced during a deletion,
+    /// and all members trim a long log at the same time.
     /// </summary>
     private const int RemovalsPerBatch = 4;
 
@@ -37,8 +37,8 @@ internal sealed class LogLane(
     private volatile bool _isIdle = true;
 
     /// <summary>
-    /// True if no message waits for another lane and no segment for its removal, so ticks can skip this lane. Any
-    /// thread.
+    /// True if ticks can skip this lane: it has no message waiting to be posted to another lane, and no log segment
+    /// waiting to be deleted. Any thread may read this.
     /// </summary>
     public bool IsIdle => _isIdle;
 

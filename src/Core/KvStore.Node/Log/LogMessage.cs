@@ -24,14 +24,15 @@ internal abstract record LogMessage
         /// <summary>The store is durable up to this entry. Later entries are never removed (N-1).</summary>
         public required LogIndex Flushed { get; init; }
 
-        /// <summary>Raft has no more use for the entries up to this one.</summary>
+        /// <summary>Raft no longer needs the entries up to and including this index.</summary>
         public required LogIndex Start { get; init; }
 
         /// <summary>Entries from this one on are kept if the disk has room.</summary>
         public required LogIndex? NeededFrom { get; init; }
 
         /// <summary>
-        /// Entries from this one on stay if the disk has room, and they take no more than <see cref="SnapshotBytes"/>.
+        /// Entries from this index on are kept if the disk has room and they are no larger in total than a snapshot
+        /// (<see cref="SnapshotBytes"/>).
         /// </summary>
         public required LogIndex? WantedFrom { get; init; }
 

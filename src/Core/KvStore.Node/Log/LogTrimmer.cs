@@ -11,8 +11,8 @@ namespace KvStore.Node;
 internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSystem files, ITraceSink trace)
 {
     /// <summary>
-    /// Records the store's flushed index in the log, and advances the log's start. True if more than the usual amount
-    /// stays, so the caller must trim again later.
+    /// Records the store's flushed index in the log, and advances the log's start. True if extra entries stay for
+    /// members that are behind; the caller must then trim again later.
     /// </summary>
     public bool Trim(LogMessage.Trim trim)
     {

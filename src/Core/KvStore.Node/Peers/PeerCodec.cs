@@ -5,8 +5,8 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Encodes and decodes the frames between members. All data from a peer is checked here, without exceptions: the result
-/// is a valid message, or the reason why the frame is invalid.
+/// Encodes and decodes the frames between members. All data from a peer is checked here. Decoding does not throw: the
+/// result is a valid message, or the reason why the frame is invalid.
 /// </summary>
 /// <remarks>
 /// A frame: kind (1) · cluster (8) · from (8) · to (8) · body · CRC-32C of all before it (4). Numbers little-endian; in
@@ -27,8 +27,9 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
     /// <summary>Term, index, kind and length of the smallest entry, one byte each.</summary>
     private const int EntryBytesMin = 4;
 
-    // The flags of a raft message. Older releases refuse a message with any but the first two. InTermFlag relies on
-    // that: an older member would ignore the term of a forwarded proposal, which might then be applied twice.
+    // The flags of a raft message. Older releases refuse a message with any flag except RejectFlag and ForceFlag.
+    // InTermFlag relies on that refusal: if an older member accepted the message, it would ignore the term of the
+    // forwarded proposal, which might then be applied twice.
     private const int RejectFlag = 1;
     private const int ForceFlag = 2;
     private const int FullFlag = 4;

@@ -14,9 +14,9 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
     public bool HasHealthyPeer { get; init; }
 
     /// <summary>
-    /// True if clients should move to another member. That needs a healthy peer, or moving only adds load (Kubernetes
-    /// lists everything again). Always true for a stalled Consensus lane, which is as bad as having no leader. Never
-    /// true for stalled commits, which affect all members.
+    /// True if clients should move to another member. This requires a healthy peer; without one, moving only adds load
+    /// (Kubernetes lists everything again). Always true for a stalled Consensus lane, which is as bad as having no
+    /// leader. Never true for stalled commits, which affect all members.
     /// </summary>
     public bool SendsClientsAway => Kind == StallKind.Consensus || (HasHealthyPeer && Kind != StallKind.Commit);
 
@@ -59,12 +59,15 @@ public enum StallKind
     Apply,
     Watch,
 
-    /// <summary>The Background lane, while this member needs it to catch up. Its other work can wait.</summary>
+    /// <summary>
+    /// The Background lane is stalled while this member receives or installs a snapshot. Delays in that lane's other
+    /// work do not count as a stall.
+    /// </summary>
     Snapshot,
 
     /// <summary>The Apply lane advances, but is so far behind that all writes are refused.</summary>
     Backlog,
 
-    /// <summary>There is a leader, but entries are not committed: the disks of the other members hang.</summary>
+    /// <summary>There is a leader, but no entries are committed, as when the disks of the other members hang.</summary>
     Commit,
 }

@@ -22,16 +22,17 @@ internal sealed class StallTimer(NodeOptions options, TimeSpan extraAllowance)
     public TimeSpan? Stalled => _still - Allowance >= options.ElectionTimeout ? _still : null;
 
     /// <summary>
-    /// True if the part is late (without progress for half the stall limit), or was recently. So if all disks are
-    /// equally slow, the leader hears that its followers are slow before it finds itself sick.
+    /// True if the measured part of the member has made no progress for half the stall limit, now or recently. So if
+    /// all disks are equally slow, the leader learns that its followers are slow before it rates itself as sick.
     /// </summary>
     public bool IsSlow => _sinceLate < options.ElectionTimeout * (_wasPromptSince ? 1 : SlowTimeouts);
 
     private bool IsLate => _still - Allowance >= options.ElectionTimeout / 2;
 
     /// <summary>
-    /// The extra time before a stall. It grows with the work counted so far, because one long call, such as a sort or a
-    /// batch write, may process all of it without reporting progress.
+    /// The extra time without progress that is allowed before a stall is reported. It grows with the work counted so
+    /// far, because one long call, such as a sort or a batch write, may process all that work without reporting
+    /// progress.
     /// </summary>
     private TimeSpan Allowance => extraAllowance + (options.StepAllowance * _last.Steps);
 

@@ -17,8 +17,8 @@ namespace KvStore.Node;
 internal sealed class Vitals
 {
     /// <summary>
-    /// Receiving a snapshot may stand still for this many election timeouts, because its last step flushes a whole
-    /// memtable without counting progress.
+    /// Receiving a snapshot may show no progress for this many election timeouts before it counts as stalled, because
+    /// it ends by flushing a whole memtable, which reports no progress.
     /// </summary>
     private const int SnapshotTimeouts = 5;
 
@@ -32,7 +32,7 @@ internal sealed class Vitals
     private readonly StallTimer[] _timers = new StallTimer[(int)StallKind.Commit + 1];
     private long _tickedAt;
 
-    // The number of the Background lane's batches when the last part of a snapshot arrived.
+    // How many batches the Background lane had counted when the latest snapshot message arrived.
     private long _partArrivedAt = -1;
     private TimeSpan _healthyPeerFor;
     private volatile Verdict _verdict = Verdict.Healthy;
@@ -104,8 +104,8 @@ internal sealed class Vitals
         var health = JudgeHealth();
         var stall = FirstStall();
         Check.That(health != MemberHealth.Sick || stall is { IsHang: true }, "a sick member can say which lane hangs");
-        // After a long stall, slow peers count as healthy too, unless this member is itself only slow and so no worse
-        // than they are.
+        // After this member has stalled for long, treat slow peers as healthy enough to take its clients. Skip this if
+        // the member is itself only slow, and so no worse than those peers.
         var worst =
             health != MemberHealth.Slow && stall?.Duration > _options.ElectionTimeout * SlowPeerIsBetterTimeouts
                 ? MemberHealth.Slow

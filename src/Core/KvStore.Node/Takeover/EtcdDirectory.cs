@@ -42,8 +42,9 @@ public sealed class EtcdDirectory
         }
 
         Tail = tail;
-        // The hard state may lag, because etcd writes entries before it, and may apply them before writing either. etcd
-        // cannot have voted in a term that it has not written.
+        // Raise the hard state to match the log and the database. It may lag, because etcd writes entries before the
+        // hard state, and may apply entries before writing either. A raised term gets no vote: etcd cannot have voted
+        // in a term that it has not written.
         var lastTerm = tail.Count > 0 ? tail[^1].Term : database.Term;
         var state = log.HardState;
         if (state.Term < lastTerm)
@@ -251,8 +252,8 @@ public sealed class EtcdDirectory
     {
         if (database.Index == LogIndex.Zero)
             throw EtcdRefusals.Unsettled("etcd has not applied any entry yet");
-        // Refuse etcd 3.4, which applies some entries without saving its index. A directory that a later etcdutl has
-        // just restored has no such entries.
+        // Refuse data of etcd 3.4, which applies some entries without saving the applied index. Accept a directory that
+        // a newer etcdutl has just restored, because it has no such entries.
         if (
             database.Term == Term.Zero
             || (database.Version == new Version(3, 4) && log.HardState.Term > FoundingLog.Term)

@@ -42,7 +42,7 @@ public static class EtcdRemains
     }
 
     /// <summary>
-    /// True if the path names one of etcd's databases in a directory that was taken over, by whichever release.
+    /// True if the path names one of etcd's database files in a directory that any release of KvStore has taken over.
     /// </summary>
     public static bool IsOutdatedDatabase(IFileSystem files, string directory, string name) =>
         (name == "db" || IsLeftInStore(name)) && TakeoverFiles.WasTaken(files, directory);
@@ -65,7 +65,8 @@ public static class EtcdRemains
     /// <returns>The size of the deleted files.</returns>
     internal static long Remove(IFileSystem files, NodeOptions etcd)
     {
-        // Delete the database before writing the note: on a full disk, the note needs that space.
+        // Delete etcd's database before writing the text note that replaces it: on a full disk, the note needs that
+        // space.
         SetAside(files, etcd);
         var bytes = Delete(files, etcd.StoreDirectory, IsLeftInStore);
         WriteNote(files, etcd);
@@ -80,8 +81,8 @@ public static class EtcdRemains
     }
 
     /// <summary>
-    /// The last step of the advice for going back to etcd, after KvStore's files are deleted: rename etcd's database
-    /// back, or delete the note.
+    /// Returns the end of the error text that tells the operator how to go back to etcd. After deleting KvStore's
+    /// files, the operator must rename etcd's database back, or delete the text note that replaced it.
     /// </summary>
     internal static string LastStepBack(IFileSystem files, NodeOptions etcd)
     {

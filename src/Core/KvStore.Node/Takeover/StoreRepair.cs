@@ -29,11 +29,11 @@ public sealed class StoreRepair(MemberId source)
     }
 
     /// <summary>
-    /// Makes the received store the store of the stopped member. The old one stays on disk, and is never removed.
+    /// Replaces the stopped member's store with the received store. The old store stays on disk, and is never removed.
     /// </summary>
     /// <returns>
-    /// The path of the old store. Null, and nothing is changed, if the log no longer has the entries after the received
-    /// one.
+    /// The path of the old store. Null, and nothing is changed, if the log no longer has the entries that follow the
+    /// received store's last entry.
     /// </returns>
     public string? Finish(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
     {

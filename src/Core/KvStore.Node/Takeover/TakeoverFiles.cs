@@ -4,8 +4,8 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides whether a data directory belongs to etcd or KvStore, and makes the takeover (ADR 0040). The member's data is
-/// never moved, so no crash leaves a mixture.
+/// Decides whether a data directory belongs to etcd or KvStore, and performs the takeover: the switch from etcd's files
+/// to KvStore's converted copy (ADR 0040). The member's data is never moved, so no crash leaves a mixture of the two.
 /// </summary>
 /// <remarks>
 /// <code>
@@ -68,7 +68,8 @@ public static class TakeoverFiles
         }
 
         var hasEtcdLog = EtcdLog.Exists(files, given.WalDirectory);
-        // If etcd was started in KvStore's directory by mistake, its empty database is next to the store.
+        // Ignore etcd's database if a KvStore store is next to it: etcd leaves an empty database there if it is started
+        // in KvStore's directory by mistake.
         var hasDatabase = files.Exists(database) && !HasStore(files, given);
         if (
             wasTaken
@@ -153,8 +154,8 @@ public static class TakeoverFiles
         Ensure(files, ComparedOf(etcd), Converted(etcd).StoreDirectory);
 
     /// <summary>
-    /// True if <see cref="RemoveEtcdFiles"/> would succeed for a member that has started, and would find something to
-    /// remove.
+    /// True if etcd's files are still there and <see cref="RemoveEtcdFiles"/> would succeed in deleting them. Valid
+    /// only for a member that has started.
     /// </summary>
     public static bool CanRemoveEtcdFiles(IFileSystem files, NodeOptions given) =>
         IsTakenOver(files, given) && !IsUncompared(files, given) && EtcdRemains.Exist(files, given);

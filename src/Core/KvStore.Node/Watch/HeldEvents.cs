@@ -6,7 +6,7 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class HeldEvents
 {
-    /// <summary>The bytes of waiting events that came from the Apply lane.</summary>
+    /// <summary>The bytes of events that wait for clients and came directly from the Apply lane's commits.</summary>
     public long LiveBytes { get; private set; }
 
     /// <summary>The bytes of waiting events that were read from the store.</summary>

@@ -28,8 +28,8 @@ public interface IWatchStreamSink
     WatchCredit AskForCredit();
 
     /// <summary>
-    /// The client does not read, and other streams need the memory. End the stream, and confirm this with a CloseStream
-    /// message.
+    /// Tells the sink to end the stream, because its client does not read and other streams need the memory. The sink
+    /// must confirm the end with a CloseStream message.
     /// </summary>
     void GiveUp();
 }
@@ -49,8 +49,8 @@ public struct KeptCredit
     private bool _isAskedFor;
 
     /// <summary>
-    /// Adds to the collected credit. Returns false instead if the lane has asked for credit; the caller must then post
-    /// <paramref name="sent"/> in a Credit message.
+    /// Adds <paramref name="sent"/> to the flow-control credit collected here. Returns false instead if the Watch lane
+    /// has asked for credit; the caller must then post <paramref name="sent"/> in a Credit message.
     /// </summary>
     public bool TryKeep(WatchCredit sent)
     {

@@ -12,8 +12,8 @@ namespace KvStore.Node;
 internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, WatchLaneOptions options)
 {
     /// <summary>
-    /// Once in this many steps, the catch-up starts at the watcher that is least behind, so that it need not wait for
-    /// watchers far in the past.
+    /// Every this many reads of past events, the read starts at the watcher that is least behind, so that this watcher
+    /// need not wait for watchers far in the past.
     /// </summary>
     private const int StepsPerShortcut = 8;
 
@@ -29,7 +29,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     public int Count { get; private set; }
 
     /// <summary>
-    /// A watcher whose next revision did not fit into memory in the last step, or null. The lane must cancel it.
+    /// A watcher for which the events of a single revision did not fit into memory in the last read of past events, or
+    /// null. The Watch lane must cancel that watcher.
     /// </summary>
     public WatcherState? Overwhelmed { get; private set; }
 
@@ -117,8 +118,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     }
 
     /// <summary>
-    /// Selects the watchers for one step. The first defines the starting revision; others join if the step can reach
-    /// their next revision.
+    /// Selects the watchers that share one read of past events. The first watcher defines the starting revision; others
+    /// are added if the read can reach their next revision.
     /// </summary>
     private void Select(Revision compacted, List<WatcherState> overtaken)
     {
@@ -177,8 +178,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         }
 
         var sequence = new EventSequence(events, past);
-        // Only the first watcher has all the memory for encoding to itself, so only it can prove that a revision is too
-        // large. The others are checked in a later step.
+        // Check only the first watcher for a revision that is too large to encode, because only that watcher has the
+        // whole memory budget to itself. The other watchers are checked in a later read.
         if (delivery.IsCutAtFirst(_slice[0].Range, new Recipient(_slice[0]), sequence))
             Overwhelmed = _slice[0];
         foreach (var watcher in _slice)

@@ -85,7 +85,10 @@ public sealed class MvccWatchHistory(MvccStore store) : IWatchHistory
     }
 }
 
-/// <summary>Opens a view of the store while events are delivered, but only if one needs it, which is rare.</summary>
+/// <summary>
+/// Opens a view of the store on first use, and keeps it for one delivery of events. Deliveries of new events rarely
+/// need the view.
+/// </summary>
 internal sealed class PassHistory(IWatchHistory history) : IDisposable
 {
     private IWatchHistoryView? _view;

@@ -22,7 +22,7 @@ namespace KvStore.Node;
 /// </remarks>
 public sealed class WatchLane : ILaneHandler<WatchMessage>
 {
-    // etcd's texts, which do not have the usual prefix (mvcc/watcher.go).
+    // etcd's error texts for a refused watch (mvcc/watcher.go). The first two lack the usual "etcdserver:" prefix.
     private static ReadOnlySpan<byte> EmptyRange => "mvcc: watcher range is empty"u8;
     private static ReadOnlySpan<byte> DuplicateId => "mvcc: duplicate watch ID provided on the WatchStream"u8;
     private static ReadOnlySpan<byte> NegativeStart => "etcdserver: mvcc: required revision has been compacted"u8;
@@ -258,8 +258,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     }
 
     /// <summary>
-    /// W5: watchers continue at their position in the new store. They read the missing events from it, or learn that
-    /// these are compacted.
+    /// Switches to the store that a snapshot has installed. Each watcher continues at the revision that it has reached:
+    /// it reads the missing events from the new store, or learns that they are compacted (W5).
     /// </summary>
     private void OnStoreReplaced(IWatchHistory history)
     {
@@ -277,8 +277,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         {
             var stream = watcher.Stream;
             Remove(watcher);
-            // As in etcd, the revision in the header is zero, because the watcher has not seen all events up to any
-            // current revision.
+            // As in etcd, the header's revision is zero: any current revision would suggest that the watcher has
+            // received all events up to it.
             stream.Send(new WatchFrame(watcher.Id, new(Revision.Zero) { Head = WatchHead.Compacted(compacted) }));
         }
 

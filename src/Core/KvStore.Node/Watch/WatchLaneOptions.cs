@@ -28,13 +28,13 @@ public sealed record WatchLaneOptions
     public long FragmentBytes { get; init; } = (1536 << 10) + (512 << 10);
 
     /// <summary>
-    /// The maximum number of revisions read from history in one step, so that live events never wait for a complete
-    /// catch-up. etcd's number.
+    /// The maximum number of revisions in one read of past events from the store, so that live events never wait for a
+    /// watcher's whole catch-up. The default is etcd's.
     /// </summary>
     public int SliceRevisionsMax { get; init; } = 1000;
 
     /// <summary>
-    /// The maximum number of bytes of events read from history in one step, which then ends at the next revision.
+    /// After this many bytes, one read of past events from the store stops at the next revision boundary.
     /// </summary>
     public long SliceBytesMax { get; init; } = 1 << 20;
 

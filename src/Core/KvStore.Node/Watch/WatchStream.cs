@@ -4,8 +4,8 @@ namespace KvStore.Node;
 
 /// <summary>
 /// One watch stream: its watchers by ID, its flow-control credit, and its unsynced watchers in the order in which they
-/// will catch up. With new frames, it adds itself to the lane's list <paramref name="unflushed"/>. All streams share
-/// <paramref name="held"/>.
+/// will catch up. When it has new frames, it adds itself to <paramref name="unflushed"/>, the Watch lane's list of
+/// streams to flush. All streams count the memory of their unsent events in <paramref name="held"/>.
 /// </summary>
 internal sealed class WatchStream(
     WatchStreamId id,
@@ -19,8 +19,8 @@ internal sealed class WatchStream(
         static (left, right) => left.Order.CompareTo(right.Order)
     );
 
-    // The batches of events (EventRun) that the client has not yet received. End is the value of
-    // BytesWritten after the batch's frame was written.
+    // The encoded events (EventRun) that the client has not yet received, one item per frame. End is the value of
+    // BytesWritten after that frame was written.
     private readonly Queue<(HeldRun Run, long End)> _runs = new();
     private int _pastRuns;
     private bool _isUnflushed;
@@ -39,7 +39,8 @@ internal sealed class WatchStream(
     public SortedSet<WatcherState> Unsynced { get; } = new(_byOrder);
 
     /// <summary>
-    /// The frames whose credit has not returned, including sent frames whose credit the sink still holds.
+    /// The number of frames that count against the stream's flow-control limit: those that the sink has not reported as
+    /// sent, even if it has already sent them.
     /// </summary>
     public int FramesInFlight => _framesInFlight;
 
@@ -133,7 +134,8 @@ internal sealed class WatchStream(
             return;
 
         _pastRuns++;
-        // Have the sink report sent frames at once, because other streams may wait for the memory of these past events.
+        // Make the sink report sent frames at once, because other streams may be waiting for the memory of the past
+        // events that this stream holds.
         if (_pastRuns == 1)
             AskForCredit();
     }

@@ -31,18 +31,21 @@ internal sealed class WatcherState
 
     public bool MayFragment { get; }
 
-    /// <summary>Set by <see cref="WatchIndex"/>.</summary>
+    /// <summary>
+    /// The key range that this watcher watches, shared with other watchers of the same keys. Set by
+    /// <see cref="WatchIndex"/>.
+    /// </summary>
     public WatchedRange Range { get; set; } = null!;
 
     /// <summary>
-    /// No event below this revision may be sent: the cursor of an unsynced watcher, or the future start of a synced
-    /// one.
+    /// The lowest revision whose events may be sent. An unsynced watcher continues to catch up from here. For a synced
+    /// watcher it matters only if the watch starts at a future revision.
     /// </summary>
     public Revision Next { get; set; }
 
     /// <summary>
-    /// No progress below this revision may be reported: the start of the watcher, or the revision in the response to
-    /// its creation.
+    /// The lowest revision that a progress notification may report: the requested start revision or, for a watch "from
+    /// now on", the store's revision when the watch was created.
     /// </summary>
     public Revision ProgressFrom { get; set; }
 

@@ -43,9 +43,9 @@ public enum MembershipTransition : byte
     /// </summary>
     Auto = 0,
 
-    /// <summary>Through a joint membership, which the leader ends by itself.</summary>
+    /// <summary>The change goes through a joint membership, which the leader ends automatically.</summary>
     JointAutoLeave = 1,
 
-    /// <summary>Through a joint membership, which a second proposal ends.</summary>
+    /// <summary>The change goes through a joint membership, which lasts until a second proposal ends it.</summary>
     JointExplicitLeave = 2,
 }

@@ -17,7 +17,8 @@ namespace KvStore.Raft;
 internal sealed class Progress(MemberId member, LogIndex next, Inflights inflights)
 {
     /// <summary>
-    /// A peer that is silent for more ticks may be frozen, because it should answer a heartbeat every tick.
+    /// A peer that is silent for more than this many ticks may be frozen, because it should answer a heartbeat every
+    /// tick.
     /// </summary>
     private const int SilentTicksMax = 3;
 
@@ -251,8 +252,8 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
 }
 
 /// <summary>
-/// The replication status of a peer, as the leader knows it. A sick peer is not <c>RecentlyActive</c>, although it
-/// answers.
+/// The replication status of a peer, as the leader knows it. <c>RecentlyActive</c> is false for a sick peer (one whose
+/// log or state machine is stalled), even if the peer answers.
 /// </summary>
 public readonly record struct PeerStatus(
     MemberId Member,

@@ -20,9 +20,9 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     public MemberHealth HealthOfOthers { get; private set; }
 
     /// <summary>
-    /// True if this follower must refuse appends (RAFT-20). An apply backlog and a slow disk clear by themselves. The
-    /// limit on uncommitted bytes has an exception, because a new leader may commit nothing until its whole log is
-    /// stored here.
+    /// True if this follower must refuse appends (RAFT-20). Refusals for unapplied or unpersisted entries end without
+    /// further appends. Those for uncommitted bytes might not, because a new leader may commit nothing until this
+    /// follower has stored its whole log. So that limit sometimes lets one append through.
     /// </summary>
     private bool IsFull =>
         core.TakesNoEntries
@@ -32,8 +32,8 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
 
     public void Tick()
     {
-        // Slow and last-resort members wait half a timeout longer, so that a healthy or preferred member campaigns
-        // first.
+        // A slow member, or one with the lowest leader priority (LastResort), waits half an election timeout longer, so
+        // that a healthy or preferred member campaigns first.
         var delay = core.Options.ElectionTicksMin / 2;
         var isLastResort = core.Options.PriorityOf(core.Self) == LeaderPriority.LastResort;
         var hasRunOut =

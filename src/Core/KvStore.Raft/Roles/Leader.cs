@@ -192,8 +192,8 @@ internal sealed class Leader(RaftCore core) : IRole
             return false;
         if (Transferee == to)
             return true;
-        // A member that does not answer, is sick or needs a snapshot would not catch up while proposals are refused
-        // (R13).
+        // Refuse a target that does not answer, is sick or needs a snapshot: it would not catch up during the
+        // transfer, which blocks proposals (R13).
         var needsSnapshot = peer.State == ReplicationState.Snapshot || peer.Match.Next < core.Log.FirstIndex;
         if (!Transferee.IsNone || !peer.IsWorking || needsSnapshot)
             return false;

@@ -57,8 +57,8 @@ public sealed class SnapshotImage
     }
 
     /// <summary>
-    /// The file from start to end, in pieces of about this many bytes. The hash is the last piece. A piece is valid
-    /// until the next one.
+    /// Yields the file from start to end, in pieces of about <paramref name="bytes"/> bytes. The last piece is the
+    /// hash. Each piece is valid until the next one is requested.
     /// </summary>
     public IEnumerable<ReadOnlyMemory<byte>> Pieces(int bytes)
     {

@@ -83,7 +83,8 @@ internal sealed class SnapshotImport
                 _finished = revision.Main;
         }
 
-        // etcd records the end of a compaction even if a later one has already started. The later one is then done
+        // The finished compaction revision may be above the scheduled one, because etcd records the end of a compaction
+        // even if a later one has already started. Raise the scheduled revision; the later compaction is then done
         // again.
         if (_finished > _scheduled)
             _scheduled = _finished;

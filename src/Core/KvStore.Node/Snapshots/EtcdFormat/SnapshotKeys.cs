@@ -4,8 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Reads a range of keys from a snapshot, without a store. The file is in the order of revisions, so each pass over it
-/// collects the next keys that fit into memory, and notes the pages of their values. For one thread.
+/// Reads a range of keys from a snapshot file, without a store. The file is sorted by revision, not by key, so it is
+/// scanned repeatedly. Each scan collects the next keys that fit into memory, and notes the pages of their values. Not
+/// thread-safe.
 /// </summary>
 public sealed class SnapshotKeys
 {
@@ -98,8 +99,8 @@ public sealed class SnapshotKeys
         long bytesMax
     )
     {
-        // The first key that did not fit. It only moves toward the start, so no version of a key that finally stays was
-        // skipped.
+        // The first key in sort order that did not fit into memory; it and all later keys are skipped. This bound only
+        // moves to earlier keys, so no version of a key in the final result was skipped.
         SnapshotKey? excluded = null;
         var bytes = 0L;
         foreach (var version in versions)

@@ -9,8 +9,8 @@ namespace KvStore.Node;
 public sealed class SnapshotSource
 {
     /// <summary>
-    /// A file whose length is a multiple of this plus the length of the hash has a hash at its end. etcd uses the same
-    /// rule.
+    /// A file ends with a hash if its length, minus the length of a hash, is a multiple of this number. etcd uses the
+    /// same rule.
     /// </summary>
     private const int SectorBytes = 512;
 

@@ -10,8 +10,8 @@ namespace KvStore.Node;
 internal sealed class ChunkCompression : IDisposable
 {
     /// <summary>
-    /// The largest decompressed chunk that a receiver accepts, since a few bytes can expand to any length. This release
-    /// sends no larger chunk.
+    /// The largest decompressed size of a chunk that a receiver accepts, because a few compressed bytes can expand to
+    /// any length. This release never sends a compressed chunk that expands to more.
     /// </summary>
     public const int PlainBytesMax = 1 << 20;
 

@@ -20,8 +20,8 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     private uint _sum;
 
     /// <summary>
-    /// A consistency check: key index rows and key-value records cancel out in this sum, so it ends at zero if they
-    /// match.
+    /// A checksum to which key index records and key-value records contribute amounts that cancel out. It ends at zero
+    /// if the index matches the key-value records.
     /// </summary>
     private long _balance;
 

@@ -122,7 +122,7 @@ internal sealed class OutgoingSnapshot : IDisposable
         {
             if (sequence++ < _sent)
                 continue;
-            // The queue to the member is full. The next acknowledgement or tick continues.
+            // Stop if the queue to the member is full. Sending resumes at the next acknowledgement or tick.
             if (!_sender.Send(To, chunk))
                 break;
             _sent = sequence;

@@ -7,10 +7,10 @@ namespace KvStore.Node;
 /// entries have connections of their own, but they wait in the same queue of a slow link as the chunks do.
 /// </summary>
 /// <remarks>
-/// A fixed number of chunks is under way. The shortest round trip stands for an empty queue, and the rest of a round
-/// trip is time spent in queues. Chunks grow while that time is below a target, and shrink while it is above. A full
-/// link delivers one chunk after the other, so acknowledgements that come in a bunch have waited for a busy process
-/// instead. Smaller chunks would only slow that transfer down.
+/// A fixed number of chunks is in flight. The shortest round trip is taken as that of an empty queue; whatever a round
+/// trip takes beyond it is queueing time. Chunks grow while the queueing time is below a target, and shrink while it is
+/// above. A saturated link delivers chunks at even intervals. So acknowledgements that arrive in a burst were delayed
+/// by a busy process, not by the link, and smaller chunks would only slow that transfer down.
 /// </remarks>
 internal sealed class SnapshotPace(NodeOptions options)
 {
@@ -20,14 +20,14 @@ internal sealed class SnapshotPace(NodeOptions options)
     private const int ChunkBytesMin = 1024;
 
     /// <summary>
-    /// Chunks grow by about this fraction in each round trip while the link's queue is empty. In a model, twice this
-    /// value made the delay overshoot its target by half.
+    /// Chunks grow by about this fraction in each round trip while the link's queue is empty. In a model of the link,
+    /// twice this value made the queueing delay exceed its target by 50 %.
     /// </summary>
     private const double GainMax = 0.5;
 
     /// <summary>
-    /// Chunks shrink more slowly than they grow, so that occasional pauses of a busy process do not starve the
-    /// transfer.
+    /// Chunks shrink by at most about this fraction in each round trip. That is slower than they grow, so that
+    /// occasional pauses of a busy process do not starve the transfer.
     /// </summary>
     private const double GainMin = -0.25;
 
@@ -44,8 +44,8 @@ internal sealed class SnapshotPace(NodeOptions options)
         var gap = now - _acknowledgedAt;
         _acknowledgedAt = now;
         var least = Math.Min(ChunkBytesMin, options.SnapshotChunkBytes);
-        // Also reset the shortest round trip at the smallest chunk size: the remaining delay is then not caused by the
-        // chunks, and must not throttle them.
+        // Track the shortest round trip. When chunks are at their minimum size, take the current round trip even if it
+        // is longer: the remaining delay is then not caused by the chunks, and must not throttle them.
         if (roundTrip < _shortest || _bytes <= least)
             _shortest = roundTrip;
         var queued = Math.Min((roundTrip - _shortest).TotalSeconds, gap.TotalSeconds * options.SnapshotWindowChunks);

@@ -51,7 +51,7 @@ internal static class BoltFormat
     public const uint Magic = 0xED0CDAED;
     public const uint Version = 2;
 
-    /// <summary>The first page after the meta and freelist pages in a file written here.</summary>
+    /// <summary>The number of the first page after the meta and freelist pages, in files that KvStore writes.</summary>
     public const ulong FirstPage = 3;
 
     public static void WritePageHeader(Span<byte> page, ulong id, ushort flags, int count, int overflow)

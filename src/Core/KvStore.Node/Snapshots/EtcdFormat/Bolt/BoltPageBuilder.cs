@@ -32,7 +32,8 @@ internal sealed class BoltPageBuilder(ushort flags)
     }
 
     /// <summary>
-    /// Appends the page, padded to whole pages, and starts the next one. Returns the number of pages used.
+    /// Appends the current page to the output, padded to a multiple of the page size, and starts the next page. Returns
+    /// the number of file pages used, including overflow pages.
     /// </summary>
     public int Emit(ByteWriter output, ulong id)
     {

@@ -126,8 +126,9 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
     }
 
     /// <summary>
-    /// True if the record's own fields imply another length than its frame, which no checksum covers. A damaged length
-    /// can reach into the zeros at the file's end; etcd takes that for a torn write and drops all later records.
+    /// True if the record's own fields imply a length other than the one in its length prefix, which no checksum
+    /// covers. A damaged prefix can make the record extend into the zeros at the file's end; etcd takes that for a torn
+    /// write and drops all later records.
     /// </summary>
     private static bool HasOtherLength(ReadOnlySpan<byte> record, long length)
     {
