@@ -277,8 +277,8 @@ public readonly record struct AppliedState(LogIndex Index, Term Term);
 public sealed record ApplierOptions
 {
     /// <summary>
-    /// True if this member proposed the request and its caller still waits. Otherwise range results in transactions and
-    /// <c>prev_kv</c> are skipped, which saves two thirds of the work of a transaction that reads.
+    /// True if this member proposed the request and its caller still waits. If false, the response's range results and
+    /// <c>prev_kv</c> are not built, which saves two thirds of the work of a transaction that reads.
     /// </summary>
     public Func<RequestId, bool> IsAwaitedHere { get; init; } = request => !request.IsNone;
 

@@ -25,8 +25,8 @@ public readonly record struct Reply
     public Revision Revision { get; init; }
 
     /// <summary>
-    /// If not zero, the caller of a physical compaction gets its answer only when the sweep has finished this revision
-    /// (<c>CompactionSweep.Finished</c>) and the store is flushed.
+    /// If not zero, the caller of a physical compaction gets its answer only when the removal of old versions has
+    /// reached this revision (<c>CompactionSweep.Finished</c>) and the store is flushed.
     /// </summary>
     public Revision AnswerAfterSweepOf { get; init; }
 

@@ -24,7 +24,8 @@ public sealed record StateMark(
     private const int KeptMax = 8;
 
     /// <summary>
-    /// Limits the leases in all earlier state captures to 8 MB. Leases are the only state that a capture copies.
+    /// The most leases in all older state captures together, which is 8 MB. Leases are the only state that a capture
+    /// copies.
     /// </summary>
     private const int EarlierLeasesMax = 500_000;
 

@@ -10,8 +10,8 @@ namespace KvStore.Grpc.Client;
 /// Thread-safe.
 /// </summary>
 /// <remarks>
-/// Grpc.Net.Client sends the calls. The differences to etcd's client are handled around it: repeats and error texts
-/// above it, the choice and health of endpoints below it (ADR 0001).
+/// Grpc.Net.Client sends the calls. To behave like etcd's client, a wrapper around it handles retries and error texts,
+/// and its HTTP handler chooses endpoints and tracks their health (ADR 0001).
 /// </remarks>
 public sealed class GrpcChannel : IDisposable
 {

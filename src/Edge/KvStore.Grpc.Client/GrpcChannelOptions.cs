@@ -23,8 +23,9 @@ public sealed record GrpcChannelOptions
     public int SendBytesMax { get; init; } = int.MaxValue;
 
     /// <summary>
-    /// Time limit for a connection: the DNS lookup, TCP, TLS and the server's first frame. gRPC's libraries allow at
-    /// least 20 s, and a silent name server costs 5 s on each side. <see cref="Timeout.InfiniteTimeSpan"/>: no limit.
+    /// Time limit for connecting: the DNS lookup, TCP, TLS and the server's first frame. gRPC's libraries allow at
+    /// least 20 s, and a name server that does not answer can delay client and server by 5 s each.
+    /// <see cref="Timeout.InfiniteTimeSpan"/>: no limit.
     /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = ConnectTimeoutDefault;
 
@@ -57,8 +58,8 @@ public sealed record GrpcChannelOptions
 
     /// <summary>
     /// True if the caller does its own backoff: a call that reaches no endpoint is not retried. After a TLS failure,
-    /// calls get the same failure until the endpoint's backoff has passed. A stream also fails while connecting stalls
-    /// at all endpoints; the attempts continue for the next stream.
+    /// calls get the same failure until the endpoint's backoff has passed. Opening a stream also fails while connecting
+    /// stalls at all endpoints; the connection attempts continue for the next stream.
     /// </summary>
     public bool BacksOff { get; init; }
 

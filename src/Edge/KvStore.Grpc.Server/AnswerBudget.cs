@@ -24,8 +24,9 @@ public sealed class AnswerBudget
     private static readonly TimeSpan _checkInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long a call waits for memory before slow answers are evicted for it. Adding the next periodic check and
-    /// <see cref="UnreadAnswer"/>'s two seconds of resets, it stays within etcdctl's 5 s timeout.
+    /// How long a call waits for memory before slow answers are evicted for it. This time, plus the wait for the next
+    /// periodic check, plus <see cref="UnreadAnswer"/>'s two seconds of stream resets, stays within etcdctl's 5 s
+    /// timeout.
     /// </summary>
     private static readonly TimeSpan _waitBeforeEviction = _checkInterval / 2;
 
@@ -67,7 +68,7 @@ public sealed class AnswerBudget
     public bool IsUsedUp => Volatile.Read(ref _heldBytes) >= _bytesMax;
 
     /// <summary>
-    /// The memory left for answers of commands. These cannot wait, so they may use up to twice the budget.
+    /// The memory left for answers to Raft commands. These answers cannot wait, so they may use up to twice the budget.
     /// </summary>
     internal long CommandBytesFree => Math.Max((2 * Math.Min(_bytesMax, long.MaxValue / 2)) - HeldBytes, 0);
 
@@ -218,8 +219,8 @@ public sealed class AnswerBudget
 
     private void Count(HeldAnswer answer, long bytes)
     {
-        // One huge answer must not take its connection's whole share, because other clients may use that connection,
-        // through a proxy.
+        // Cap what one answer counts against its connection's quota: behind a proxy, other clients share that
+        // connection, and one huge answer must not block them.
         var shareMax = Math.Max(_bytesMax / 8, 1);
         var more = Math.Min(bytes, shareMax) - Math.Min(answer.Bytes, shareMax);
         _heldBytes += bytes - answer.Bytes;
@@ -243,8 +244,8 @@ public sealed class AnswerBudget
                 continue;
             if (!MayEnter(waiter.Bytes, waiter.Holder, othersWait))
             {
-                // Nothing is evicted for a call whose own connection has a slow answer, so other calls need not queue
-                // behind it.
+                // Later calls queue behind this waiting call, unless its own connection has a slow answer: nothing is
+                // evicted for such a call.
                 othersWait =
                     othersWait
                     || !SlowAnswers().Any(answer => Equals(answer.Holder.Connection, waiter.Holder.Connection));
@@ -279,8 +280,8 @@ public sealed class AnswerBudget
             _isCheckScheduled = false;
             if (_waiting.Count == 0 && _heldBytes <= _bytesMax)
                 return;
-            // Evict under the lock, which every call takes before it ends: Kestrel reuses the objects of an ended
-            // request.
+            // Evict under the lock, which every call takes before it ends. Otherwise the call could end first, and the
+            // abort would hit another request, because Kestrel reuses request objects.
             foreach (var answer in AnswersToEvict())
             {
                 ended += answer.IsGivenUp ? 0 : 1;
@@ -296,8 +297,9 @@ public sealed class AnswerBudget
     }
 
     /// <summary>
-    /// All stalled answers, and enough slow ones to make room for the waiting calls. Among equals the youngest is
-    /// evicted first, so that older answers finish even under constant overload.
+    /// Selects all stalled answers, and enough slow ones to make room for the waiting calls. Among answers of equal
+    /// size and stall, the one that has waited least goes first, so that older answers finish even under constant
+    /// overload.
     /// </summary>
     private List<HeldAnswer> AnswersToEvict()
     {

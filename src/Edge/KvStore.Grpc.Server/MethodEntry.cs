@@ -10,6 +10,6 @@ internal sealed record MethodEntry(RpcMethod Method, RequestDelegate Run, bool O
 {
     public MethodCounters Counters { get; } = new(Method);
 
-    /// <summary>The same method, with counters that no metric shows.</summary>
+    /// <summary>A copy of this entry with separate counters, so that its calls appear in no metric.</summary>
     public MethodEntry Uncounted() => new(Method, Run, OutlivesServer);
 }

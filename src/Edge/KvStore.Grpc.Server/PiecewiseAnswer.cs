@@ -7,8 +7,8 @@ namespace KvStore.Grpc.Server;
 public abstract class PiecewiseAnswer(int pieceBytes) : EncodedAnswer
 {
     /// <summary>
-    /// The largest chunk for a fast client: a whole piece, because each write waits for a thread, for milliseconds on a
-    /// busy member.
+    /// The most bytes per write to a fast client: all that <see cref="NextAsync"/> usually returns at once. Writes are
+    /// large because each waits for a thread, which takes milliseconds on a busy member.
     /// </summary>
     internal int ChunkBytesMax => pieceBytes;
 

@@ -9,10 +9,12 @@ namespace KvStore.PeerTransport;
 /// </summary>
 public interface IPeerGate
 {
-    /// <summary>The introduction for a call, in printable ASCII.</summary>
+    /// <summary>What this member tells a peer's admission check with each call, in printable ASCII.</summary>
     string BriefIntroduction { get; }
 
-    /// <summary>The introduction for a stream or a probe, in printable ASCII.</summary>
+    /// <summary>
+    /// What this member tells a peer's admission check with each stream or probe, in printable ASCII.
+    /// </summary>
     string Introduce();
 
     /// <summary>OK if a call may be answered. Never waits.</summary>

@@ -21,8 +21,8 @@ public sealed record PeerEvents
     public Action<MemberId, string>? OnUnreachable { get; init; }
 
     /// <summary>
-    /// A peer refused us: we are in another cluster, are another member, or were removed. After
-    /// <see cref="PeerHandshake.RemovedText"/> a member stops. Repeated when the reason changes.
+    /// Called when a peer refuses us because the cluster ID or member ID does not match, or because we were removed
+    /// (<see cref="PeerHandshake.RemovedText"/>, after which this member stops). Called again when the reason changes.
     /// </summary>
     public Action<MemberId, GrpcStatus>? OnRefusedByPeer { get; init; }
 

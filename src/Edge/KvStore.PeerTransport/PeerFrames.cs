@@ -20,8 +20,8 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
     private const int ReadBytesMin = 16 * 1024;
 
     /// <summary>
-    /// The buffer grows to this size as soon as a frame announces it. Beyond that, it is at most four times the
-    /// received data, so that a large announced length alone costs no memory.
+    /// When a frame announces its length, the buffer grows at once up to this size. Beyond it, the buffer is at most
+    /// four times the received data, so that a large announced length alone costs no memory.
     /// </summary>
     private const int TrustedLengthMax = 1024 * 1024;
 
@@ -99,7 +99,8 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
     }
 
     /// <summary>
-    /// Makes space for the rest of the current frame, as far as its length is trusted, and for at least one read.
+    /// Makes space for at least one read, and for as much of the current frame as <see cref="TrustedLengthMax"/>
+    /// allows.
     /// </summary>
     private void MakeRoom(long frameBytes)
     {

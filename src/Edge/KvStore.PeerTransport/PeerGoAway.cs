@@ -4,8 +4,8 @@ using KvStore.Grpc;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// The reason why a receiver ends a stream, sent as one message against the stream's direction: the status code in one
-/// byte, then the text in UTF-8. The code OK ends nothing; <see cref="CallBacks"/> uses it.
+/// The reason why a receiver ends a stream, sent back to the sender as one message: the status code in one byte, then
+/// the text in UTF-8. With the code OK it does not end the stream, but requests a call-back (<see cref="CallBacks"/>).
 /// </summary>
 internal static class PeerGoAway
 {

@@ -27,8 +27,8 @@ public sealed record PeerHandshake(
     public const string RemovedText = "the member has been permanently removed from the cluster";
 
     /// <summary>
-    /// How the refusal of another cluster begins, in all releases. Do not change it: a refusal has only a code and a
-    /// text.
+    /// The start of the error text for a peer of another cluster, in all releases. Do not change it: a refusal has only
+    /// a code and a text, so peers recognise it by this text.
     /// </summary>
     private const string OtherClusterText = "cluster ID mismatch";
 
@@ -127,7 +127,8 @@ public sealed record PeerHandshake(
         };
         if (TryDecimal(header(FeaturesHeader), out int features))
             handshake = handshake with { Features = (PeerFeatures)features };
-        // Every version accepts at least the old maximum. A smaller number would stop all entries to that member.
+        // Every release accepts frames up to FormerFrameBytesMax, so ignore a smaller announced limit, which would keep
+        // all entries from being sent to that member.
         if (TryDecimal(header(FrameBytesHeader), out int frameBytes))
             handshake = handshake with { FrameBytesMax = Math.Max(frameBytes, RequestSizes.FormerFrameBytesMax) };
         return handshake;

@@ -23,8 +23,8 @@ internal sealed class PeerLink : IAsyncDisposable
     private Task _running = Task.CompletedTask;
 
     /// <summary>
-    /// True from a call-back until a probe reaches the peer's URL. This alone is not reported as one-way connectivity,
-    /// because the cause may be transient.
+    /// True from when the peer had to connect to us (a call-back) until a probe reaches the peer's URL. This alone is
+    /// not reported as one-way connectivity, because the cause may be transient.
     /// </summary>
     private volatile bool _hasCalledBack;
 
@@ -78,8 +78,8 @@ internal sealed class PeerLink : IAsyncDisposable
     public void OnUnreachable() => _transport.OnUnreachable(Member);
 
     /// <summary>
-    /// Stops the link if the peer was removed and another member answers at its address, so the peer cannot be told of
-    /// its removal.
+    /// Stops the link and returns true if the peer was removed and the refusal shows that another member now has its
+    /// address. The peer can then no longer be told of its removal.
     /// </summary>
     public bool StopsAfter(GrpcStatus refusal)
     {
@@ -106,7 +106,7 @@ internal sealed class PeerLink : IAsyncDisposable
     public Metadata Headers(string? introduction) =>
         (PeerHandshake.Ours(Options, Member) with { Introduction = introduction }).ToMetadata();
 
-    /// <summary>Opens a channel that tries the peer's URLs round-robin.</summary>
+    /// <summary>Opens a gRPC channel that tries the peer's URLs round-robin.</summary>
     public GrpcChannel OpenConnection() => PeerNetwork.OpenConnection(Urls, Options);
 
     /// <inheritdoc cref="CallBacks.RequestAsync"/>
@@ -177,8 +177,8 @@ internal sealed class PeerLink : IAsyncDisposable
         );
 
     /// <summary>
-    /// Probes over the call-back connection, then at the peer's URL. In the other order, a peer that starts or wakes
-    /// between the probes would seem to have a closed port.
+    /// Checks for one-way connectivity: probes over the connection that the peer opened, then at the peer's URL. In the
+    /// other order, a peer that starts or wakes between the probes would seem to have a closed port.
     /// </summary>
     private async Task CompareWaysAsync(CancellationToken stop)
     {
@@ -203,7 +203,9 @@ internal sealed class PeerLink : IAsyncDisposable
             Events.OnOneWay?.Invoke(Member, ReasonOf(failure));
     }
 
-    /// <summary>The failure's message, or the slow step if the probe timed out while connecting.</summary>
+    /// <summary>
+    /// The failure's message. If the probe timed out while connecting, the message that names the slow phase.
+    /// </summary>
     private static string ReasonOf(GrpcException failure) =>
         failure is { Code: StatusCode.DeadlineExceeded, InnerException: GrpcException stall }
             ? stall.Message

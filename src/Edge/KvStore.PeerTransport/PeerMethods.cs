@@ -12,8 +12,8 @@ internal static class PeerMethods
 
     /// <summary>
     /// The path for opening a stream. The connection is upgraded and then carries the <see cref="PeerFrames"/> of one
-    /// channel in one direction. The receiver sends nothing back except, possibly, a <see cref="PeerGoAway"/>. For
-    /// <see cref="CallBacks"/>, the direction is the other one.
+    /// channel in one direction. The receiver sends nothing back except, possibly, a <see cref="PeerGoAway"/>. Normally
+    /// the member that dials sends; with <see cref="CallBacks"/>, it receives.
     /// </summary>
     public const string StreamPath = "/" + Service + "/Stream";
 

@@ -80,15 +80,15 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     }
 
     /// <summary>
-    /// Refuses new streams from members that were removed but are still peers here, so that a restarted one never
-    /// reports itself connected. Their open streams and calls continue until <see cref="RemovePeer"/>. Call this before
-    /// <see cref="Start"/>.
+    /// Refuses new streams from members that were removed from the cluster but are still peers of this transport, so
+    /// that such a member never reports itself connected after a restart. Their open streams and calls continue until
+    /// <see cref="RemovePeer"/>. Call this before <see cref="Start"/>.
     /// </summary>
     public void RefuseStreamsOf(Func<MemberId, bool> isRemoved) => IsLeaving = isRemoved;
 
     /// <summary>
-    /// Adds the methods between members to the peer listener's table. That listener must not share its middleware with
-    /// clients.
+    /// Adds the member-to-member gRPC methods to the peer listener's table. That listener must not share its middleware
+    /// with a client listener.
     /// </summary>
     public void Register(GrpcServiceTable table) =>
         table.MapGrpcService([PeerMethods.Call, PeerMethods.Probe], () => [_receiver.Bind()]);
@@ -108,8 +108,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         };
 
     /// <summary>
-    /// Answers calls with that name. If open to strangers, it also accepts callers that are not members yet and do not
-    /// know the cluster ID (bootstrap).
+    /// Registers the handler for calls of a method. With <paramref name="openToStrangers"/>, it also accepts callers
+    /// that are not members yet and do not know the cluster ID (bootstrap).
     /// </summary>
     public void Handle(string method, PeerCallHandler handler, bool openToStrangers = false) =>
         _receiver.Handle(method, handler, openToStrangers);

@@ -19,8 +19,8 @@ namespace KvStore.PeerTransport;
 /// </summary>
 internal sealed class PeerReceiver(PeerNetwork transport)
 {
-    // The delay before a frame is offered to a full inbox again. Short, because a Raft append waits behind it; the
-    // inbox's thread handles thousands of messages in that time.
+    // The delay before retrying to deliver a frame to a full inbox. Short, because a Raft append waits behind the
+    // frame; the inbox's thread handles thousands of messages in that time.
     private static readonly TimeSpan _inboxRetryDelay = TimeSpan.FromMilliseconds(1);
 
     private readonly ConcurrentDictionary<string, (PeerCallHandler Handler, bool IsOpenToStrangers)> _handlers = new(
@@ -137,7 +137,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     }
 
     /// <summary>
-    /// All checks of a new stream, whichever member has opened its connection. The handshake is valid only if the
+    /// Runs all checks of a new stream, whichever member opened its connection. The handshake is valid only if the
     /// verdict is OK.
     /// </summary>
     private async ValueTask<(GrpcStatus Verdict, PeerHandshake Handshake)> AdmitAsync(

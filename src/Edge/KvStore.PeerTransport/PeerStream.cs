@@ -14,8 +14,9 @@ namespace KvStore.PeerTransport;
 ///                    └──called back──► sending ──lost─────►┘
 ///                                         └──dialled at last──► sending
 /// </code>
-/// One connection sends at a time, and no frame is sent twice. Before it leaves a called-back one, it waits for the
-/// peer to take all frames. While connecting stalls, the peer counts as unreachable, but the attempt goes on.
+/// One connection sends at a time, and no frame is sent twice. Before switching from a connection that the peer
+/// opened (a call-back) to a dialled one, it waits until the peer has delivered all frames. While connecting stalls,
+/// the peer counts as unreachable, but the attempt goes on.
 /// </summary>
 internal sealed class PeerStream
 {
@@ -140,7 +141,8 @@ internal sealed class PeerStream
     }
 
     /// <summary>
-    /// Waits for the dial, and requests a call-back if it stalls. Returns the call-back if that comes first, else null.
+    /// Waits for the dial. If it stalls, asks the peer to connect to us (a call-back). Returns the peer's connection if
+    /// that comes first, else null.
     /// </summary>
     private async Task<CalledBackConnection?> FollowAsync(
         Task dialling,
@@ -158,8 +160,8 @@ internal sealed class PeerStream
                 .ConfigureAwait(false);
             if (await _callBack.TakeAsync().ConfigureAwait(false) is { } calledBack)
                 return calledBack;
-            // If connecting stalls and no call-back can be requested, drop the queue. Snapshot parts stay: they do not
-            // become outdated.
+            // If connecting stalls and no call-back can be requested, drop the queued frames. Snapshot frames stay
+            // queued, because they do not become outdated.
             if (stalls.TryRead(out var stall) && !_callBack.TryAsk() && _channel != PeerChannel.Snapshot)
                 OnLost(stall.Status, wasAccepted: false);
         }
@@ -168,7 +170,8 @@ internal sealed class PeerStream
     }
 
     /// <summary>
-    /// Requests a call-back and waits briefly; null if none comes. The request stays open while the peer is redialled.
+    /// Asks the peer to connect to us (a call-back) and waits briefly; null if it does not. The request stays open
+    /// while the peer is redialled.
     /// </summary>
     private async Task<CalledBackConnection?> AwaitCallBackAsync(CancellationToken stop)
     {
@@ -383,7 +386,7 @@ internal sealed class PeerStream
         }
         else if (!wasAccepted && _channel == PeerChannel.Control && end.Message != _lastFailure)
         {
-            // Report it for one stream only: all streams to a peer fail together.
+            // Only the control stream reports an unreachable peer, because all streams to a peer fail together.
             _lastFailure = end.Message;
             _link.Events.OnUnreachable?.Invoke(_link.Member, end.Message);
         }

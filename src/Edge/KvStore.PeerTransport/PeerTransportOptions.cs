@@ -68,8 +68,8 @@ public sealed record PeerTransportOptions
     public int BatchBytes { get; init; } = 64 * 1024;
 
     /// <summary>
-    /// The thread that queues a frame writes up to this many bytes itself instead of waking another. Copying or
-    /// encrypting them takes about as long as the wake-up.
+    /// The thread that queues a frame writes up to this many bytes itself instead of waking another thread. Copying or
+    /// encrypting that much takes about as long as the wake-up.
     /// </summary>
     public int LaneBytesMax { get; init; } = 16 * 1024;
 
@@ -93,7 +93,7 @@ public sealed record PeerTransportOptions
     /// </summary>
     public TimeSpan RedialAfter { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>Backoff after the first failure, as in etcd's dial rate.</summary>
+    /// <summary>The backoff after the first failure to connect. It matches the rate at which etcd redials.</summary>
     public TimeSpan ReconnectFirst { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>

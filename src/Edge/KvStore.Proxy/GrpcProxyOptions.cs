@@ -15,7 +15,9 @@ public sealed record GrpcProxyOptions
     /// <summary>The prefix of all keys. Empty: none.</summary>
     public string Namespace { get; init; } = "";
 
-    /// <summary>The proxy's address in the member list. Empty: clients get the cluster's own list.</summary>
+    /// <summary>
+    /// The address that the proxy reports for itself in MemberList. Empty: clients get the cluster's real members.
+    /// </summary>
     public string AdvertisedUrl { get; init; } = "";
 
     /// <summary>The prefix under which proxies register. Empty: no registration.</summary>

@@ -10,7 +10,7 @@ namespace KvStore.Proxy;
 /// <summary>The health and the metrics of a gRPC proxy and of its cluster. Thread-safe.</summary>
 public sealed class ProxyMonitoring
 {
-    /// <summary>The same timeout as etcd's.</summary>
+    /// <summary>The timeout of the health check's read, the same as in etcd.</summary>
     private static readonly TimeSpan _healthTimeMax = TimeSpan.FromSeconds(1);
 
     private static readonly byte[] _healthRead = new RangeRequest

@@ -23,7 +23,10 @@ internal sealed class AlarmApplier
     /// </summary>
     public ImmutableHashSet<MemberId> OutOfMemory { get; private set; } = [];
 
-    /// <summary>The response lists the affected alarms. Clearing an alarm that is not active affects none.</summary>
+    /// <summary>
+    /// Lists, raises or clears alarms. The response has the affected alarms, and none if an alarm to clear was not
+    /// active.
+    /// </summary>
     public EtcdError? Apply(ReadOnlySpan<byte> request, ByteWriter body)
     {
         if (!TryRead(request, out var action, out var alarm, out var isOfMemory))

@@ -28,8 +28,7 @@ internal sealed class AuthApplier
         _writer = writer;
         _tokens = tokens;
         Table = AuthRecords.Load(store);
-        // Tokens assigned under an earlier state of the store may have been revoked in the state that is loaded now
-        // (C12).
+        // Drop all tokens from before this store was loaded, because the loaded state may have revoked them (C12).
         tokens.RevokeAll();
     }
 
@@ -148,7 +147,7 @@ internal sealed class AuthApplier
 
     /// <summary>
     /// Assigns a token, made unique by the log index. The password was checked before the proposal. The auth state may
-    /// have changed since, so the proposing member checks again after the apply.
+    /// have changed since, so the proposing member checks it again after the command is applied.
     /// </summary>
     private EtcdError? Authenticate(TokenGrant grant, LogIndex index, ByteWriter body)
     {

@@ -32,8 +32,8 @@ internal sealed class ClusterApplier
     public ClusterState State { get; private set; }
 
     /// <summary>
-    /// The response to MemberAdd has the new member in field 2 and all members in field 3. Other responses have all
-    /// members in field 2.
+    /// Applies a membership change and writes its response. That of MemberAdd has the new member in field 2 and all
+    /// members in field 3. Other responses have all members in field 2.
     /// </summary>
     public EtcdError? ApplyMembership(MembershipCommand change, ByteWriter body)
     {

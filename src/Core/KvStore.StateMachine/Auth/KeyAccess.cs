@@ -107,8 +107,8 @@ public readonly struct KeyAccess
     }
 
     /// <summary>
-    /// True if lease checks can be skipped: auth is off, or the caller is root. As in etcd, root's auth revision does
-    /// not matter here.
+    /// True if permission checks for a lease's keys can be skipped: auth is off, or the caller is root. As in etcd, it
+    /// does not matter here if root's auth revision is outdated.
     /// </summary>
     private bool MayAll => _table is null || _user is { IsRoot: true };
 

@@ -91,7 +91,7 @@ internal struct LeaseSlot
 /// </summary>
 internal sealed class LeaseQueue
 {
-    // A queue with fewer items is never rebuilt, because that would cost more than it saves.
+    // A queue with fewer items than this is never rebuilt, because that would cost more than it saves.
     private const int RebuildFloor = 1024;
 
     private readonly PriorityQueue<LeaseId, long> _items = new();

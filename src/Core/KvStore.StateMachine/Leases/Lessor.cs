@@ -403,7 +403,8 @@ public sealed class Lessor
         }
     }
 
-    // A lease with less remaining time than one interval expires or is renewed before a checkpoint could matter.
+    // Queues the lease's next checkpoint, unless less than one checkpoint interval remains: such a lease expires or is
+    // renewed before a checkpoint could matter.
     private void ScheduleCheckpoint(ref LeaseSlot slot, Instant now)
     {
         var due = (now + _options.CheckpointInterval).Ticks;
@@ -419,7 +420,10 @@ public sealed class Lessor
 /// <summary>A checkpoint of a lease's remaining TTL that the leader must propose.</summary>
 public readonly record struct LeaseCheckpointDue(LeaseId Lease, long RemainingTtlSeconds);
 
-/// <summary>The time of a lease on the primary. <see cref="Remaining"/> is negative after it has expired.</summary>
+/// <summary>
+/// A lease's granted TTL and remaining time, as the leader sees them. <see cref="Remaining"/> is negative after it has
+/// expired.
+/// </summary>
 public readonly record struct LeaseExpiry(LeaseId Lease, long GrantedTtlSeconds, TimeSpan Remaining);
 
 public enum RenewOutcome

@@ -13,12 +13,12 @@ namespace KvStore.StateMachine;
 public sealed class LimitTable
 {
     /// <summary>
-    /// The number of limits is capped, because each adds ten metric series, and each change rebuilds the table.
+    /// The maximum number of prefix limits. Each adds ten metric series, and each change rebuilds the table.
     /// </summary>
     public const int LimitsMax = 1000;
 
     /// <summary>
-    /// Prefixes are kept short because error messages contain them, and clients accept only 8 KiB of headers.
+    /// The maximum length of a prefix. Error messages contain the prefix, and clients accept only 8 KiB of headers.
     /// </summary>
     public const int PrefixBytesMax = 256;
 

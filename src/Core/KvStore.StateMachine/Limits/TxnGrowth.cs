@@ -19,7 +19,8 @@ internal sealed class TxnGrowth(MvccReader reader)
     // The deletes whose range starts at or before the current put's key, latest in the transaction first.
     private readonly PriorityQueue<Delete, int> _begun = new();
 
-    // Inner prefixes first, so that the error names the same limit as for a single put.
+    // The growth per limit. Nested prefixes sort before their enclosing ones, so that the error names the same limit as
+    // it would for a single put.
     private readonly SortedList<PrefixLimit, RangeSize> _growths = new(
         Comparer<PrefixLimit>.Create(static (one, other) => other.Prefix.Span.SequenceCompareTo(one.Prefix.Span))
     );

@@ -20,8 +20,8 @@ public sealed record ClusterState
     public required ClusterId Id { get; init; }
 
     /// <summary>
-    /// Identifies the cluster's history of writes, which --force-new-cluster starts anew. The first ID that a leader
-    /// proposes wins. 0 if none was proposed, or if an older release applied the proposal.
+    /// An ID for the cluster's timeline of writes; --force-new-cluster starts a new timeline. Leaders propose the ID,
+    /// and the first one applied is kept. 0 if none was proposed, or if an older release applied the proposal.
     /// </summary>
     public required ulong History { get; init; }
 

@@ -182,7 +182,8 @@ public sealed class MemberTable
     }
 
     /// <summary>
-    /// In a joint change, an added or removed voter only changes its stage, so that both sets of voters stay known.
+    /// Applies one change of a member. In a joint change, an added or removed voter is only marked as Joining or
+    /// Leaving, so that both sets of voters stay known.
     /// </summary>
     private void ApplyStep(MembershipStep step, bool joint)
     {

@@ -27,7 +27,7 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
         RangeEvaluator.IsSorted(range) ? RangeSort.BytesAtMost(reader, range) : Of(reader, range).Bytes;
 
     /// <summary>
-    /// A lower bound for the byte limit that <see cref="RangeEvaluator.Evaluate"/> needs to answer the range.
+    /// A lower bound for the <c>bytesMax</c> that <see cref="RangeEvaluator.Evaluate"/> needs to answer the range.
     /// </summary>
     public static long BytesAtLeast(MvccReader reader, in RangeFields range) =>
         RangeEvaluator.IsSorted(range) && range.Limit > 0 ? 0 : Of(reader, range).Bytes;

@@ -11,8 +11,8 @@ namespace KvStore.StateMachine;
 public static class TxnWrites
 {
     /// <summary>
-    /// The size of one put's or delete's store rows. The estimate omits its event and index record, and also a value's
-    /// extra copies in memory; the two overheads are similar.
+    /// The estimated size of the store records of one put or delete. Its watch event and index record are not counted.
+    /// Neither are a value's extra copies in memory; the two omitted overheads are similar.
     /// </summary>
     private const int OperationBytes = 160;
 

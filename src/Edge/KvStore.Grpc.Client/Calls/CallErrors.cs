@@ -42,7 +42,10 @@ internal static class CallErrors
     public static T Read<T>(Func<ReadOnlyMemory<byte>, T> read, ReadOnlyMemory<byte> answer) =>
         Read(static (bytes, given) => given(bytes), answer, read);
 
-    /// <summary>Parses an answer without a closure. An invalid one fails the call.</summary>
+    /// <summary>
+    /// Parses an answer, and fails the call if it is invalid. <paramref name="state"/> is passed to
+    /// <paramref name="read"/>, which avoids a closure.
+    /// </summary>
     public static T Read<TState, T>(
         Func<ReadOnlyMemory<byte>, TState, T> read,
         ReadOnlyMemory<byte> answer,

@@ -4,7 +4,7 @@ namespace KvStore.Grpc.Client;
 
 /// <summary>
 /// A request body that can be resent. .NET retries a request that a stopping server refuses, but Grpc.Net.Client writes
-/// its messages only once. So they are kept until the answer begins.
+/// each message only once. So this class keeps the messages until the answer begins.
 /// </summary>
 internal sealed class RepeatableBody : HttpContent
 {

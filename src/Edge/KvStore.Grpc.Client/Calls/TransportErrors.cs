@@ -34,8 +34,8 @@ internal static class TransportErrors
         if (deadline.IsCanceled)
             return new GrpcException(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: failure);
 
-        // .NET has one exception for a reset stream, a GOAWAY and a ping without an answer. None is a status of the
-        // server.
+        // .NET throws the same exception for a reset stream, a GOAWAY and an unanswered ping. None of them carries a
+        // gRPC status from the server, so report Unavailable.
         var neverSent = failure is HttpRequestException request && NeverSent(request);
         return new GrpcException(
             new GrpcStatus(StatusCode.Unavailable, Describe(Reason(failure), endpoint, neverSent)),

@@ -9,8 +9,8 @@ namespace KvStore.Grpc.Client;
 internal static class UnaryCall
 {
     /// <summary>
-    /// Runs the call in one asynchronous method, because each further one allocates. <paramref name="read"/> gets
-    /// pooled memory.
+    /// Sends the request, with retries, and passes the answer to <paramref name="read"/> in pooled memory. It is a
+    /// single async method, because each nested one would allocate.
     /// </summary>
     public static async Task<T> RunAsync<TState, T>(
         GrpcChannel channel,
@@ -57,7 +57,8 @@ internal static class UnaryCall
                 )
             {
                 previous = NotConnected(failure, deadline, previous);
-                // Every endpoint was tried, so skip to the end of this round.
+                // No endpoint could be connected, so count one attempt for each: round up to a multiple of their
+                // number.
                 attempt = (attempt + channel.Pool.Count - 1) / channel.Pool.Count * channel.Pool.Count;
             }
 

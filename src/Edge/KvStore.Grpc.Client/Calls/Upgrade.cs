@@ -4,8 +4,8 @@ using System.Net;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Opens a connection with an HTTP/1.1 upgrade. The server's answer counts as the last step of connecting, so each
-/// attempt sends the request.
+/// Opens a connection with an HTTP/1.1 upgrade. Connecting is complete only when the server has answered the upgrade
+/// request, so each parallel attempt sends that request.
 /// </summary>
 internal static class Upgrade
 {

@@ -19,7 +19,9 @@ internal sealed class DialAttempt(int target, TimeProvider time)
         _step = step;
     }
 
-    /// <summary>The error that names the current step. It begins with the words of Go's library.</summary>
+    /// <summary>
+    /// Creates an error that names the current phase of connecting. Its text begins with Go's "i/o timeout".
+    /// </summary>
     public SlowDialException TooSlow()
     {
         var step = Step switch

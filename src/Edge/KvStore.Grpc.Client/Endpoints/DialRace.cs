@@ -1,17 +1,17 @@
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Connects to the first of some servers that answers. A slow site and a dead address look alike, so an attempt that
+/// Connects to whichever server answers first. A slow network and a dead address look alike, so an attempt that
 /// stalls is kept, and further attempts run beside it (ADR 0042):
 /// <list type="bullet">
 /// <item>The next server is dialled after a head start, or at once after a failure.</item>
-/// <item>A server whose newest attempt stalls in one step is dialled again, because it may have returned.</item>
+/// <item>A server whose newest attempt stalls in one step is dialled again, because it may be back up.</item>
 /// <item>A server that has failed is dialled again while others are still being tried.</item>
 /// </list>
 /// The race ends with the first success, when every server has failed, or at its time limit. Run it once.
 /// </summary>
 /// <param name="targets">The number of servers.</param>
-/// <param name="dial">Makes one attempt, and reports its steps.</param>
+/// <param name="dial">Makes one attempt, and reports its steps (such as DNS, TCP and TLS).</param>
 /// <param name="options">Gives the clock, the time limit, and the time after which a step counts as stalled.</param>
 internal sealed class DialRace<T>(
     int targets,
@@ -111,7 +111,8 @@ internal sealed class DialRace<T>(
         if (NewestOf(target) is { } stalled)
         {
             OnStalled?.Invoke(stalled.TooSlow());
-            // A further attempt would wait for the same file or the same lookup.
+            // Start no further attempt if this one stalls on the certificate files or the DNS lookup: the new one would
+            // wait for the same thing.
             if (stalled.Step < DialStep.Connect)
                 return;
         }

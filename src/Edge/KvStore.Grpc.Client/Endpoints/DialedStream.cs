@@ -20,7 +20,8 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
     public bool IsOpen => !_isClosed;
 
     /// <summary>
-    /// The number of reads begun. It changes when bytes arrive, because the HTTP handler always keeps one read pending.
+    /// The number of reads started on this stream. It changes when bytes arrive, because the HTTP handler always keeps
+    /// one read pending.
     /// </summary>
     public int Reads => _reads;
 

@@ -11,7 +11,8 @@ namespace KvStore.Grpc.Client;
 internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
 {
     /// <summary>
-    /// Timeout for probing the other scheme. The probe only explains a known failure, so it must not delay it long.
+    /// Timeout for testing whether the server expects the other scheme (http or https). The test only explains a
+    /// failure, so it must not delay the error for long.
     /// </summary>
     private static readonly TimeSpan _probeTimeMax = TimeSpan.FromSeconds(5);
 
@@ -129,8 +130,8 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
     private Task<Socket> ConnectSocketAsync(DialAttempt attempt, CancellationToken cancellationToken) =>
         AddressRace.ConnectAsync(name.ToDial(), OpenSocket, attempt, options, cancellationToken);
 
-    // Uses the same settings as HttpClient, and the kernel's keep-alive probes, because HTTP/2 pings do not work on an
-    // upgraded connection.
+    // Creates a socket with HttpClient's settings plus TCP keep-alive, because HTTP/2 pings do not work on an upgraded
+    // connection.
     private Socket OpenSocket()
     {
         var isTcp = name.SocketPath is null;

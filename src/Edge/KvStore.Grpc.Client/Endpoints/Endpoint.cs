@@ -19,17 +19,18 @@ internal sealed class Endpoint : IDisposable
     /// </summary>
     private const int TlsBackoffMillisFirst = 250;
 
-    /// <summary>The longest backoff after a TLS failure that may be transient.</summary>
+    /// <summary>The longest backoff after a TLS failure, unless the failure is known to be permanent.</summary>
     private const int HandshakeBackoffMillisMax = 1_000;
 
     /// <summary>
-    /// How long a new connection may stay unused, because servers close connections on which only the preface arrives.
+    /// How long a new connection may stay unused before it is given up. Servers close connections on which only the
+    /// HTTP/2 preface arrives.
     /// </summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// How much longer than <see cref="PingTimer"/> the HTTP handler waits for a ping's acknowledgement, which may
-    /// queue behind a megabyte of data: two minutes at 64 kbit/s.
+    /// Added to the HTTP handler's ping timeout, so that it waits longer than <see cref="PingTimer"/>. The ping's
+    /// acknowledgement may queue behind a megabyte of data, which takes two minutes at 64 kbit/s.
     /// </summary>
     private static readonly TimeSpan _pingQueueTimeMax = TimeSpan.FromMinutes(2);
 
@@ -77,7 +78,9 @@ internal sealed class Endpoint : IDisposable
     /// <summary>True if the connection is open, but the server seems not to answer on it.</summary>
     public bool IsSilent => Silence is { IsSuspect: true };
 
-    /// <summary>An error that names the slow step while connecting stalls; otherwise null.</summary>
+    /// <summary>
+    /// While connecting stalls, an error that names the slow phase (such as DNS or TLS); otherwise null.
+    /// </summary>
     public GrpcException? Stall => _stall is { } slow ? TransportErrors.Unreachable(slow, this) : null;
 
     /// <summary>True from a failed or stalled attempt to connect until the server answers.</summary>

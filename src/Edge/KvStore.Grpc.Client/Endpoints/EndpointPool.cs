@@ -52,9 +52,9 @@ internal sealed class EndpointPool : IDisposable
     }
 
     /// <summary>
-    /// As <see cref="NextAsync"/>, but with <see cref="GrpcChannelOptions.BacksOff"/> it also throws when all endpoints
-    /// fail or stall. A stream has no deadline, so this lets the caller check its own time limit. The connection
-    /// attempts continue for its next call.
+    /// As <see cref="NextAsync"/>, but if <see cref="GrpcChannelOptions.BacksOff"/> is set, it also throws when
+    /// connecting fails or stalls at all endpoints. A stream has no deadline, so this lets the caller check its own
+    /// time limit. The connection attempts continue for the caller's next stream.
     /// </summary>
     public async ValueTask<Endpoint> NextForStreamAsync(CancellationToken cancellationToken)
     {
@@ -122,7 +122,7 @@ internal sealed class EndpointPool : IDisposable
         }
         catch (OperationCanceledException ended) when (StallOf(ordered) is { } stall)
         {
-            // Attach the stalled attempt's error, so that a timed-out call can name the slow connection step.
+            // Attach the stalled attempt's error, so that a timed-out call can say which phase of connecting was slow.
             throw new OperationCanceledException(ended.Message, stall, ended.CancellationToken);
         }
     }

@@ -3,9 +3,9 @@ using System.Buffers.Binary;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Closes a connection on which nothing at all arrives after a keep-alive ping, as Go's client does. The HTTP handler
-/// would require the ping's own answer, which on a slow link queues behind a large message. Runs in real time, like the
-/// handler's pings.
+/// Closes a connection on which nothing at all arrives after a keep-alive ping, as Go's client does. .NET's HTTP
+/// handler accepts only the ping's acknowledgement, which on a slow link queues behind a large message. Uses the system
+/// clock, like the handler's pings.
 /// </summary>
 internal sealed class PingTimer(DialedStream connection, TimeSpan timeout)
 {

@@ -1,18 +1,18 @@
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Checks whether a quiet connection still works, while calls wait on it (ADR 0042). Thread-safe. The times are parts
-/// of the limit:
+/// Checks whether a quiet connection still works, while calls wait on it (ADR 0042). Thread-safe. The times are
+/// fractions of the silence timeout:
 /// <code>
 /// quiet ──1/2──► probe sent ──1/6──► suspect: avoided, all endpoints probed ──1/3──► closed
 /// </code>
 /// Any byte from the server resets this. The connection is closed only if its server answers on a second connection, or
-/// accepts none while another server answers. Otherwise the calls have nowhere to go, or the cause is a busy server or
-/// this process.
+/// accepts no new connection while another server answers. Otherwise closing would not help: no server is reachable, or
+/// the silence is caused by a busy server or by this process.
 /// </summary>
 /// <remarks>
-/// It counts steps instead of measuring time, so a pause of this process is one step. The steps are in real time, like
-/// the HTTP handler's pings: a test that moves its clock must not lose its connections.
+/// It counts timer ticks (steps) instead of measuring time, so a pause of this process counts as only one. The timer
+/// uses the system clock, like the HTTP handler's pings: a test that moves its clock must not lose its connections.
 /// </remarks>
 internal sealed class SilenceMonitor(
     Endpoint endpoint,
@@ -45,7 +45,8 @@ internal sealed class SilenceMonitor(
     public void EndCall()
     {
         Interlocked.Decrement(ref _calls);
-        // A call ended during the silence, so its caller gave up. Its retry should use another endpoint.
+        // If a call ends while the connection is silent, its caller has given up. Mark the connection as suspect, so
+        // that the retry uses another endpoint.
         if (_quiet is { Steps: > 0, Lasts: true } quiet)
             quiet.IsSuspect = true;
     }
@@ -96,14 +97,15 @@ internal sealed class SilenceMonitor(
         var probes = probed.Select(static each => new SilenceProbe(each)).ToList();
         try
         {
-            // The connection is proven dead if its server answers only on the second connection, or accepts none while
-            // another server answers. A server that only accepts the connection is alive, but slow. The first probe is
-            // not sent while all streams of its connection are in use.
+            // The connection is proven dead if its server answers only on the second connection, or accepts no new
+            // connection while another server answers. A server that accepts without answering is alive, but slow.
+            // `first.IsSent` is checked because that probe cannot be sent while all streams of its connection are in
+            // use.
             bool IsProven() =>
                 (first.IsSent && probes[0].IsAnswered)
                 || (!probes[0].IsSent && probes.Exists(static probe => probe.IsAnswered));
 
-            // Require the proof on two checks in a row: a server that has just woken up answers on both connections, in
+            // Require IsProven on two checks in a row: a server that has just woken up answers on both connections, in
             // any order.
             for (var wasProven = false; await LastsAsync(quiet, 1).ConfigureAwait(false); wasProven = IsProven())
             {
@@ -115,7 +117,7 @@ internal sealed class SilenceMonitor(
                     RetryFailedProbes(probes, probed);
             }
 
-            // If the server answered, wait before probing again, to avoid a new connection per step.
+            // If the server answered, wait before probing again, so that not every check opens a new connection.
             await LastsAsync(quiet, probes[0].IsAnswered ? Steps : 0).ConfigureAwait(false);
             return false;
         }
@@ -152,7 +154,7 @@ internal sealed class SilenceMonitor(
         return true;
     }
 
-    /// <summary>A time in which nothing has arrived on a connection.</summary>
+    /// <summary>A period during which nothing has arrived on a connection.</summary>
     private sealed class Quiet(DialedStream? connection)
     {
         private readonly int _reads = connection?.Reads ?? 0;
@@ -167,7 +169,7 @@ internal sealed class SilenceMonitor(
     }
 }
 
-/// <summary>A call that waits on a connection. Dispose it exactly once.</summary>
+/// <summary>Counts a call as open in its connection's <see cref="SilenceMonitor"/>. Dispose it exactly once.</summary>
 internal readonly struct OpenCall(SilenceMonitor monitor) : IDisposable
 {
     public void Dispose() => monitor.EndCall();

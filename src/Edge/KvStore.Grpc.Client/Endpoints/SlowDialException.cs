@@ -1,6 +1,6 @@
 namespace KvStore.Grpc.Client;
 
-/// <summary>A step of an attempt to connect has made no progress for too long.</summary>
+/// <summary>A connection attempt has stayed too long in one phase, such as the DNS lookup or TLS handshake.</summary>
 internal sealed class SlowDialException(int target, string reason) : IOException(reason)
 {
     /// <inheritdoc cref="DialAttempt.Target"/>

@@ -15,8 +15,8 @@ namespace KvStore.Grpc.Client;
 internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions options)
 {
     /// <summary>
-    /// All endpoints with the same options share their files. So a new endpoint has certificates even while the files
-    /// hang.
+    /// All endpoints with the same options share the loaded certificates. So a new endpoint has certificates even while
+    /// reading the files hangs.
     /// </summary>
     private static readonly ConditionalWeakTable<TlsClientOptions, TlsMaterialSource> _sources = [];
 

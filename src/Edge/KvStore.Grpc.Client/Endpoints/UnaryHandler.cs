@@ -8,9 +8,9 @@ namespace KvStore.Grpc.Client;
 internal sealed class UnaryHandler(Endpoint endpoint, bool isShort) : HttpMessageHandler
 {
     /// <summary>
-    /// The longest short request: one HTTP/2 frame. It is copied to an array, which .NET sends with the headers in one
-    /// write instead of up to three. Longer requests are streamed, because the server may refuse them early, and .NET
-    /// reads no answer before an array is sent.
+    /// Requests up to this size fit one HTTP/2 frame and are copied to an array, which .NET sends with the headers in
+    /// one write instead of up to three. Longer requests are streamed, because the server may refuse them early, and
+    /// .NET reads no answer until it has sent a whole array.
     /// </summary>
     public const int ShortBytesMax = 16_000;
 

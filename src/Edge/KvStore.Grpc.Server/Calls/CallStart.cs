@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// The facts of a call whose headers are valid. An application passes them on to the constructor of
+/// The data of a new call whose headers are valid. An application passes it to the constructor of
 /// <see cref="GrpcCall"/>.
 /// </summary>
 public readonly struct CallStart

@@ -126,7 +126,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     public bool MayHaveEffect { get; set; }
 
     /// <summary>
-    /// The size of the largest answer to a command that fits into memory now. Any thread, while the handler waits.
+    /// The size of the largest answer to a Raft command that fits into memory now. Any thread may read it while the
+    /// handler waits.
     /// </summary>
     public long CommandAnswerBytesFree => _middleware.Options.Answers.CommandBytesFree / MemoryOf(1);
 
@@ -188,7 +189,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     public string? Header(string name) =>
         Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
 
-    /// <summary>Null if there is no listener for <see cref="CallSpans"/>.</summary>
+    /// <summary>The call's tracing span; null if there is no listener for <see cref="CallSpans"/>.</summary>
     internal System.Diagnostics.Activity? Span { get; set; }
 
     internal GrpcStatus StatusOf(Exception exception)
@@ -448,6 +449,6 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 
     private LocalExchange? LocalExchange => _http.Features.Get<LocalExchange>();
 
-    // The answer is in an array whose length is rounded up to a power of two.
+    // An answer counts at least twice its size, because its array's length is rounded up to a power of two.
     private long MemoryOf(long bytes) => bytes * (LocalExchange is null ? 2 : LocalExchange.CopiesOfAnswer);
 }

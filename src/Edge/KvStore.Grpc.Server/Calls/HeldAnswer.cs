@@ -31,7 +31,8 @@ internal sealed class HeldAnswer(Holder holder, TimeProvider time)
     public void OnOffered() => Volatile.Write(ref _waitsSince, time.GetTimestamp());
 
     /// <summary>
-    /// Called when the client has read a write. A wait of up to <paramref name="allowed"/> does not count as lag.
+    /// Called when the client has accepted the written bytes. A wait of up to <paramref name="allowed"/> does not count
+    /// towards <see cref="Lag"/>.
     /// </summary>
     public void OnTaken(TimeSpan allowed = default)
     {

@@ -96,7 +96,9 @@ public sealed class LocalChannel : IAsyncDisposable
     /// <summary>The server's side of the call; null until its handler runs.</summary>
     public GrpcCall? Call => _handler.Call;
 
-    /// <summary>As <see cref="GrpcCall.MayHaveEffect"/>, for a failure on the caller's side of the channel.</summary>
+    /// <summary>
+    /// The call's <see cref="GrpcCall.MayHaveEffect"/>, for handling a failure on the caller's side of the channel.
+    /// </summary>
     public bool MayHaveEffect => _handler.Call is { MayHaveEffect: true };
 
     /// <summary>
@@ -110,7 +112,7 @@ public sealed class LocalChannel : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _handler.EndAsync();
 
-    /// <summary>Passes each call to its own handler.</summary>
+    /// <summary>Routes each call of the shared invoker to the handler of the channel that made the call.</summary>
     private sealed class Switch : HttpMessageHandler
     {
         protected override Task<HttpResponseMessage> SendAsync(

@@ -92,7 +92,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         {
             if (_waitingBytes > 0)
             {
-                // The pipe's buffer stays held while waiting, so flow control stops the client.
+                // While waiting for memory, leave the received bytes in the pipe, so that flow control stops the
+                // client.
                 _held = await call
                     .Middleware.Options.Requests!.TakeAsync(call.Http, _waitingBytes, call.CancellationToken)
                     .ConfigureAwait(false);
@@ -117,8 +118,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         return End();
     }
 
-    // An empty final read is not held. Go's client resets a stream right after ending it, and advancing the pipe would
-    // then throw.
+    // Keeps a read's buffer until the pipe is advanced, unless the read is empty and final: Go's client resets a stream
+    // right after ending it, and advancing the pipe would then throw.
     private void Hold(in ReadResult read)
     {
         _rest = read.Buffer;
@@ -139,7 +140,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         }
         catch (IOException)
         {
-            // The client reset the stream, which Kestrel reports here, too. There is no window to open any more.
+            // Advancing the pipe throws if the client has reset the stream. Its flow-control window no longer matters
+            // then.
         }
     }
 
@@ -180,8 +182,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     }
 
     /// <summary>
-    /// Reserves memory for a large message; false if it must wait. In-process calls were charged where their request
-    /// arrived.
+    /// Reserves memory for a large message; false if it must wait. An in-process call needs none, because the network
+    /// request that caused it was already charged.
     /// </summary>
     private bool TryHold(uint bytes)
     {

@@ -21,8 +21,9 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
     private readonly IHttpResponseBodyFeature _connection = connection;
 
-    // The memory last rented from the pipe, and the bytes written to it but not yet committed. Renting and committing
-    // each take a lock, which costs more than writing a small event. Empty while data waits outside the pipe.
+    // The memory last rented from the pipe, and the bytes written to it but not yet committed. They are kept because
+    // renting and committing each take a lock, which costs more than writing a small event. Both are empty while data
+    // waits in _overflow or _largeAnswer.
     private Memory<byte> _lent;
     private int _filled;
 
@@ -270,7 +271,9 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         return await FlushChunkAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Writes a piece in chunks. Returns how many bytes are not flushed yet.</summary>
+    /// <summary>
+    /// Writes part of an answer, flushing after each chunk. Returns how many bytes are not flushed yet.
+    /// </summary>
     private async ValueTask<int> WritePieceAsync(ReadOnlyMemory<byte> piece, int unflushed)
     {
         while (!piece.IsEmpty)
@@ -292,7 +295,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     }
 
     /// <summary>
-    /// Writes a whole chunk into one pooled array, because the pipe would lock for each of its own 4 KiB blocks.
+    /// Writes bytes to the pipe. A full chunk goes into one pooled array, because the pipe would otherwise take its
+    /// lock for each 4 KiB block.
     /// </summary>
     private void Offer(ReadOnlySpan<byte> bytes)
     {

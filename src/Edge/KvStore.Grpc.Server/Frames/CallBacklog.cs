@@ -10,7 +10,8 @@ namespace KvStore.Grpc.Server;
 internal sealed class CallBacklog(int max, TimeProvider time)
 {
     /// <summary>
-    /// Calls that Kestrel itself refuses never start. After this time, all waiting calls are assumed to be refused.
+    /// How long to wait for queued calls to start. After this time, Kestrel is assumed to have refused them all; such
+    /// calls never start.
     /// </summary>
     private static readonly TimeSpan _startTimeout = TimeSpan.FromSeconds(5);
 
@@ -19,7 +20,10 @@ internal sealed class CallBacklog(int max, TimeProvider time)
     private int _unended;
     private TaskCompletionSource? _waiting;
 
-    /// <summary>The connection's memory. While all client memory is used up, only a few calls may wait.</summary>
+    /// <summary>
+    /// The connection's memory accounting. While the limit for all connections is reached, only a few calls may wait
+    /// for a thread.
+    /// </summary>
     public ConnectionMemory? Memory { get; init; }
 
     public bool IsFull =>

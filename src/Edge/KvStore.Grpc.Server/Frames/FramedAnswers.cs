@@ -6,7 +6,7 @@ namespace KvStore.Grpc.Server;
 
 /// <summary>
 /// Tracks answers whose messages must not share an HTTP/2 DATA frame with the next message. One writer reports the
-/// frames of the connection; any thread can follow an answer.
+/// frames of the connection; any thread can start tracking an answer.
 /// </summary>
 internal sealed class FramedAnswers
 {

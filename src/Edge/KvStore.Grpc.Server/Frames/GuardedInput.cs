@@ -97,7 +97,9 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
         return read;
     }
 
-    /// <summary>Returns only the first <paramref name="bytes"/>. The rest is read when fewer calls wait.</summary>
+    /// <summary>
+    /// Cuts a read to its first <paramref name="bytes"/>. Kestrel gets the rest when the backlog of calls has shrunk.
+    /// </summary>
     private ReadResult UpTo(in ReadResult read, long bytes)
     {
         _seen = bytes;

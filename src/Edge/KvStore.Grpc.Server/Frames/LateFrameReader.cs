@@ -17,17 +17,19 @@ internal sealed class LateFrameReader(PipeReader input, LateFrames frames) : Pip
     private const int PayloadBytesMax = 16 * 1024;
 
     /// <summary>
-    /// The most bytes checked ahead of Kestrel, equal to its read size. If a frame were checked earlier, its call could
-    /// end before Kestrel reads it.
+    /// The most bytes checked before Kestrel reads them; equal to Kestrel's read size. If a frame were checked further
+    /// ahead, its call could end between the check and Kestrel's read.
     /// </summary>
     private const int BatchBytes = 4096;
 
-    /// <summary>How many of the next bytes can be passed on unchanged. Not all of them may have arrived.</summary>
+    /// <summary>How many of the next input bytes can go to Kestrel unchanged. Some may not have arrived yet.</summary>
     private long _passed = PrefaceBytes;
 
     private ReadOnlySequence<byte> _given;
 
-    /// <summary>The end of the input, if only an incomplete frame follows <see cref="_given"/>.</summary>
+    /// <summary>
+    /// Where the received bytes end, if only an incomplete frame follows <see cref="_given"/>; otherwise null.
+    /// </summary>
     private SequencePosition? _incompleteEnd;
 
     /// <summary>Rewritten frames, which Kestrel reads before any further input.</summary>

@@ -5,9 +5,9 @@ using System.IO.Pipelines;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Tells <see cref="LateFrames"/> which streams Kestrel resets, and drops Kestrel's replies to injected frames. Kestrel
-/// usually writes straight into the connection's buffer. While frames may need changes, it writes into this class's
-/// buffer, from which they are copied. One writer at a time.
+/// Tells <see cref="LateFrames"/> which streams Kestrel resets, and drops Kestrel's replies to the frames that
+/// LateFrames injects. Kestrel usually writes straight into the connection's buffer. While its frames may need changes,
+/// Kestrel writes into this class's buffer instead, and the frames are copied from there. One writer at a time.
 /// </summary>
 internal sealed class LateFrameWriter(PipeWriter output, LateFrames frames) : PipeWriter
 {

@@ -21,7 +21,8 @@ namespace KvStore.Grpc.Server;
 internal sealed class LateFrames
 {
     /// <summary>
-    /// How many reset streams are remembered. Kestrel frees a forgotten one after five seconds, not at once.
+    /// How many reset streams are remembered. A stream that is forgotten here is not freed early: Kestrel frees it
+    /// after five seconds.
     /// </summary>
     private const int RecentResetsMax = 1024;
 
@@ -111,8 +112,8 @@ internal sealed class LateFrames
     public void OnReset(int stream) => _newResets.Enqueue(stream);
 
     /// <summary>
-    /// True if the next SETTINGS acknowledgement answers an injected frame and must be dropped. Acknowledgements are
-    /// identical, so counting them is enough.
+    /// True if the next SETTINGS acknowledgement answers a SETTINGS frame that this class injected, and so must be
+    /// dropped. Acknowledgements are identical, so counting them is enough.
     /// </summary>
     public bool TryTakeOwnSettings()
     {

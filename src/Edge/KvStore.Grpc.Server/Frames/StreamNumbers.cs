@@ -12,7 +12,8 @@ namespace KvStore.Grpc.Server;
 internal sealed class StreamNumbers
 {
     /// <summary>
-    /// Limits the gaps to 32 KiB per connection. Only late trailers cause gaps, and no gRPC client sends trailers.
+    /// The most gaps (stream numbers inserted for Kestrel) per connection, which take 32 KiB. Only trailers sent after
+    /// their call has ended cause gaps, and no gRPC client sends trailers.
     /// </summary>
     private const int GapsMax = 4096;
 

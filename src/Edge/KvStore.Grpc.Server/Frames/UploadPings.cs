@@ -15,13 +15,14 @@ namespace KvStore.Grpc.Server;
 internal sealed class UploadPings(PipeWriter output, TimeProvider time) : PipeWriter
 {
     /// <summary>
-    /// Pings begin after this many bytes were received with nothing sent back. A smaller request is not uploading but
-    /// waiting, such as for a lock.
+    /// Pings begin after this many bytes were received with nothing sent back. A smaller unanswered request is not a
+    /// slow upload; it is waiting for something, such as a lock.
     /// </summary>
     private const int UnansweredBytesMin = 4096;
 
     /// <summary>
-    /// The silence before a ping: a third of the time after which KvStore's client probes a quiet connection.
+    /// How long the server may send nothing before it pings: a third of the time after which KvStore's client probes a
+    /// quiet connection.
     /// </summary>
     private static readonly TimeSpan _silenceMax = TimeSpan.FromMilliseconds(500);
 

@@ -19,8 +19,9 @@ internal sealed class Http1Input(IDuplexPipe transport) : PipeReader, IDuplexPip
     private ReadOnlySequence<byte> _corrected;
 
     /// <summary>
-    /// Whether the reader has examined all corrected bytes, and left some. Kestrel's parser never does; a handler that
-    /// reads them as a body may. It is then told that the input has ended, or it would read the same bytes for ever.
+    /// Whether the reader has examined all corrected bytes but not consumed all of them. Kestrel's parser never does
+    /// that; a handler that reads them as a body may. That handler is then told that the input has ended, or it would
+    /// read the same bytes for ever.
     /// </summary>
     private bool _awaitsMoreThanCorrected;
 

@@ -1,6 +1,6 @@
 namespace KvStore.Grpc.Server;
 
-/// <summary>Limits for connections. Each one bounds what a client can make the process hold.</summary>
+/// <summary>Limits for connections. Each bounds the resources that a client can tie up in this process.</summary>
 public sealed record GrpcKestrelOptions
 {
     /// <summary>

@@ -33,7 +33,7 @@ internal sealed class LostConnectionReader(PipeReader input) : PipeReader
         }
         catch (SocketException lost)
         {
-            // A pipe that has failed throws at once.
+            // If the pipe has already failed, ReadAsync throws synchronously.
             throw Reset(lost);
         }
     }

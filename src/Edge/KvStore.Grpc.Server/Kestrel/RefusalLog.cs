@@ -18,8 +18,8 @@ public sealed class RefusalLog : ILoggerProvider, ILogger
     private const int CauseCharsMax = 200;
 
     /// <summary>
-    /// Refusals share a log throttle if their cause texts have the same first letters, up to this many. Digits are
-    /// ignored, because they are HTTP/2 stream IDs.
+    /// Refusals share a log throttle if this many leading letters of their cause texts are equal. Digits are ignored,
+    /// because they are HTTP/2 stream IDs.
     /// </summary>
     private const int KeyLettersMax = 60;
 
@@ -70,7 +70,7 @@ public sealed class RefusalLog : ILoggerProvider, ILogger
         var isRefusal = eventId.Name switch
         {
             "ConnectionBadRequest" or "Http2ConnectionError" or "Http2StreamError" or "HPackDecodingError" => true,
-            // Handlers reset streams too, but with other codes.
+            // Only PROTOCOL_ERROR is a refusal by Kestrel. Our handlers reset streams too, but with other codes.
             "Http2StreamResetAbort" => formatter(state, null).Contains("PROTOCOL_ERROR", StringComparison.Ordinal),
             _ => false,
         };

@@ -22,8 +22,9 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     private static readonly TimeSpan _alertWaitMax = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Timeout for looking up the names in a peer's certificate: as long as the peer waits. Only clients with a trusted
-    /// certificate get this far, so strangers cannot hold connections beyond a handshake.
+    /// Timeout for DNS lookups of the names in a peer's certificate; equal to the time that the peer waits to connect.
+    /// Only clients with a trusted certificate get this far, so others cannot hold a connection beyond the handshake
+    /// timeout.
     /// </summary>
     private static readonly TimeSpan _lookupTimeMax = TimeSpan.FromSeconds(30);
 
@@ -222,8 +223,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         public string? Refusal { get; set; }
 
         /// <summary>
-        /// True if OpenSSL itself refused, for example the version or the ciphers. It then writes an alert with the
-        /// cause.
+        /// True if OpenSSL itself refused the handshake, for example over the TLS version or the ciphers. It then
+        /// writes an alert with the cause.
         /// </summary>
         public bool MayHaveAlert { get; set; }
     }

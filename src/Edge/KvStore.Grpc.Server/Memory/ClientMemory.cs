@@ -16,7 +16,9 @@ public sealed class ClientMemory
     /// <summary>The measured memory of an idle HTTP/2 connection. TLS doubles it, mostly inside OpenSSL.</summary>
     private const int ConnectionBytes = 32 << 10;
 
-    /// <summary>Free blocks that are kept: 8 MiB, which two thousand small calls use at once.</summary>
+    /// <summary>
+    /// The most free buffer blocks kept for reuse: 8 MiB, enough for two thousand concurrent small calls.
+    /// </summary>
     private const int FreeBlocksMax = 2048;
 
     private const long GrowthStepBytes = 512 << 10;
@@ -53,8 +55,8 @@ public sealed class ClientMemory
     public static TimeSpan SpareCallTime { get; } = TimeSpan.FromSeconds(6);
 
     /// <summary>
-    /// The memory of large requests and responses. They have their own budgets, but also reduce this limit, by up to
-    /// half.
+    /// Returns the memory that large requests and responses use. They have their own budgets, but also reduce
+    /// <see cref="BytesMax"/>, by up to half.
     /// </summary>
     public Func<long> LargeBytes { get; init; } = static () => 0;
 
@@ -88,8 +90,8 @@ public sealed class ClientMemory
         listen.Use(next =>
             connection =>
             {
-                // HTTP/2 moves its input into blocks of the pool. HTTP/1.1 leaves it in the transport until a request
-                // is complete.
+                // Count unread input for HTTP/1.1, which leaves it in the transport until a request is complete. HTTP/2
+                // moves its input into pooled blocks, which are already counted.
                 if (
                     connection.Features.Get<ITlsApplicationProtocolFeature>() is not { } chosen
                     || !chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8)
@@ -103,7 +105,10 @@ public sealed class ClientMemory
         );
     }
 
-    /// <summary>Stops counting Kestrel's pooled streams that were not reused since this method last ran.</summary>
+    /// <summary>
+    /// Stops counting the memory of Kestrel's pooled HTTP/2 stream objects that were not reused since this method last
+    /// ran.
+    /// </summary>
     public void ForgetSpareCalls()
     {
         ConnectionMemory[] connections;
@@ -134,7 +139,7 @@ public sealed class ClientMemory
                 .Sum(static connection => Math.Max(connection.Bytes, 0));
     }
 
-    /// <summary>Leaves the free blocks to the garbage collector.</summary>
+    /// <summary>Empties the pool of free buffer blocks, so that the garbage collector can reclaim them.</summary>
     public void Trim()
     {
         while (_free.TryDequeue(out _))

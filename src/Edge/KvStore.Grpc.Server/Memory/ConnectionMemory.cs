@@ -16,7 +16,7 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     /// <summary>Headers up to this size are part of <see cref="CallBytes"/>.</summary>
     internal const int UsualHeaderBytes = 1024;
 
-    /// <summary>The memory of a stream's and its call's objects, measured with watches.</summary>
+    /// <summary>The memory of the objects for one HTTP/2 stream and its call, as measured with Watch calls.</summary>
     private const int CallBytes = 10 << 10;
 
     /// <summary>The web server keeps up to this many ended streams of a connection for later calls.</summary>
@@ -49,8 +49,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     private int _unsentCalls;
     private bool _outputWaits;
 
-    // Streams whose call has ended but which the client has not closed: those charged now, those already charged at the
-    // last ForgetSpareCalls, and those no longer charged.
+    // These three fields count streams whose call has ended but which the client has not closed: those whose memory is
+    // counted now, those already counted at the last ForgetSpareCalls, and those no longer counted.
     private int _lingering;
     private int _olderLingering;
     private int _forgottenLingering;
@@ -140,8 +140,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// Charges a refused stream, which Kestrel keeps for five seconds unless the client ends it. So a client that keeps
-    /// opening streams soon loses its connection.
+    /// Counts the memory of a refused stream, which Kestrel keeps for five seconds unless the client ends it. So a
+    /// client that keeps opening streams soon has its connection closed for using too much memory.
     /// </summary>
     internal void OnRefused()
     {
@@ -195,8 +195,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// Called when the socket blocks or unblocks. While it blocks, the streams of ended calls stay in memory, even if
-    /// their responses have only headers.
+    /// Called when writing to the socket blocks or unblocks. While it blocks, the streams of ended calls stay in
+    /// memory, even if their responses have only headers.
     /// </summary>
     internal void OnOutput(bool waits)
     {
@@ -236,7 +236,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// Counts the part of the connection's flow-control window that waiting requests may fill. Returns the sum.
+    /// Adds to the bytes of the connection's flow-control window that requests waiting for memory may fill. Returns the
+    /// new total.
     /// </summary>
     internal long AddWaiting(long bytes) => Interlocked.Add(ref _waitingBytes, bytes);
 
@@ -256,7 +257,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     protected override void Dispose(bool disposing) => StopCounting();
 
     /// <summary>
-    /// Takes a pooled stream if there is one, and returns the additional memory needed. Call under the lock.
+    /// Counts a new HTTP/2 stream and returns the additional memory it needs: none if Kestrel can reuse a pooled stream
+    /// object. Call under the lock.
     /// </summary>
     private int TakeStream()
     {

@@ -15,7 +15,8 @@ internal sealed class MemoryBlock(byte[] array) : IMemoryOwner<byte>
     public Memory<byte> Memory => array;
 
     /// <summary>
-    /// The array's size plus an allowance for its stream, which lives until the client has read the response.
+    /// The memory charged for this block: the array's size plus an allowance for its HTTP/2 stream, which lives until
+    /// the client has read the response.
     /// </summary>
     public int CountedBytes => array.Length + (Bytes / 2);
 

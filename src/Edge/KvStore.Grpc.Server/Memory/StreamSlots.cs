@@ -14,7 +14,8 @@ public sealed class StreamSlots(int count, int bytesPerSecondMin, TimeProvider t
 
     public async ValueTask<StreamSlot> TakeAsync(GrpcCall call)
     {
-        // Each stream counts as its own connection, so that streams of one connection can evict each other.
+        // Give each stream its own connection key: AnswerBudget would otherwise never evict a slow stream for another
+        // stream of the same connection.
         var holder = Holder.Of(call.Origin) with { Connection = call.Origin.TraceIdentifier };
         var held = await _slots
             .TakeAsync(1, holder, Timeout.InfiniteTimeSpan, call.CancellationToken)

@@ -8,7 +8,7 @@ namespace KvStore.Grpc;
 /// </summary>
 /// <remarks>
 /// .NET runs the lookups of one name one after the other, on the thread pool. With a silent name server each takes 5 s,
-/// so the fourth connection to a host would wait for 20 s, and other work for a thread.
+/// so the fourth connection to a host would wait for 20 s, and the blocked pool threads would delay other work.
 /// </remarks>
 public sealed class NameLookup
 {

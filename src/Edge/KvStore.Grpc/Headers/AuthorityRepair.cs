@@ -101,7 +101,8 @@ public static class AuthorityRepair
         return true;
     }
 
-    // RFC 7541, section 5.1. A block that fits into a frame has no numbers of more than three bytes.
+    // Reads an HPACK integer (RFC 7541, section 5.1). In a header block that fits into one frame, no integer needs more
+    // than three bytes.
     private static bool TryReadNumber(ReadOnlySpan<byte> block, ref int at, int prefix, out int number)
     {
         number = 0;

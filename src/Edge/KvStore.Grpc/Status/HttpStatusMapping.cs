@@ -20,7 +20,7 @@ public static class HttpStatusMapping
             _ => StatusCode.Unknown,
         };
 
-    /// <summary>The protocol's table for RST_STREAM error codes ("Errors" in the HTTP/2 transport mapping).</summary>
+    /// <summary>Maps an RST_STREAM error code to a status, as in "Errors" of gRPC's HTTP/2 specification.</summary>
     public static StatusCode FromHttp2Error(long errorCode) =>
         errorCode switch
         {

@@ -13,7 +13,9 @@ internal sealed class ChainSearch(
     DateTimeOffset now
 )
 {
-    /// <summary>As in Go. Without a limit, checking specially made certificates could take hours.</summary>
+    /// <summary>
+    /// The most signature checks per search, as in Go. Without a limit, checking crafted certificates could take hours.
+    /// </summary>
     private const int SignatureChecksMax = 100;
 
     private const string AnyUsage = "2.5.29.37.0";
@@ -85,8 +87,8 @@ internal sealed class ChainSearch(
             return "x509: certificate is not authorized to sign other certificates";
         if (_chain.Count - 1 > issuer.AuthoritiesBelowMax)
             return "x509: too many intermediates for path length constraint";
-        // Self-signed roots are not checked for revocation: the same serial number in the list belongs to another CA's
-        // certificate.
+        // Self-signed roots are not checked for revocation: if the revocation list has a root's serial number, that
+        // entry means a certificate issued by another CA.
         return revoked is not null && !issuer.IsSelfIssued ? revoked.Refusal(issuer.Serial.Span) : null;
     }
 

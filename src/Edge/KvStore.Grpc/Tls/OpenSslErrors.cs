@@ -34,7 +34,8 @@ internal static class OpenSslErrors
     /// </summary>
     public static bool IsTooWeak(Exception failure) => Reason(failure) is 397 or 398 or 399;
 
-    // OpenSSL's reason code. Its exception types are internal, but only they have positive HResults.
+    // OpenSSL's reason code, or null. .NET's exception types for OpenSSL errors are internal, so they are recognised by
+    // their positive HResult, which no other exception has.
     private static int? Reason(Exception failure) =>
         OperatingSystem.IsLinux() && failure.GetBaseException() is { HResult: > 0 and var code } ? code & 0xFFF : null;
 }

@@ -63,7 +63,7 @@ internal sealed class PolicyRules
         var explicitIn = length + 1L;
         var mappingIn = length + 1L;
         var anyIn = length + 1L;
-        // The valid policies, each with the names that the next certificate may use for it.
+        // Maps each policy that is still valid to the policy OIDs that may stand for it in the next certificate.
         Dictionary<string, HashSet<string>>? valid = new() { [Any] = [Any] };
         for (var i = length - 1; i >= 0; i--)
         {

@@ -66,7 +66,7 @@ public sealed class TlsMaterialSource
     private IEnumerable<string> CertificatePaths =>
         new[] { _files.CertificateFile, _files.KeyFile, _files.CaFile }.OfType<string>();
 
-    /// <summary>Adds the system's CAs, whose files may hang too, unless there are CAs of our own.</summary>
+    /// <summary>Adds the system's CAs if none are configured. Reading the system's CA files may hang, too.</summary>
     public static async ValueTask<TlsMaterial> WithTrustAsync(TlsMaterial material, CancellationToken cancellationToken)
     {
         if (material.Trusted is not null)
@@ -239,7 +239,7 @@ public sealed class TlsMaterialSource
 
     private string ListFailure(string reason) => $"cannot read the revocation list {_files.CrlFile}: {reason}";
 
-    // After a failure, the material is that of the last files that could be used.
+    // The result of reading the certificate files. If Failure is set, Material is from the last usable files.
     private sealed record Certificates((DateTime, long)[] Stamps, TlsMaterial Material, Exception? Failure);
 
     // IsUnread: the list could not be opened. That may be transient (too many open files), so it is retried even if

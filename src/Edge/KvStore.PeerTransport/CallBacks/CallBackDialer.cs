@@ -42,7 +42,8 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
         {
             using var replaced = CancellationTokenSource.CreateLinkedTokenSource(stop);
             var receiving = CallBackAsync(connection, purpose, replaced.Token);
-            // The peer asks only when it has no connection, so a new request means that the current connection is dead.
+            // Wait for the next call-back request. The peer asks only when it has no connection, so a new request means
+            // that the current connection is dead.
             await ArrivalAsync(requests, stop).ConfigureAwait(false);
             await replaced.CancelAsync().ConfigureAwait(false);
             await receiving.ConfigureAwait(false);
@@ -68,8 +69,8 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
     }
 
     /// <summary>
-    /// Dials the peer, retrying for as long as the peer waits for this call-back, because it does not ask again before
-    /// then.
+    /// Dials the peer. Retries for as long as the peer waits for this call-back, because the peer sends no new request
+    /// during that time.
     /// </summary>
     private async Task<Stream> DialAsync(GrpcChannel connection, string purpose, CancellationToken ended)
     {

@@ -12,7 +12,8 @@ internal sealed class CallBackRequest(PeerLink link, string purpose)
     private CancellationTokenSource? _cancellation;
 
     /// <summary>
-    /// Completes with the peer's connection, or with null if there is none. Null while nothing is requested.
+    /// The pending request; null while there is none. The task returns the connection that the peer opened, or null if
+    /// the call-back failed.
     /// </summary>
     public Task<CalledBackConnection?>? Answer { get; private set; }
 

@@ -7,9 +7,9 @@ using KvStore.Primitives;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// Gets connections from peers that this member cannot dial (ADR 0066). It asks on the peer's control stream, against
-/// its direction, and the peer's <see cref="CallBackDialer"/> connects. Each side checks the other as if it had been
-/// dialled. Any thread.
+/// Gets connections from peers that this member cannot dial (ADR 0066). This member sends a request back on the control
+/// stream that the peer opened, and the peer's <see cref="CallBackDialer"/> connects. Each side runs the checks for an
+/// incoming connection on the other. Any thread.
 /// <code>
 ///   this member                                      the peer
 ///     ── status OK, with the purpose as text ──►                    on the peer's control stream
@@ -22,16 +22,19 @@ namespace KvStore.PeerTransport;
 internal sealed class CallBacks(PeerTransportOptions options)
 {
     /// <summary>
-    /// The purpose of the connection for <see cref="CarriedCalls"/>. The other purposes are the names of channels.
+    /// Names the call-back connection that carries <see cref="CarriedCalls"/>. Other call-back connections are named
+    /// after their peer channel.
     /// </summary>
     public const string ForCalls = "calls";
 
-    /// <summary>The capacity of the call-back request queue: one for each channel, and one for calls.</summary>
+    /// <summary>
+    /// The capacity of the queue of call-back requests: one per peer channel, and one for the calls' connection.
+    /// </summary>
     private const int RequestsMax = 4;
 
     /// <summary>
-    /// Each peer's control streams, newest last. A list, because an abandoned stream may be accepted after its
-    /// successor, and must not displace it.
+    /// Each peer's control streams, newest last. It is a list because we may accept a stream that the peer has already
+    /// abandoned after accepting the newer one, which must not be displaced.
     /// </summary>
     private readonly ConcurrentDictionary<MemberId, ImmutableList<Line>> _lines = new();
     private readonly ConcurrentDictionary<
@@ -40,7 +43,8 @@ internal sealed class CallBacks(PeerTransportOptions options)
     > _awaited = new();
 
     /// <summary>
-    /// Whether a call-back may help. False if the peer itself refused us, as it would on any connection.
+    /// Whether asking the peer to connect to us may help after this failure. False if the peer itself refused us,
+    /// because it would do so on any connection.
     /// </summary>
     public static bool MayHelpAfter(GrpcStatus failure) =>
         failure.Code is not (StatusCode.FailedPrecondition or StatusCode.PermissionDenied or StatusCode.InvalidArgument)
@@ -50,8 +54,8 @@ internal sealed class CallBacks(PeerTransportOptions options)
     public bool CanAsk(MemberId peer) => _lines.GetValueOrDefault(peer) is [_, ..];
 
     /// <summary>
-    /// Writes requests to the control stream of a peer that knows call-backs, until <paramref name="ended"/> is
-    /// cancelled.
+    /// Sends our call-back requests on the control stream of a peer that supports call-backs, until
+    /// <paramref name="ended"/> is cancelled.
     /// </summary>
     public async Task AskOnAsync(MemberId peer, Stream control, CancellationToken ended)
     {
@@ -111,8 +115,8 @@ internal sealed class CallBacks(PeerTransportOptions options)
     }
 
     /// <summary>
-    /// Gives the connection of a checked peer to the request that waits for it, and completes when it is no longer
-    /// used.
+    /// Gives a connection that an admitted peer has opened to the call-back request that waits for it. Completes when
+    /// the connection is no longer used.
     /// </summary>
     /// <param name="peer">The member that has connected.</param>
     /// <param name="purpose">What it says that the connection is for.</param>

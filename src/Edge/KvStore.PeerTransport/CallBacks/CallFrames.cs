@@ -6,8 +6,8 @@ using KvStore.Grpc;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// The frames that carry calls on a connection that the answering member has opened, where HTTP allows no requests.
-/// Numbers are big-endian.
+/// The frames that carry calls on a connection that the answering member has opened. HTTP cannot carry requests in that
+/// direction. "number" identifies the call, sizes are in bytes, and integers are big-endian.
 /// <code>
 ///   request   number (8)   length of the headers (4)   headers   body      without the header kv-method, it is a probe
 ///   cancel    number (8)
@@ -17,7 +17,10 @@ namespace KvStore.PeerTransport;
 /// </summary>
 internal static class CallFrames
 {
-    /// <summary>The same limit as for HTTP request headers. An introduction has a few kilobytes.</summary>
+    /// <summary>
+    /// The maximum size of a call's headers, the same as in HTTP requests. The sender's introduction
+    /// (<see cref="IPeerGate"/>) takes a few kilobytes.
+    /// </summary>
     public const int HeadersBytesMax = 128 * 1024;
 
     public const int AnswerHeadBytes = NumberBytes + 1;

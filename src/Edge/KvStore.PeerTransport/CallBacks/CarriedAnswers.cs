@@ -4,7 +4,10 @@ using KvStore.Grpc;
 
 namespace KvStore.PeerTransport;
 
-/// <summary>Answers the <see cref="CarriedCalls"/> of a peer on one connection, each on a task of its own.</summary>
+/// <summary>
+/// Answers the calls that a peer sends over one call-back connection (<see cref="CarriedCalls"/>). Each call runs in
+/// its own task.
+/// </summary>
 /// <param name="options">The limits of calls.</param>
 /// <param name="answer">Checks the caller by its headers, and answers.</param>
 internal sealed class CarriedAnswers(

@@ -35,7 +35,10 @@ internal sealed class CarriedCalls(PeerLink link)
         }
     }
 
-    /// <summary>Throws <see cref="GrpcException"/>, with the statuses of a call over gRPC.</summary>
+    /// <summary>
+    /// Sends a call and returns its answer. On failure, throws <see cref="GrpcException"/> with the status that a gRPC
+    /// call would have.
+    /// </summary>
     public async Task<ReadOnlyMemory<byte>> CallAsync(
         Metadata headers,
         ReadOnlyMemory<byte> body,

@@ -5,8 +5,8 @@ using KvStore.Protocol;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// The headers that affect a member's answer. Members cannot tell callers with equal headers apart. The default value
-/// means the proxy itself.
+/// The request headers that affect a member's answer. Members cannot tell callers with equal headers apart. The default
+/// value is for the proxy's own requests.
 /// </summary>
 internal readonly record struct CallerHeaders(string? Token, bool RequiresLeader)
 {

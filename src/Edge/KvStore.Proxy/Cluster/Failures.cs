@@ -12,7 +12,8 @@ internal static class Failures
     public static bool Is(this GrpcException failure, EtcdError error) => failure.Status.Message == error.Text;
 
     /// <summary>
-    /// Whether another member may succeed. A member that stops or dies ends its streams with any of these codes.
+    /// Whether the call may succeed at another member. A member that stops or dies ends its streams with one of these
+    /// codes.
     /// </summary>
     public static bool IsOfMember(this GrpcException failure) =>
         failure.Code is StatusCode.Unavailable or StatusCode.Canceled or StatusCode.Internal;

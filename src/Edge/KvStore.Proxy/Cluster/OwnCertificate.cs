@@ -14,11 +14,11 @@ public sealed class OwnCertificate(TlsClientOptions? tls)
         : new(new TlsFiles(tls.CertificateFile, tls.KeyFile, null, null));
     private volatile bool _hasHadName;
 
-    /// <summary>The certificate's current common name, read at startup. Empty: none.</summary>
+    /// <summary>Reads the certificate's common name; empty if there is none. Blocks, so it is for startup.</summary>
     public string Name() => _files is null ? "" : NameOf(_files.Current());
 
     /// <summary>
-    /// True if the certificate has ever had a common name, because connections keep their first certificate when the
+    /// True if the certificate has ever had a common name, because open connections keep the old certificate when the
     /// file changes. Also true while reading the file hangs.
     /// </summary>
     internal async ValueTask<bool> MayHaveNameAsync(CancellationToken cancellationToken)

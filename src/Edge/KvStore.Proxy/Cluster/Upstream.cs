@@ -103,7 +103,8 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
     private async ValueTask<CallOptions> OptionsOfAsync(CallerHeaders caller, CancellationToken cancellationToken)
     {
         var headers = caller.ToHeaders();
-        // This header makes members ignore our certificate's common name, so that clients do not act as that user.
+        // This header makes members ignore the common name in the proxy's certificate. Otherwise clients without a
+        // token would act as the user with that name.
         if (await _certificate.MayHaveNameAsync(cancellationToken).ConfigureAwait(false))
             headers.Add("grpcgateway-accept", "*/*");
         return new CallOptions { Headers = headers };

@@ -16,17 +16,20 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     private const int BufferBytes = 32 * 1024;
 
     /// <summary>
-    /// How long an endpoint is dialled before the next one is, too. Longer than a round trip by satellite, so that
-    /// distance does not override the priorities.
+    /// How long to dial an endpoint before also dialling the next. Longer than a satellite round trip, so that a
+    /// distant endpoint with a better SRV priority still wins.
     /// </summary>
     private static readonly TimeSpan _headStart = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// After this time without data, the kernel probes whether the other side still exists, as for a member's clients.
+    /// After this time without data, the kernel sends TCP keep-alive probes, as a member does to its clients.
     /// </summary>
     private static readonly TimeSpan _probeAfter = TimeSpan.FromSeconds(30);
 
-    /// <summary>Members answer a TLS or HTTP/2 handshake at once. This timeout is shorter than the clients'.</summary>
+    /// <summary>
+    /// How long a member may take to answer a TLS or HTTP/2 handshake, which it normally does at once. Shorter than the
+    /// clients' own timeouts.
+    /// </summary>
     private static readonly TimeSpan _greetingTimeMax = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan _acceptBackoff = TimeSpan.FromMilliseconds(100);
@@ -239,8 +242,8 @@ public sealed record TcpGatewayOptions
     public required Action<string> OnRefused { get; init; }
 
     /// <summary>
-    /// How long open connections go on when the gateway stops. It cannot see where calls end, and clients keep idle
-    /// connections.
+    /// How long connections stay open when the gateway stops. A fixed time, because the gateway cannot see when calls
+    /// end, and clients keep idle connections open.
     /// </summary>
     public TimeSpan StopTime { get; init; } = TimeSpan.FromSeconds(3);
 

@@ -101,8 +101,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     }
 
     /// <summary>
-    /// With OrdersReads, makes RangeStream calls and reads in transactions linearizable. They are not cached, and a
-    /// stream shows its revision only at its end, too late for a retry.
+    /// With OrdersReads, makes RangeStream calls and reads in transactions linearizable. These reads are not cached,
+    /// and a stream shows its revision only at its end, too late to retry a stale read.
     /// </summary>
     private byte[] InOrder(string path, byte[] request)
     {
@@ -163,7 +163,10 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         return answer;
     }
 
-    /// <summary>Null if OrdersReads is set and the member lags.</summary>
+    /// <summary>
+    /// Answers a serializable read from the cache or a member. Null if OrdersReads is set and the member's revision is
+    /// below one already seen.
+    /// </summary>
     private async Task<byte[]?> ReadSerializableAsync(
         GrpcCall call,
         CallerHeaders caller,
@@ -180,8 +183,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
                 is { } cached
         )
             return cached;
-        // Read the revision after reserving the entry: a concurrent write has either raised it, or will remove the
-        // entry.
+        // Read _revision after reserving the cache entry: a concurrent write has then either raised _revision already,
+        // or will remove the entry.
         var before = Volatile.Read(ref _revision);
         var answer = await SendAsync(call, cacheKey.Request.ToByteArray(), cancellationToken).ConfigureAwait(false);
         var revision = RevisionOf(answer);

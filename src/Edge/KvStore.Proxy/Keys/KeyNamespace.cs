@@ -18,7 +18,7 @@ internal sealed class KeyNamespace(ByteString prefix)
     public static ByteString EndOf(ByteString text) =>
         UnsafeByteOperations.UnsafeWrap((byte[])[.. text.Span[..^1], (byte)(text.Span[^1] + 1)]);
 
-    /// <summary>A missing key stays missing, so that the member refuses it.</summary>
+    /// <summary>Adds the namespace prefix to a key. An empty key stays empty, so that the member refuses it.</summary>
     public ByteString Enter(ByteString key) => key.IsEmpty ? key : Prefixed(key);
 
     public byte[] Enter(string path, byte[] request)
@@ -70,7 +70,7 @@ internal sealed class KeyNamespace(ByteString prefix)
         };
     }
 
-    /// <summary>In a watch, a missing key means the smallest key.</summary>
+    /// <summary>Adds the namespace prefix to a watch's range. An empty key means the smallest key.</summary>
     public void Enter(WatchCreateRequest watch)
     {
         watch.Key = Prefixed(watch.Key.IsEmpty ? Zero : watch.Key);

@@ -35,7 +35,8 @@ internal readonly record struct KeySpan(ByteString Key, ByteString End)
             : End == KeyNamespace.Zero || key.Span.SequenceCompareTo(End.Span) < 0;
 
     /// <summary>
-    /// Beyond 128 ranges (etcd's default limit for a transaction), invalidates everything, to bound the cache scans.
+    /// Replaces more than 128 ranges (etcd's default limit for a transaction) by the whole key space, to bound the
+    /// number of cache scans.
     /// </summary>
     private static List<KeySpan> AtMostFew(List<KeySpan> spans) => spans.Count <= 128 ? spans : [_all];
 

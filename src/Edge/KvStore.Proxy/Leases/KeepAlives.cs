@@ -7,8 +7,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Serves clients' keep-alive streams. Only callers with equal headers share a <see cref="Renewals"/>, because members
-/// check a stream's token.
+/// Serves clients' lease keep-alive streams. Callers share a stream to a member (<see cref="Renewals"/>) only if their
+/// headers are equal, because members check a stream's auth token.
 /// </summary>
 internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
 {

@@ -7,14 +7,17 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Creates watches at members, each on a stream of its own, and passes their responses to the hub. Thread-safe.
+/// Creates watches at members, each on a stream of its own, and passes their responses to <see cref="WatchHub"/>.
+/// Thread-safe.
 /// </summary>
 internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace keys, GrpcProxyOptions options)
 {
     private static readonly TimeSpan _backoffMin = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan _backoffMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>etcd drops progress requests while the watch is behind, so they are retried.</summary>
+    /// <summary>
+    /// The delay before a progress request is sent again. etcd drops such requests while the watch is catching up.
+    /// </summary>
     private static readonly TimeSpan _progressRetryDelay = TimeSpan.FromMilliseconds(250);
 
     private static readonly byte[] _progressRequest = new WatchRequest { ProgressRequest = new() }.ToByteArray();
@@ -22,8 +25,9 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     private readonly LogThrottle _warnings = new(options.Time);
 
     /// <summary>
-    /// Creates a watch at the first member that answers, and returns the response. On success, <paramref name="begin"/>
-    /// returns the feed, which is read until it has no watchers.
+    /// Creates a watch at the first member that answers, and returns the response. On success, calls
+    /// <paramref name="begin"/>, which returns the watch's <see cref="Feed"/>. The watch is read until no client's
+    /// watcher uses it.
     /// </summary>
     public async Task<WatchResponse> OpenAsync(
         WatchRequest request,
@@ -70,8 +74,8 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     }
 
     /// <summary>
-    /// Gets the cluster's current header by a linearizable read of the watched key. Retries during an outage. Null if
-    /// refused.
+    /// Gets a response header with the cluster's current revision, by a linearizable read of the watched key. Retries
+    /// during an outage. Null if the read is refused.
     /// </summary>
     public async Task<ResponseHeader?> CurrentAsync(
         WatchCreateRequest watched,

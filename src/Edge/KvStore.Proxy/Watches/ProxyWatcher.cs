@@ -22,12 +22,12 @@ internal sealed class ProxyWatcher(long id, WatchClient client, Topic topic)
     public required long Next { get; set; }
 
     /// <summary>
-    /// The lowest progress revision to report: the start, or the last revision sent. A lower one would make a
-    /// reconnecting client repeat events.
+    /// The lowest revision that a progress notification may report: that of the watch's start, or of the last event
+    /// sent. A lower one would make a reconnecting client receive events twice.
     /// </summary>
     public required long ProgressMin { get; set; }
 
-    /// <summary>The highest revision that the store is known to have had.</summary>
+    /// <summary>The highest store revision seen for this watcher; used to detect that the store was replaced.</summary>
     public long Seen { get; set; }
 }
 
@@ -65,6 +65,6 @@ internal sealed class Feed(Topic topic, long createdRevision)
 
     public Signal ProgressWanted { get; } = new();
 
-    /// <summary>Set when the last watcher has left.</summary>
+    /// <summary>Signalled when no watcher uses this watch any more.</summary>
     public Signal Unused { get; } = new();
 }

@@ -27,7 +27,7 @@ internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions o
     private TaskCompletionSource? _room;
     private long _bytes;
 
-    /// <summary>Call <see cref="OnSent"/> for each response.</summary>
+    /// <summary>The queued responses. Call <see cref="OnSent"/> for each one that was sent.</summary>
     public ChannelReader<EncodedAnswer> Responses => _responses.Reader;
 
     public bool IsFull => Volatile.Read(ref _bytes) >= BytesMax;

@@ -3,8 +3,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// The watchers of one stream of a client, and its request for progress. Only <see cref="WatchHub"/> changes it, under
-/// its lock.
+/// The state of one client's watch stream: its watchers and its pending progress request. Only <see cref="WatchHub"/>
+/// changes it, under the hub's lock.
 /// </summary>
 internal sealed class WatchClient(ResponseQueue queue)
 {
@@ -56,7 +56,9 @@ internal sealed class WatchClient(ResponseQueue queue)
 
     public bool AwaitsProgress(ProxyWatcher watcher) => _awaitingProgress.Contains(watcher);
 
-    /// <summary>Progress requests that arrive while one is pending share one further response.</summary>
+    /// <summary>
+    /// Requests progress for all watchers. Requests that arrive while one is pending share one further response.
+    /// </summary>
     public void RequestProgress()
     {
         _asksAgain = _awaitingProgress.Count > 0;

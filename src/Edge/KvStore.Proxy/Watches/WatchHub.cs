@@ -5,7 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Decides which feed serves which watcher, and hands out the events. It does no I/O. Thread-safe.
+/// Decides which feed (a watch at a member) serves which client's watcher, and hands out the events. Watchers with
+/// equal requests (a topic) share a feed. It does no I/O. Thread-safe.
 /// <code>
 /// created ──► on its own feed ──caught up──► on the topic's shared feed
 ///                 ▲      │                          │
@@ -49,8 +50,8 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     public WatchClient Open() => new(new ResponseQueue(_waitingBytes, options));
 
     /// <summary>
-    /// Adds a client's watcher after a member has created its watch. Returns that watch as a feed to read, or null if
-    /// it is not needed.
+    /// Adds a client's watcher after a member has created a watch for it. Returns that watch, which the caller must
+    /// read; null if the watcher was refused or shares an existing watch.
     /// </summary>
     public Feed? Create(WatchClient client, WatchCreateRequest request, Topic topic, ResponseHeader created)
     {
@@ -116,7 +117,8 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     }
 
     /// <summary>
-    /// Ends a paused watcher because the store was replaced: its revision is below one that the watcher has seen.
+    /// Ends a paused watcher because the store was replaced: the store's revision is now below one that the watcher has
+    /// seen.
     /// </summary>
     public void OnReplaced(ProxyWatcher watcher, ResponseHeader current)
     {
@@ -204,7 +206,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     }
 
     /// <summary>
-    /// Pauses the watchers whose watch at a member has ended. A failure also ends their client streams.
+    /// Pauses the watchers whose watch at a member has ended. If a failure is given, it also ends their client streams.
     /// </summary>
     public void OnEnded(Feed feed, Exception? failure)
     {
@@ -243,7 +245,8 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     {
         if (watcher.Client.Queue.IsFull)
         {
-            // Resume at this batch, so that compacting the earlier, eventless revisions does not end the watcher.
+            // Resume later at this batch's first revision. The revisions before it had no events for the watcher, so
+            // their compaction must not end it.
             watcher.Next = Math.Max(watcher.Next, batch.FirstRevision);
             Pause(watcher);
             return false;
@@ -259,8 +262,9 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     }
 
     /// <summary>
-    /// Moves a caught-up watcher to the member watch that equal requests share (invariant P-2 above). A watch that is
-    /// replaying old events is not shared, because it would delay other watchers.
+    /// Moves a caught-up watcher to the watch at a member that watchers with equal requests share, without losing or
+    /// repeating events (P-2 in the class's remarks). A watch that is replaying old events is not shared, because it
+    /// would delay other watchers.
     /// </summary>
     private void Share(Feed feed, bool isCurrent)
     {

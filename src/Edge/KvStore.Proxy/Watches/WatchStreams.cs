@@ -11,7 +11,9 @@ namespace KvStore.Proxy;
 /// </summary>
 internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace keys, GrpcProxyOptions options)
 {
-    /// <summary>Bounds the rate of new watches if a member ends each one at once.</summary>
+    /// <summary>
+    /// The pause when resuming watchers. It prevents a busy loop if a member ends each watch at once.
+    /// </summary>
     private static readonly TimeSpan _resumeBackoff = TimeSpan.FromMilliseconds(10);
 
     public async Task ServeAsync(
@@ -43,7 +45,8 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     }
 
     /// <summary>
-    /// Removes the client's watchers once the tasks that create them have ended, without waiting for a blocked write.
+    /// Runs the tasks that create and resume a client's watchers, then removes the watchers. It does not wait for a
+    /// blocked write to the client.
     /// </summary>
     private async Task WatchAsync(
         WatchClient client,
