@@ -11,8 +11,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// A member's archive and its three threads. Create it before the node. Dispose it after the lanes, but before the
-/// node.
+/// A member's archive (its continuous backup) and the archive's three threads. Create it before the node. Dispose it
+/// after the node's threads have stopped, but before the node is disposed.
 /// </summary>
 internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memory, QueueDirectory queue, ILogger logger)
     : IDisposable
@@ -41,8 +41,8 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     }
 
     /// <summary>
-    /// Deletes the archive queue of a member that now has no archive, because no later change would continue it. The
-    /// member must hold its directory locks.
+    /// Deletes the on-disk queue of changes awaiting upload, for a member that now runs without an archive: no later
+    /// change would follow on from the queued ones. The member must hold its directory locks.
     /// </summary>
     public static void RemoveQueue(ServerOptions options) =>
         new OsFileSystem().DeleteDirectory(QueueDirectory.Of(new OsFileSystem(), NodeSetup.AsGiven(options)).Path);
@@ -179,8 +179,8 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     }
 
     /// <summary>
-    /// Runs one step and logs any exception. The archive only reads the member's state, so even a bug in it must not
-    /// stop the member.
+    /// Runs one iteration of an archive thread's loop, and logs any exception. The archive only reads the member's
+    /// state, so even a bug in the archive must not stop the member.
     /// </summary>
     private TimeSpan TryStep(Func<TimeSpan> step, Action<string> onFailed)
     {

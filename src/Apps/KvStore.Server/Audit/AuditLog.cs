@@ -4,7 +4,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// The audit trail of a member, with its queue and file. Dispose it after the listeners and lanes, which add lines.
+/// The audit trail of a member, with its queue and file. Dispose it after the listeners and the node's threads have
+/// stopped, because they add lines.
 /// </summary>
 internal sealed class AuditLog : IDisposable
 {

@@ -11,7 +11,9 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckReport report)
 {
-    /// <summary>The systemd unit creates these directories, and makes all others read-only.</summary>
+    /// <summary>
+    /// The directories that the systemd unit creates for the member. The unit makes all other directories read-only.
+    /// </summary>
     private static readonly string[] _ofUnit = ["/var/lib/kvstore", "/var/log/kvstore"];
 
     /// <summary>The systemd unit hides these (ProtectHome=, PrivateTmp=), even from ReadWritePaths=.</summary>
@@ -20,7 +22,9 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
     private readonly OsFileSystem _files = new();
     private readonly NodeOptions _given = NodeSetup.AsGiven(options);
 
-    /// <summary>True if the member has data.</summary>
+    /// <summary>
+    /// Checks the data and WAL directories, and reports their problems. Returns true if the member has data.
+    /// </summary>
     public bool CheckData()
     {
         CheckDirectory("data-dir", options.DataDirectory, isCreated: true);

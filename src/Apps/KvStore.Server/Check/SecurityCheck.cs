@@ -61,8 +61,9 @@ internal static class SecurityCheck
     }
 
     /// <summary>
-    /// Skips the CA check, because clients may trust another CA. A missing name is only a warning, because they may use
-    /// other names.
+    /// Checks the certificate that the member shows to clients. Its CA is not checked, because clients may trust
+    /// another CA. An advertised host that it does not cover is only a warning, because clients may use other host
+    /// names.
     /// </summary>
     private static void CheckForClients(ServerOptions options, CheckReport report)
     {

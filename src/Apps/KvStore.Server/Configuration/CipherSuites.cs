@@ -50,7 +50,9 @@ internal static class CipherSuites
         "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA",
     };
 
-    /// <summary>Empty: the platform's defaults, which have no weak suites.</summary>
+    /// <summary>
+    /// Parses the names of --cipher-suites. An empty result selects the platform's defaults, which have no weak suites.
+    /// </summary>
     public static IReadOnlyList<TlsCipherSuite> Read(IReadOnlyList<string> names, Action<string> warn)
     {
         if (names.Count == 0)

@@ -27,8 +27,8 @@ internal sealed class ConfigFile
     private ConfigurationException? _dataDirKeyError;
 
     /// <summary>
-    /// The error for a data-dir, wal-dir or name that a later, empty key overrides. It is not thrown if the resulting
-    /// directory has data.
+    /// The error for a file that sets data-dir, wal-dir or name, and later repeats the key without a value. It is not
+    /// thrown if the resulting directory has data.
     /// </summary>
     private ConfigurationException? _emptiedKeyError;
 

@@ -15,7 +15,9 @@ internal static class ConfigFileKeys
         ServerOptions.PeerCrlFileFlag.Name,
     ];
 
-    /// <summary>Keys of older versions that look like a typing mistake in a current key.</summary>
+    /// <summary>
+    /// Keys of older versions that resemble a current key, but must not be reported as typing mistakes.
+    /// </summary>
     private static readonly HashSet<string> _former = new(StringComparer.Ordinal) { "log-output" };
 
     private static readonly Dictionary<string, ServerFlag> _byKey = ServerOptions
@@ -28,7 +30,7 @@ internal static class ConfigFileKeys
         .. _byKey.Keys.Where(static key => key.Contains('.', StringComparison.Ordinal)),
     ];
 
-    /// <summary>All keys, and the names of the blocks.</summary>
+    /// <summary>All keys of the configuration file, and the names of its blocks (nested sections).</summary>
     private static readonly string[] _all =
     [
         .. ServerOptions

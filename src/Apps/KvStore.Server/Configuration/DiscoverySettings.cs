@@ -57,8 +57,8 @@ internal sealed record DiscoverySettings
     }
 
     /// <summary>
-    /// Only a time that the user has set is a hard limit. The flag's default is the time after which a further attempt
-    /// starts beside a slow one.
+    /// Reads the timeout for connecting to the discovery service. The flag is a hard limit only if the user has set it.
+    /// Its default value is only the delay after which a second attempt starts in parallel with a slow one.
     /// </summary>
     private static TimeSpan ReadDialTimeout(Settings settings)
     {

@@ -46,11 +46,15 @@ internal sealed record ServerOptions(Settings Settings)
     public required string? WalDirectory { get; init; }
 
     public static readonly ServerFlag<ulong> SnapshotCountFlag = Limits.Uint("snapshot-count", "10000", "Flush the store after this many applied entries, so that old log files can be deleted. Entries of --snapshot-catchup-entries are kept. KvStore's default is 100000; the value shown is etcd's.");
-    /// <summary>Null: the node's default.</summary>
+    /// <summary>
+    /// The store is flushed after this many applied entries (--snapshot-count). Null: the node's default.
+    /// </summary>
     public required ulong? SnapshotCount { get; init; }
 
     public static readonly ServerFlag<ulong> SnapshotCatchupEntriesFlag = Limits.Uint("snapshot-catchup-entries", "5000", "How many applied log entries to keep for members that were away. A member that misses more gets the whole store, and then all later entries. The value shown is etcd's. By default, KvStore keeps the entries that a member lacks while they are smaller than a snapshot. Either way, the log leaves half of the spare disk space free.");
-    /// <summary>Null: the node's default limits apply.</summary>
+    /// <summary>
+    /// How many applied log entries are kept for members that lag. Null: the node's default limits apply.
+    /// </summary>
     public required ulong? SnapshotCatchUpEntries { get; init; }
 
     public static readonly ServerFlag<ulong> HeartbeatIntervalFlag = Member.Uint("heartbeat-interval", "100", "Time (in milliseconds) between heartbeats.");
@@ -128,7 +132,7 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string[]> AdvertiseClientUrlsFlag = Cluster.List("advertise-client-urls", "http://localhost:2379", "This member's client URLs. Clients read them from the member list.");
     public required IReadOnlyList<string> AdvertiseClient { get; init; }
 
-    // The discovery service's flags are read into Discovery.
+    // The values of the discovery service's flags go into the Discovery property.
     public static readonly ServerFlag<string> DiscoveryTokenFlag = Cluster.Text("discovery-token", "", "Token of the new cluster at the discovery service.", key: "discovery-config.token");
     public static readonly ServerFlag<string[]> DiscoveryEndpointsFlag = Cluster.List("discovery-endpoints", "", "Endpoints of the discovery service: a running cluster where the members of a new cluster find each other.", key: "discovery-config.client.endpoints");
 
@@ -286,16 +290,16 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<bool> EnableGrpcGatewayFlag = Member.Bool("enable-grpc-gateway", "true", "Serve the JSON API under /v3.");
     public bool ServesJson { get; } = Settings.Get(EnableGrpcGatewayFlag);
 
-    // The next two flags are read into Maintenance.
+    // The values of the next two flags go into the Maintenance property.
     public static readonly ServerFlag<TimeSpan> CorruptCheckTimeFlag = Cluster.Duration("corrupt-check-time", "0s", "How often the leader compares the members' data. It raises the CORRUPT alarm for a member that differs. 0: never.");
     public static readonly ServerFlag<TimeSpan> CompactHashCheckTimeFlag = Cluster.Duration("compact-hash-check-time", "1m0s", "How often the leader compares the members' data after a new compaction. Needs --feature-gates=CompactHashCheck=true.");
 
     public static readonly ServerFlag<long> CompactionBatchLimitFlag = Limits.Int("compaction-batch-limit", "0", "Maximum number of versions that a compaction removes in one step. 0: 256.");
-    /// <summary>Null: the node's default.</summary>
+    /// <summary>The most versions that a compaction removes in one batch. Null: the node's default.</summary>
     public required int? CompactionBatch { get; init; }
 
     public static readonly ServerFlag<TimeSpan> CompactionSleepIntervalFlag = Limits.Duration("compaction-sleep-interval", "0s", "Pause between two steps of a compaction, accurate to a few milliseconds. 0: 4 ms. The pause ends early when the database is full or is being defragmented.");
-    /// <summary>Null: the node's default.</summary>
+    /// <summary>The pause between two batches of a compaction. Null: the node's default.</summary>
     public required TimeSpan? CompactionPause { get; init; }
 
     public static readonly ServerFlag<TimeSpan> WatchProgressNotifyIntervalFlag = Limits.Duration("watch-progress-notify-interval", "0s", "How often an idle watch gets a progress notification. 0: every 10 minutes.");
@@ -324,7 +328,7 @@ internal sealed record ServerOptions(Settings Settings)
     /// <summary>Null: the settings come from flags and environment variables.</summary>
     public string? ConfigFilePath { get; } = Settings.ConfigFilePath;
 
-    // This flag is read into Auth.
+    // The value of this flag goes into the Auth property.
     public static readonly ServerFlag<ulong> AuthPasswordBytesMinFlag = Users.Uint("auth-password-bytes-min", "0", "Minimum length of a new password, in bytes. Nobody can log in with an empty password, whatever the minimum.");
 
     public static readonly ServerFlag<long> MemoryBytesFlag = Limits.Int("memory-bytes", "0", "Memory budget in bytes, at least 64 MiB. It cannot raise the limit of a container. 0: use what the container or the machine has.");

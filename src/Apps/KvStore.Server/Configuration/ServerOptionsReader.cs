@@ -19,7 +19,10 @@ internal static class ServerOptionsReader
     private static readonly TimeSpan _defaultKeepAliveInterval = TimeSpan.FromHours(2);
     private static readonly TimeSpan _defaultKeepAliveTimeout = TimeSpan.FromSeconds(20);
 
-    /// <summary>The default of Go's gRPC server, which etcd uses for 0.</summary>
+    /// <summary>
+    /// The minimum time between client pings if --grpc-keepalive-min-time is 0. As in etcd, it is the default of Go's
+    /// gRPC server.
+    /// </summary>
     private static readonly TimeSpan _defaultClientPingTimeMin = TimeSpan.FromMinutes(5);
 
     /// <summary>The shortest keep-alive time that Kestrel and gRPC allow.</summary>
@@ -91,7 +94,8 @@ internal static class ServerOptionsReader
             LeaderPriority = ReadLeaderPriority(settings),
             Zone = ReadZone(settings),
             QuotaBytes = quota == 0 ? DefaultQuotaBytes : quota,
-            // No request is smaller than a byte, so 0 and 1 both refuse every request.
+            // Raise a limit of 0 to 1. That changes nothing: no request is smaller than a byte, so both refuse every
+            // request.
             RequestBytesMax = Math.Max(ReadLimit(settings, MaxRequestBytesFlag, RequestSizes.RequestBytesMax), 1),
             TxnOperationsMax = ReadLimit(settings, MaxTxnOpsFlag, int.MaxValue),
             ConcurrentStreamsMax = ReadStreams(settings),
@@ -176,7 +180,10 @@ internal static class ServerOptionsReader
         return (TimeSpan.FromMilliseconds(heartbeat), TimeSpan.FromMilliseconds(election));
     }
 
-    /// <summary>False for an unreadable directory, which is reported when the log is opened.</summary>
+    /// <summary>
+    /// True if the directory has write-ahead log files. False for an unreadable directory, which is reported when the
+    /// log is opened.
+    /// </summary>
     private static bool HasLog(string walDirectory) =>
         HasSegments(walDirectory) || HasSegments(TakeoverFiles.ConvertedLog(walDirectory));
 

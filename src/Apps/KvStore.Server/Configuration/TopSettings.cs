@@ -6,7 +6,10 @@ namespace KvStore.Server;
 
 internal static class TopSettings
 {
-    /// <summary>The smallest --top-buffer-bytes: four times what the processors' open blocks take together.</summary>
+    /// <summary>
+    /// The smallest --top-buffer-bytes: four times the total size of the buffer's blocks that are being filled, one per
+    /// processor.
+    /// </summary>
     private const int BufferBytesMin = 1 << 20;
 
     /// <summary>A report on a full buffer of this size takes about a second.</summary>

@@ -15,9 +15,9 @@ namespace KvStore.Server;
 internal static class Bootstrap
 {
     /// <summary>
-    /// How long a founding member waits for the others to say whether they already know it. In a new cluster they are
-    /// not running yet, so connecting fails at once. In a running cluster they may be slow, and without their answer
-    /// the member could vote twice.
+    /// How long a member that bootstraps a new cluster waits for the other members to say whether it has run before. If
+    /// the cluster is really new, they are not running yet, so connecting fails at once. If it already runs, they may
+    /// be slow, and without their answer the member could vote twice.
     /// </summary>
     private static readonly TimeSpan _founderTimeout = TimeSpan.FromSeconds(5);
 
@@ -128,8 +128,8 @@ internal static class Bootstrap
     }
 
     /// <summary>
-    /// Raises the timeout to the election timeout, for distant members. That is at least ten round trips, and asking a
-    /// member takes four.
+    /// Returns at least the election timeout, to allow for distant members. An election timeout is at least ten round
+    /// trips, and asking a member takes four.
     /// </summary>
     private static TimeSpan ForDistance(TimeSpan timeout, ServerOptions options) =>
         options.ElectionTimeout > timeout ? options.ElectionTimeout : timeout;

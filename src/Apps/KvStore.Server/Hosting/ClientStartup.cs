@@ -65,8 +65,8 @@ internal sealed class ClientStartup(
     }
 
     /// <summary>
-    /// True if the client ports may open without a leader. A restored member normally waits for the other members to
-    /// start. So does one just converted from etcd, while etcd serves the clients.
+    /// True if the client ports may open without a leader. Normally false for a restored member, which waits for the
+    /// other members to start. False for a member just converted from etcd, which waits while etcd serves the clients.
     /// </summary>
     private bool MayBeStranded()
     {

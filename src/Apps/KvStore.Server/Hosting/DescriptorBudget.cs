@@ -10,8 +10,8 @@ namespace KvStore.Server;
 internal sealed record DescriptorBudget
 {
     /// <summary>
-    /// Descriptors reserved for the member itself. When idle, the native build uses 35, and one on .NET's runtime about
-    /// 200. The rest is for log files, snapshots and calls to peers.
+    /// File descriptors reserved for the member itself. An idle member uses 35 as a native build, and about 200 on
+    /// .NET's runtime. The rest of the reserve is for log files, snapshots and calls to peers.
     /// </summary>
     private const int Reserved = 300;
 
@@ -26,7 +26,10 @@ internal sealed record DescriptorBudget
     /// <summary>Deleted files whose space is still being freed get 1/16 of the unreserved descriptors.</summary>
     private const int HeldFilesShare = 16;
 
-    /// <summary>Members need only a few connections to each other. The rest is for handshakes.</summary>
+    /// <summary>
+    /// The upper limit for peer connections. Members need only a few to each other; the rest is for connections that
+    /// are still in their handshake.
+    /// </summary>
     private const int PeerConnectionsMax = 256;
 
     /// <summary>

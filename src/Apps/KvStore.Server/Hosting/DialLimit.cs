@@ -23,8 +23,8 @@ internal static class DialLimit
         var started = Stopwatch.GetTimestamp();
         var asking = ask(limit.Token);
         await Task.WhenAny(asking, Task.WhenAll(names.Select(name => LookUpAsync(name, limit.Token))));
-        // Add twice the DNS time: the other server may resolve our certificate's names just as slowly, forward and
-        // reverse.
+        // Extend the timeout by twice the time that our DNS lookups took: the other server may resolve our
+        // certificate's names just as slowly, forward and reverse.
         limit.CancelAfter(LongTimes.Limit(timeout + 2 * Stopwatch.GetElapsedTime(started)));
         return await asking;
     }

@@ -5,8 +5,9 @@ using KvStore.Grpc.Client;
 namespace KvStore.Server;
 
 /// <summary>
-/// Keeps a member without data from starting beside etcd. After a wrong mount, two such members would found an empty
-/// cluster with the IDs of the real one, and accept writes.
+/// Refuses to start a member without data while another member of its cluster still runs etcd. If the wrong volumes
+/// were mounted, two such members would otherwise form an empty cluster with the IDs of the real one, and accept
+/// writes.
 /// </summary>
 internal static class EtcdPeers
 {

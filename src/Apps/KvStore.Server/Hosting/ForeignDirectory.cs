@@ -9,8 +9,9 @@ namespace KvStore.Server;
 internal static class ForeignDirectory
 {
     /// <summary>
-    /// Call this only after the member has failed to find a leader. Earlier, its member list may be outdated: the name
-    /// and address may since have been reassigned to it.
+    /// Throws if the member list assigns this process's name and peer URL to another member. Call this only after the
+    /// member has failed to find a leader. Before that, its list may be outdated: the name and URL may since have been
+    /// reassigned to this member.
     /// </summary>
     /// <exception cref="StartException">The name and a peer URL are those of another member.</exception>
     public static void Refuse(NodeStatus status, string name, IReadOnlyList<string> peerUrls)

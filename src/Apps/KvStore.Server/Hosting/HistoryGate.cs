@@ -11,9 +11,9 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Rejects connections from peers that have lost data or belong to another history (a separate founding or restore of
-/// the cluster), by the rules of <see cref="Acquaintances"/>. A separate thread stores the learned IDs; a connecting
-/// peer waits only until its directory ID and the history ID are stored. Thread-safe.
+/// Rejects connections from peers that have lost data or belong to another history (a separate bootstrap or restore of
+/// the cluster), by the rules of <see cref="Acquaintances"/>. A separate thread stores the IDs learned from peers. A
+/// connecting peer waits only until the ID of its data directory and the ID of the history are stored. Thread-safe.
 /// </summary>
 internal sealed class HistoryGate : IPeerGate
 {
@@ -25,7 +25,8 @@ internal sealed class HistoryGate : IPeerGate
     private static readonly TimeSpan _saveInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How often the history ID (of this founding or restore) is proposed again, because a leader change may lose it.
+    /// How often the ID of the cluster's history (its life since the last bootstrap or restore) is proposed again,
+    /// because a leader change may lose the proposal.
     /// </summary>
     private static readonly TimeSpan _proposeInterval = TimeSpan.FromSeconds(1);
 
@@ -73,8 +74,8 @@ internal sealed class HistoryGate : IPeerGate
     }
 
     /// <summary>
-    /// True if so many voters come from another founding or restore that this member can get no leader. It must then
-    /// not serve its data as the cluster's.
+    /// True if so many voters come from another bootstrap or restore of the cluster that this member can get no leader.
+    /// The member must then not serve its data as the cluster's.
     /// </summary>
     public bool IsOutvoted
     {
@@ -148,7 +149,9 @@ internal sealed class HistoryGate : IPeerGate
     }
 
     /// <summary>Call this when a peer has accepted or refused a stream from this member.</summary>
-    /// <remarks>If no peer can connect to this member, only these answers tell it that its data is refused.</remarks>
+    /// <remarks>
+    /// If no peer can connect to this member, these answers are its only way to learn that the peers reject its data.
+    /// </remarks>
     public void OnAnswer(MemberId peer, GrpcStatus answer)
     {
         var self = _status().Self;
@@ -202,8 +205,8 @@ internal sealed class HistoryGate : IPeerGate
     private static GrpcStatus Invalid => new(StatusCode.InvalidArgument, "the peer's introduction is invalid");
 
     /// <summary>
-    /// Null if the identity file has these changes. Otherwise starts a write or returns the running one, which may lack
-    /// them.
+    /// Saves the identity file up to change number <paramref name="changes"/>; null if it is already saved that far.
+    /// Otherwise returns a new write, or the write in progress, which may not include that change.
     /// </summary>
     private Task<bool>? SaveUpTo(long changes)
     {

@@ -23,7 +23,7 @@ internal sealed class KvServer : IAsyncDisposable
         TaskCreationOptions.RunContinuationsAsynchronously
     );
 
-    // The start sets these fields in this order. If it fails, the later fields stay null.
+    // Startup sets these fields in this order. If startup fails, the later fields stay null.
     private Takeover? _takeover;
     private IDisposable? _tracing;
     private ITimer? _expiryChecks;
@@ -79,8 +79,8 @@ internal sealed class KvServer : IAsyncDisposable
         ];
 
     /// <summary>
-    /// The order is: transfer the leadership, end streams and long calls, close the listeners, stop the lanes, close
-    /// the files.
+    /// Stops the member in this order: transfer the leadership, end streams and long calls, close the listeners, stop
+    /// the node's threads, close the files.
     /// </summary>
     public async ValueTask DisposeAsync()
     {

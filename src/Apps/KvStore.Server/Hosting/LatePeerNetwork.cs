@@ -4,12 +4,13 @@ using KvStore.Primitives;
 namespace KvStore.Server;
 
 /// <summary>
-/// A placeholder until the peer transport exists, which needs IDs that the node knows only after reading its data. It
-/// remembers added and removed peers, and drops messages, as the interface allows.
+/// Stands in for the peer transport until that exists: the transport needs IDs that the node knows only after reading
+/// its data. The stand-in remembers added and removed peers, and drops messages, as the interface allows.
 /// </summary>
 internal sealed class LatePeerNetwork : IPeerNetwork
 {
-    // Removed members, kept for the transport: a restarted node reports them only once, before it exists (failure C1).
+    // Removed members, kept until the transport is attached: a restarted node reports them only once, before the
+    // transport exists (C1 in testing/failures.md).
     private readonly HashSet<MemberId> _removedEarly = [];
 
     private readonly Lock _lock = new();

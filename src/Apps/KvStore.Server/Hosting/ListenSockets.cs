@@ -45,8 +45,8 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
     {
         var socket =
             _bound.TryGetValue(address.ToString()!, out var bound) && bound.TryDequeue(out var first) ? first : null;
-        // Widen 0.0.0.0 to IPv6 only now, when all listeners are known, and only if none has an IPv6 address with this
-        // port.
+        // Let a 0.0.0.0 listener also accept IPv6, unless another listener has an IPv6 address with this port. That can
+        // be decided only now, when all listeners are known.
         if (
             address is not IPEndPoint ip
             || !anyAddress.Widens(ip)

@@ -56,8 +56,8 @@ internal static class Listeners
                 foreach (var shared in ByAddress(options.Urls))
                     Bind(kestrel, shared, options.Flag, limits, options.Tls);
             });
-        // Reading a message from a peer and posting it to a lane is so quick that switching threads would cost more
-        // than the work. For clients, the switch pays off: the answers of many calls share one write.
+        // Handle peer messages on the socket's thread: reading one and posting it to a node thread costs less than
+        // switching threads. For clients, the switch pays off: the answers of many calls share one write.
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             sockets.UnsafePreferInlineScheduling = options.IsForPeers;

@@ -18,7 +18,9 @@ internal static class MemberProcess
 
     private static int _isEnding;
 
-    /// <summary>Set once, before the first lane starts.</summary>
+    /// <summary>
+    /// True if the log writes errors to standard error. Set once, before the node's first thread starts.
+    /// </summary>
     private static bool _logsErrorsToStandardError;
 
     public static async Task<int> RunAsync(ServerOptions options, ProcessStop stop)
@@ -84,9 +86,9 @@ internal static class MemberProcess
     }
 
     /// <summary>
-    /// Ends the process after an exception in a lane, or if the store cannot be read. The state in memory may be wrong,
-    /// so the leadership is not transferred and nothing is flushed. The supervisor restarts the member, which recovers
-    /// from its log. Standard error gets the reason once, wherever the log goes.
+    /// Ends the process after an exception in a node thread (lane), or if the store cannot be read. The state in memory
+    /// may be wrong, so the leadership is not transferred and nothing is flushed. The supervisor restarts the member,
+    /// which recovers from its log. Standard error gets the reason once, wherever log lines go.
     /// </summary>
     [DoesNotReturn]
     public static void Crash(ILogger logger, string lane, Exception exception)

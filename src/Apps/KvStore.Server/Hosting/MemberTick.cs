@@ -36,7 +36,8 @@ internal sealed class MemberTick(
         _catchUps.OnTick(now, node.Status.CatchUpReports);
         _corruptLeader.OnTick();
         parts.Memory.OnTick(now, services, peers.Network, node.Status);
-        // Use the overload for lists: the one for a single command may make this thread wait for the disk.
+        // Propose the history ID with the overload for lists: the one for a single command may make this thread wait
+        // for the disk.
         if (gate.OnTick(now) is { } command)
             node.TryPropose([new Proposal(RequestId.None, command)]);
         archive?.Feed.ClusterHistory = gate.History;

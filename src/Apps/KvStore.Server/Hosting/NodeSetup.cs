@@ -59,7 +59,8 @@ internal static class NodeSetup
     }
 
     /// <summary>
-    /// The identity file gets its own file system object, so that its syncs do not count in the log's metrics.
+    /// Creates the <see cref="HistoryGate"/>, which decides which peers may connect. Its identity file gets its own
+    /// file system object, so that the file's syncs do not count in the write-ahead log's metrics.
     /// </summary>
     public static HistoryGate OpenGate(ServerOptions options, KvNode node, Takeover? takeover, ILogger logger)
     {
@@ -72,7 +73,9 @@ internal static class NodeSetup
         return gate;
     }
 
-    /// <summary>Call this while the member is stopped.</summary>
+    /// <summary>
+    /// Replaces this member's store with the one fetched from another member. Call this while the member is stopped.
+    /// </summary>
     public static void ReplaceStore(ServerOptions options, StoreRepair repair, ILogger logger)
     {
         var files = new OsFileSystem(waitsForDisk: !options.UnsafeNoSync);
@@ -112,8 +115,8 @@ internal static class NodeSetup
         new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));
 
     /// <summary>
-    /// --force-new-cluster acts only once. A start without the flag re-arms it, even if that start fails, because
-    /// recovery may then need the flag.
+    /// True if this start must force a new cluster. --force-new-cluster acts only once. After a start without the flag,
+    /// even a failed one, it acts again, because recovery may then need it.
     /// </summary>
     private static bool IsForced(ServerOptions options, ILogger logger)
     {
@@ -169,8 +172,8 @@ internal static class NodeSetup
             CommandBytesMax = options.RequestBytesMax,
             FlushAfterEntries = options.SnapshotCount ?? node.FlushAfterEntries,
             CatchUpEntries = options.SnapshotCatchUpEntries,
-            // CompactLogEvery matters only with --snapshot-catchup-entries or on a lone member. Otherwise the other
-            // members and the disk decide when old entries are deleted.
+            // CompactLogEvery matters only with --snapshot-catchup-entries or in a one-member cluster. Otherwise the
+            // other members' progress and the disk space determine when old entries are deleted.
             CompactLogEvery = Math.Min(options.SnapshotCount ?? node.CompactLogEvery, node.CompactLogEvery),
             SweepVersionsMax = options.CompactionBatch ?? node.SweepVersionsMax,
             SweepPause = options.CompactionPause ?? node.SweepPause,

@@ -5,7 +5,7 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Answers probes while etcd's data is converted and no node exists: the member is alive, and not ready.
+/// Answers health probes with "alive, but not ready" while etcd's data is being converted and no node exists yet.
 /// </summary>
 internal sealed class StartProbes(
     ServerOptions options,
@@ -14,7 +14,10 @@ internal sealed class StartProbes(
     ILogger logger
 ) : IAsyncDisposable
 {
-    /// <summary>A conversion shorter than this fails no liveness probe, so the client port stays closed.</summary>
+    /// <summary>
+    /// The client port opens for health probes once the conversion of etcd's data has taken this long. A shorter
+    /// conversion fails no liveness probe.
+    /// </summary>
     private static readonly TimeSpan _longConversion = TimeSpan.FromSeconds(2);
 
     private WebApplication? _metrics;

@@ -16,7 +16,8 @@ internal sealed class Takeover : IDisposable
     private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// How often to check whether etcd's files were deleted. Holding their locks keeps their disk space in use.
+    /// How often to check whether etcd's files were deleted. Their disk space stays in use as long as this process
+    /// holds its locks on them.
     /// </summary>
     private static readonly TimeSpan _removalInterval = TimeSpan.FromSeconds(1);
 
@@ -86,7 +87,7 @@ internal sealed class Takeover : IDisposable
             $"'{Path.GetFullPath(path).Replace("'", @"'\''", StringComparison.Ordinal)}'";
     }
 
-    /// <summary>Converts on a thread of its own.</summary>
+    /// <summary>Converts etcd's data to KvStore's format on a dedicated thread.</summary>
     public Task ConvertAsync(IOrderedStoreProvider stores, CancellationToken stop) =>
         Task.Factory.StartNew(
             () => Convert(stores, stop),
@@ -101,7 +102,8 @@ internal sealed class Takeover : IDisposable
     /// </summary>
     public void Take()
     {
-        // Two lanes may call this, and neither may continue before the takeover is recorded on disk.
+        // Two node threads may call this, and neither may continue before the disk records that the directory is no
+        // longer etcd's.
         lock (_lock)
         {
             if (_isTaken)

@@ -27,7 +27,8 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
     private const int AttemptsMax = 5;
 
     /// <summary>
-    /// The backoff is this times the attempt's number, which gives a missing voter half a minute to start.
+    /// The wait after a comparison attempt is this time multiplied by the attempt's number. In total, the waits give a
+    /// missing voter half a minute to start.
     /// </summary>
     private static readonly TimeSpan _backoffStep = TimeSpan.FromSeconds(3);
 
@@ -115,7 +116,8 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
                     return (false, null);
             }
 
-            // Back off, and wait out a rolling upgrade: it may take long, and each attempt reads the whole store.
+            // Back off. While the "no majority" alarm is raised, also wait until no connected member runs an older
+            // release: a rolling upgrade may take long, and each attempt reads the whole store.
             do await Task.Delay(Math.Min(attempt, AttemptsMax) * _backoffStep, stopping);
             while (HasNoMajorityAlarm && comparison.HasOlderMember);
         }

@@ -9,7 +9,7 @@ internal sealed class TakeoverVerification
     private readonly ServerParts _parts;
     private readonly TakeoverComparison _comparison;
 
-    /// <summary>Also starts answering the other members' comparisons.</summary>
+    /// <summary>Prepares the comparison, and starts answering the comparisons that other members run.</summary>
     public TakeoverVerification(ServerParts parts, RunningMember member)
     {
         _parts = parts;
@@ -21,13 +21,17 @@ internal sealed class TakeoverVerification
     }
 
     /// <summary>
-    /// True if the member's data came from etcd, and had not passed the comparison before this start.
+    /// True if the member's data came from etcd, and no earlier start has confirmed that it matches the other members'
+    /// data.
     /// </summary>
     public bool IsDue { get; }
 
     private NodeOptions Directories => NodeSetup.AsGiven(_parts.Options);
 
-    /// <summary>Compares the members, and records a pass or fetches a replacement store.</summary>
+    /// <summary>
+    /// Compares the members' data. If this member matches the majority, records that on disk; otherwise it may fetch
+    /// another member's store to replace its own.
+    /// </summary>
     /// <param name="ready">Completes when the member is ready. The comparison begins then.</param>
     /// <param name="wasRepaired">True if this process has replaced the member's store once already.</param>
     /// <param name="onRepair">Gets a store that was fetched from another member to replace this member's.</param>

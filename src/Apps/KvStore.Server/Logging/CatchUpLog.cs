@@ -8,7 +8,8 @@ namespace KvStore.Server;
 internal sealed class CatchUpLog(ILogger logger)
 {
     /// <summary>
-    /// How often progress is logged, to stay in the log's tail. A new stage or problem is logged at once.
+    /// How often progress is logged, so that it stays among the log's last lines. A new catch-up stage or problem is
+    /// logged at once.
     /// </summary>
     private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(10);
 

@@ -11,8 +11,8 @@ namespace KvStore.Server;
 internal static class LogSetup
 {
     /// <summary>
-    /// How many log lines may wait for a slow terminal or disk. Further lines are dropped, so that they do not block a
-    /// lane.
+    /// How many log lines may wait for a slow terminal or disk. Further lines are dropped, so that logging does not
+    /// block a node thread.
     /// </summary>
     private const int WaitingLinesMax = 10_000;
 

@@ -14,8 +14,8 @@ namespace KvStore.Server;
 internal sealed class PeerRefusalLog(ILogger logger, TimeProvider time)
 {
     /// <summary>
-    /// The maximum number of throttles, one for each peer and reason; far more than a cluster needs. Callers choose
-    /// their IDs, so further refusals share one throttle.
+    /// The maximum number of log throttles, one for each peer and reason; far more than a cluster needs. It is limited
+    /// because callers can claim any ID. Refusals beyond it share one throttle.
     /// </summary>
     private const int KindsMax = 256;
 

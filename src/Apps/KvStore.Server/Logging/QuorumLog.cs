@@ -8,10 +8,16 @@ namespace KvStore.Server;
 /// <summary>Logs which voters are missing while the member has no leader.</summary>
 internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<MemberId, TimeSpan?> connectedFor)
 {
-    /// <summary>Log only after this many timeouts without a leader. A normal election begins within two.</summary>
+    /// <summary>
+    /// Missing voters are logged only after this many election timeouts without a leader. A normal election begins
+    /// within two.
+    /// </summary>
     private const int SilentElectionTimeouts = 3;
 
-    /// <summary>Often enough to stay in the log's tail, between the lines of failed elections.</summary>
+    /// <summary>
+    /// How often the missing voters are logged again: often enough to stay among the log's last lines, despite the
+    /// lines of failed elections.
+    /// </summary>
     private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(15);
 
     /// <summary>

@@ -11,8 +11,8 @@ namespace KvStore.Server;
 internal sealed class StallLog(ILogger logger)
 {
     /// <summary>
-    /// Often enough to stay in the log's tail, but rarely enough that a disk that stalls at each sync does not flood
-    /// it.
+    /// How often a stall is logged again: often enough to stay among the log's last lines, but rarely enough that a
+    /// disk that stalls at each sync does not flood the log.
     /// </summary>
     private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(15);
 

@@ -10,7 +10,7 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class TraceLog(ILogger logger) : ITraceSink
 {
-    // Only the Consensus lane reports leaders, so this field needs no lock.
+    // Only the Consensus thread reports leader changes, so this field needs no lock.
     private bool _hasLeader;
 
     public void Emit(in TraceEvent traceEvent)

@@ -4,13 +4,13 @@ using KvStore.Grpc.Server;
 namespace KvStore.Server;
 
 /// <summary>
-/// Keeps part of a limited heap free, because a lane cannot survive a failed allocation (ADR 0048). The runtime
-/// collects large arrays only at the limit, and may then fail an allocation although other threads have just freed
-/// memory. The budget's shares can also add up to more than the heap. Thread-safe. See RECLAIMING.md.
+/// Keeps part of a limited heap free, because a node thread cannot survive a failed allocation (ADR 0048). The runtime
+/// collects large arrays only at the heap limit, and may then fail an allocation although other threads have just freed
+/// memory. The memory budget's shares can also add up to more than the heap. Thread-safe. See RECLAIMING.md.
 /// </summary>
 /// <remarks>
-/// A small heap gets a blocking collection. A large one is collected in the background, because the pause could cause
-/// an election; its free part lasts for that time.
+/// A small heap gets a blocking collection. A large one is collected in the background, because a pause could cause an
+/// election; it has enough free space to last until that collection ends.
 /// </remarks>
 internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHeap heap)
 {
@@ -18,8 +18,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     private const long QuietConnectionBytes = 128 << 10;
 
     /// <summary>
-    /// After this many failed attempts to allocate one array, even quiet connections are closed and a large heap is
-    /// compacted.
+    /// After this many failed attempts to allocate one array, even connections that hold little memory are closed, and
+    /// even a large heap is compacted.
     /// </summary>
     private const int GentleAttemptsMax = 8;
 
@@ -42,16 +42,17 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     private long LiveBytesMax => heapBytes / 16 * 13;
 
     /// <summary>
-    /// The bytes to free by closing connections, including those already closing. Always evicts if clients hold 1/16 of
-    /// the heap. Otherwise only if their memory covers the excess, and at most once a second: a deletion, the log or
-    /// events may be the cause.
+    /// How many bytes to free by closing connections, including those already closing. Connections are always closed if
+    /// clients hold 1/16 of the heap. Otherwise they are closed only if clients hold at least the excess, and at most
+    /// once a second, because a deletion, the log or watch events may have caused the excess.
     /// </summary>
     public static long BytesToFree(long heapBytes, long excess, long clientBytes, TimeSpan sinceClosing) =>
         clientBytes >= heapBytes / 16 || (clientBytes >= excess && sinceClosing >= _closingPeriod) ? 2 * excess : 0;
 
     /// <summary>
-    /// Collects garbage if the heap is getting full. If that frees too little, it may close the largest connections.
-    /// The caller then waits for their memory, so that it does not fill the heap meanwhile.
+    /// Collects garbage if the heap is getting full. If that frees too little, it may close the connections that hold
+    /// the most memory. The calling thread then waits for that memory to be freed, so that it does not fill the heap
+    /// meanwhile.
     /// </summary>
     public void BeforeAllocation(int bytes)
     {
@@ -72,8 +73,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
 
             heap.Collect();
             var live = heap.UsedBytes + bytes;
-            // Compact if fragmentation exceeds the limit, because small objects cannot use the gaps between large
-            // arrays.
+            // Compact if live objects plus fragmentation exceed the limit, because small objects cannot use the gaps
+            // between large arrays.
             if (live + heap.FragmentedBytes > LiveBytesMax)
                 Compact();
             Volatile.Write(ref _collectAbove, NextThreshold(live));
@@ -114,7 +115,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     }
 
     /// <summary>
-    /// Compacts a small heap that has grown beyond its share of the budget. A large heap's excess is negligible.
+    /// Compacts a small heap that has grown beyond its share of the memory budget. A large heap is left alone, because
+    /// its excess is negligible.
     /// </summary>
     public void GiveBackBorrowed()
     {
@@ -145,8 +147,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
             attempt <= GentleAttemptsMax ? QuietConnectionBytes : 0
         );
         clients.Trim();
-        // A collection stops all threads. So concurrent callers share one, and the pause between two lasts at least as
-        // long as the last compaction.
+        // A collection stops all threads. So concurrent callers share one collection, and the interval between two
+        // collections is at least as long as the last compaction took.
         lock (_lock)
         {
             if (_rounds != rounds)
@@ -179,7 +181,7 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
         return true;
     }
 
-    /// <summary>The caller must hold the lock.</summary>
+    /// <summary>Compacts the heap, and records how long that took. The caller must hold the lock.</summary>
     private void Compact()
     {
         _lastCompactionTime = heap.Compact();

@@ -4,8 +4,8 @@ namespace KvStore.Server;
 internal class ManagedHeap
 {
     /// <summary>
-    /// The largest heap that gets blocking collections: that of a 1 GiB budget. One took 0.4 s after connections had
-    /// used 490 MiB, so on a larger heap it could outlast an election timeout.
+    /// The largest heap that gets blocking collections: the heap of a 1 GiB memory budget. Such a collection took 0.4 s
+    /// after connections had used 490 MiB, so on a larger heap it could outlast an election timeout.
     /// </summary>
     public const long StoppedBytesMax = 640L << 20;
 
@@ -28,8 +28,8 @@ internal class ManagedHeap
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);
 
     /// <summary>
-    /// Stops all threads, and returns the pause. Only this kind of collection releases the free space kept for small
-    /// objects.
+    /// Runs a compacting collection that stops all threads, and returns how long they were stopped. Only this kind of
+    /// collection releases the free space kept for small objects.
     /// </summary>
     public virtual TimeSpan Compact()
     {

@@ -17,7 +17,8 @@ internal sealed record MemoryBudget
     public const long BytesMin = 64 * Mebi;
 
     /// <summary>
-    /// For code, stacks, TLS, internal data of .NET and RocksDB, and freed memory that the C library keeps.
+    /// The most memory set aside for code, stacks, TLS, internal data of .NET and RocksDB, and freed memory that the C
+    /// library keeps.
     /// </summary>
     private const long OutsideBytesMax = 192 * Mebi;
 
@@ -41,7 +42,8 @@ internal sealed record MemoryBudget
     public bool HasArchive { get; init; }
 
     /// <summary>
-    /// True if a few values of the maximum size take much of the budget. The member then trades speed for memory.
+    /// True for a budget so small that a few stored values of the maximum size take much of it. The member then gives
+    /// up speed to save memory.
     /// </summary>
     public bool IsSmall => Bytes <= 256 * Mebi;
 
@@ -71,7 +73,9 @@ internal sealed record MemoryBudget
     /// </summary>
     public long OwnBytesMax => Bytes - Math.Min(Bytes / 4, 64 * Mebi);
 
-    /// <summary>For the index and the leases: a third of a small heap, and nearly two thirds of a large one.</summary>
+    /// <summary>
+    /// The heap for the key index and the leases: a third of a small heap, and nearly two thirds of a large one.
+    /// </summary>
     public long KeyBytes => Math.Max(HeapBytes / 3, (HeapBytes - (128 * Mebi)) / 3 * 2);
 
     /// <summary>The heap for work in flight: data held only while clients or other members wait for it.</summary>

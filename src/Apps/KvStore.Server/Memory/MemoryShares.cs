@@ -8,15 +8,18 @@ using KvStore.RocksDb;
 namespace KvStore.Server;
 
 /// <summary>
-/// Derives every byte limit from the memory budget, never above its default. The shares of
-/// <see cref="MemoryBudget.WorkBytes"/> add up to more than it, because each is a worst case, and a large request
-/// counts in several. They were tuned with overload tests (ADR 0045).
+/// Derives every byte limit from the memory budget, but never raises a limit above its default. The shares of
+/// <see cref="MemoryBudget.WorkBytes"/> add up to more than the whole, because each is a worst case, and a large
+/// request counts in several. The shares were tuned with overload tests (ADR 0045).
 /// </summary>
 internal static class MemoryShares
 {
     private const long Mebi = MemoryBudget.Mebi;
 
-    /// <summary>With smaller RocksDB tables, syncing each file would cost more than writing it.</summary>
+    /// <summary>
+    /// The initial size of RocksDB's memtables and table files. With smaller ones, syncing each file would cost more
+    /// than writing it.
+    /// </summary>
     private const long FirstTableBytes = 4 * Mebi;
 
     public static RocksStoreOptions Store(this MemoryBudget budget, BlockCache cache)
@@ -26,13 +29,14 @@ internal static class MemoryShares
             SharedCache = cache,
             WriteBufferBytes = budget.WriteBufferBytes,
             FirstTableBytes = FirstTableBytes,
-            // Limit the RocksDB tables that await a merge: each may make a merge and some scans hold a 1.5 MiB value.
+            // Limit RocksDB's level-0 tables, which await a merge: a merge and some scans may hold a 1.5 MiB value in
+            // memory for each such table.
             WaitingTablesMax = Math.Max(Part(int.MaxValue, budget.Bytes / (32 * Mebi)), 6),
         };
         if (!budget.IsSmall)
             return store;
-        // Keep RocksDB's first level small, so that merges, which rewrite it, are short: only a few tables may wait for
-        // one.
+        // Keep RocksDB's base level small, so that the merges that rewrite it are short. They must be, because only a
+        // few level-0 tables may wait for a merge.
         return store with { BuffersScans = false, TableFileBytes = 16 * Mebi, LevelBaseBytes = 32 * Mebi };
     }
 
@@ -57,8 +61,8 @@ internal static class MemoryShares
             Wal = node.Wal with
             {
                 BufferBytesMax = Part(node.Wal.BufferBytesMax, work / 32),
-                // Load no more of the log than raft keeps. Raft would drop the rest at once, and it would stay as
-                // garbage until the heap has grown.
+                // Load no more of the log than Raft keeps in memory. Raft would drop further entries at once, and they
+                // would remain as uncollected garbage until the heap has grown.
                 LoadedBytesMax = Math.Min(node.LoadedLogBytesMax, work / 3),
             },
             Applier = node.Applier with
@@ -88,8 +92,8 @@ internal static class MemoryShares
         peers with
         {
             MemoryBytes = budget.Bytes,
-            // Limits each peer's send queue of unacknowledged entries and forwarded proposals. A slow follower fills
-            // it, because heartbeats reopen raft's in-flight window.
+            // Limits each peer's send queue of unacknowledged entries and forwarded proposals. A slow follower's queue
+            // fills up despite Raft's in-flight window, because heartbeats reopen that window.
             LogQueueBytesMax = Math.Min(peers.LogQueueBytesMax, budget.WorkBytes / 10),
         };
 
@@ -101,12 +105,12 @@ internal static class MemoryShares
             {
                 KeyBytesMax = budget.KeyBytes,
                 DeletionBytesMax = budget.DeletionBytes(),
-                // Only small budgets reserve memory for deleting all keys at once. Larger ones would lose room for
-                // millions of keys.
+                // Only small budgets reserve memory for deleting all keys at once. In a larger budget, that reserve
+                // would take the room of millions of keys.
                 WholeDeletionBytesMax = budget.IsSmall ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
                 Entries = entries,
-                // A power of two, like pooled arrays. About 80 ranges can be sent at once with 128 MiB, and at least
-                // 250 from 512 MiB on.
+                // The piece size is a power of two, like the sizes of pooled arrays. About 80 range responses can be
+                // sent at once with a budget of 128 MiB, and at least 250 with 512 MiB or more.
                 PieceBytes = PowerOfTwoAtMost(Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
                 BuiltResponseBytesMax = budget.ResponseBytes(),
                 ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 1024),
@@ -115,8 +119,8 @@ internal static class MemoryShares
         };
 
     /// <summary>
-    /// Sets the size limits of log entries to the smallest that this member's and the peers' budgets allow. The
-    /// smallest budget does not always give the lowest limit.
+    /// Sets each size limit of log entries to the lowest value that this member's or any peer's memory budget gives.
+    /// All budgets are tried, because the smallest one does not always give the lowest limit.
     /// </summary>
     public static void Limit(this MemoryBudget budget, EntryLimits entries, IEnumerable<long> peerBytes)
     {
@@ -130,8 +134,8 @@ internal static class MemoryShares
             deletion = Math.Min(deletion, peer.DeletionBytes());
         }
 
-        // A transaction may write only half of a request's memory limit, because no memory is reserved for what it
-        // adds.
+        // A transaction may write only half as many bytes as a request may use in memory, because no memory is reserved
+        // for the data that it adds.
         entries.TxnBytesMax = heap / 20;
         entries.DeletionBytesMax = deletion;
     }
@@ -141,7 +145,8 @@ internal static class MemoryShares
         clients with
         {
             StreamWindowBytes = (int)Math.Clamp(budget.Bytes / 4096, 64 << 10, clients.StreamWindowBytes),
-            // A fixed buffer limits what a connection receives in each round trip. Only small containers need that.
+            // A fixed receive buffer limits what a connection receives in each round trip, so it is used only in small
+            // containers, which need to save the memory.
             ReceiveBufferBytes = budget is { IsLimited: true, IsSmall: true } ? 64 << 10 : null,
         };
 
@@ -166,19 +171,23 @@ internal static class MemoryShares
             onEnded: () => refusals.Count(Overload.SlowClient)
         );
 
-    /// <summary>The buffer size for `kvctl top` or the audit log, unless a flag sets it.</summary>
+    /// <summary>
+    /// The buffer size for `kvctl top` or the audit log, unless a flag sets it: 1/<paramref name="share"/> of the
+    /// memory for work in flight (at least 1 MiB), capped at <paramref name="usual"/>.
+    /// </summary>
     public static int BufferBytes(this MemoryBudget budget, int usual, int share) =>
         Part(usual, Math.Max(budget.WorkBytes / share, Mebi));
 
     /// <summary>
-    /// The memory that one deletion may use; with long keys, nearly all is heap. Small budgets can allow more, because
-    /// they reserve memory for deleting all keys.
+    /// The memory that one deletion may use; with long keys, nearly all of it is on the heap. Small budgets can allow a
+    /// larger fraction, because they reserve memory for deleting all keys.
     /// </summary>
     private static long DeletionBytes(this MemoryBudget budget) =>
         budget.IsSmall ? budget.Bytes / 8 * 5 : budget.HeapBytes / 4 * 3;
 
     /// <summary>
-    /// The largest response built in memory. For usual budgets it is just below a power of two, to fit pooled buffers.
+    /// The size limit of a response built in memory. For usual budgets it is just below a power of two, so that such a
+    /// response fits a pooled buffer.
     /// </summary>
     private static int ResponseBytes(this MemoryBudget budget) => Part(int.MaxValue, budget.HeapBytes / 10);
 

@@ -12,7 +12,10 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory, ILogger logger)
 {
-    /// <summary>Fewer connections use less than 40 MiB, which is not worth a collection.</summary>
+    /// <summary>
+    /// How many connections must have closed to trigger a collection. A smaller number uses less than 40 MiB, which is
+    /// not worth one.
+    /// </summary>
     private const int ClosedConnectionsMin = 1000;
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(5);

@@ -5,8 +5,8 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Keeps the process's anonymous memory below the budget, with room for its code (ADR 0048). The budget's shares omit
-/// memory that is freed but not returned: the C library holds twice the size of a busy block cache. Not thread-safe.
-/// See RECLAIMING.md.
+/// memory that is freed but not returned to the system: for a busy block cache, the C library holds twice the cache's
+/// size. Not thread-safe. See RECLAIMING.md.
 /// </summary>
 /// <param name="ownBytesMax">Above this size, the remedies run.</param>
 /// <param name="ownBytes">Measures the process.</param>
@@ -23,8 +23,8 @@ internal sealed class OwnMemoryGuard(
 )
 {
     /// <summary>
-    /// Process growth that triggers the cheapest way to free memory. Cache blocks are freed in one malloc arena and
-    /// allocated in another, so the process can grow without need.
+    /// When the process has grown by this much, the cheapest way to free memory runs. Cache blocks are freed in one
+    /// malloc arena and allocated in another, so the process can grow without need.
     /// </summary>
     private const long GrowthBytesMax = 64L << 20;
 
@@ -65,7 +65,8 @@ internal sealed class OwnMemoryGuard(
             _afterRemedies = own;
         }
 
-        // The remedies delay raft's tick, so they get at most a tenth of the time.
+        // Freeing memory delays Raft's tick, so wait ten times as long as it took: it then gets at most a tenth of the
+        // time.
         var rest = 10 * time.GetElapsedTime(started);
         _due = now + (rest > _period ? rest : _period);
     }

@@ -5,7 +5,7 @@ using KvStore.StateMachine;
 namespace KvStore.Server;
 
 /// <summary>
-/// Measures how long commands take to apply, by kind and success. Written by the Apply lane, read by any thread.
+/// Measures how long commands take to apply, by kind and success. Written by the Apply thread, read by any thread.
 /// </summary>
 internal sealed class ApplyTimes(TimeProvider time)
 {
@@ -18,7 +18,7 @@ internal sealed class ApplyTimes(TimeProvider time)
 
     public void Begin() => _last = time.GetTimestamp();
 
-    /// <summary>Returns the command's duration.</summary>
+    /// <summary>Records that a command was applied, and returns how long that took.</summary>
     public TimeSpan OnApplied(CommandKind kind, bool isDone)
     {
         var now = time.GetTimestamp();

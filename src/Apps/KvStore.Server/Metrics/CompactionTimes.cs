@@ -3,7 +3,8 @@ using KvStore.Api;
 namespace KvStore.Server;
 
 /// <summary>
-/// Measures how long compactions and their steps take. Written by the Apply lane, read by any thread.
+/// Measures how long compactions take, in total and per batch of removed versions. Written by the Apply thread, read by
+/// any thread.
 /// </summary>
 internal sealed class CompactionTimes(TimeProvider time)
 {

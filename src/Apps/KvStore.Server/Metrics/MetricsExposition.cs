@@ -56,22 +56,22 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
 
     public PeerMetrics Peers { get; } = new();
 
-    /// <summary>Set before the node starts.</summary>
+    /// <summary>The source of the metrics from trace events. Set before the node starts.</summary>
     public TraceMetrics? Trace { get; set; }
 
-    /// <summary>Set when the certificate files have been read.</summary>
+    /// <summary>The source of the certificate expiry metrics. Set when the certificate files have been read.</summary>
     public CertificateExpiry? Certificates { get; set; }
 
-    /// <summary>Set before the node starts; null without --audit-log.</summary>
+    /// <summary>The source of the audit metrics. Set before the node starts; null without --audit-log.</summary>
     public AuditLog? Audit { get; set; }
 
-    /// <summary>Set before the node starts.</summary>
+    /// <summary>The source of the memory metrics. Set before the node starts.</summary>
     public MemberMemory? Memory { get; set; }
 
-    /// <summary>Set before the node starts; null without --archive-url.</summary>
+    /// <summary>The source of the archive's metrics. Set before the node starts; null without --archive-url.</summary>
     public MemberArchive? Archive { get; set; }
 
-    /// <summary>Set when the peer transport exists.</summary>
+    /// <summary>The peer transport, as a source of metrics. Set once it exists.</summary>
     public PeerNetwork? Network { get; set; }
 
     public void OnSynced(TimeSpan took)

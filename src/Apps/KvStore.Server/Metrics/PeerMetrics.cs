@@ -7,7 +7,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Server;
 
-/// <summary>Thread-safe.</summary>
+/// <summary>
+/// The metrics of connections to other members: their state, disconnections and round-trip times. Thread-safe.
+/// </summary>
 internal sealed class PeerMetrics
 {
     private static readonly double[] _roundTripSeconds = Histogram.Exponential(0.0001, 2, 16);

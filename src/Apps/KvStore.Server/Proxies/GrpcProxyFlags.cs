@@ -26,7 +26,9 @@ internal static class GrpcProxyFlags
     public static readonly ServerFlag<long> MaxSendBytes = Members.Int("max-send-bytes", "1572864", "Maximum size of a request to a member. 0: 2 MiB.");
     public static readonly ServerFlag<long> MaxRecvBytes = Members.Int("max-recv-bytes", "2147483647", "Maximum size of an answer of a member. 0: no limit.");
 
-    /// <summary>A member has these flags too, so the member's code reads them.</summary>
+    /// <summary>
+    /// The flags for client connections. A member has these flags too, so the proxy reads them with the member's code.
+    /// </summary>
     public static readonly FlagGroup Clients = Flags.Group("Connections of clients");
     public static readonly ServerFlag<string> CertFile = Clients.Text("cert-file", "", "Certificate (PEM) that the proxy shows to clients. Turns TLS on.");
     public static readonly ServerFlag<string> KeyFile = Clients.Text("key-file", "", "Key (PEM) for --cert-file.");

@@ -12,11 +12,14 @@ internal static class GrpcProxySettings
     /// <summary>The longest lease that members grant.</summary>
     private const long TtlSecondsMax = 9_000_000_000;
 
-    // This default and the next minimum are those of etcd's client.
+    // SendBytesDefault and _pingTimeMin have the same values as in etcd's client.
     private const int SendBytesDefault = 2 * 1024 * 1024;
     private static readonly TimeSpan _pingTimeMin = TimeSpan.FromSeconds(10);
 
-    /// <summary>The same timeout as in KvStore's .NET client.</summary>
+    /// <summary>
+    /// How long a member may stay silent despite a health check before the proxy closes the connection, if another
+    /// endpoint or a new connection answers. KvStore's .NET client uses the same value.
+    /// </summary>
     private static readonly TimeSpan _silenceTimeout = TimeSpan.FromSeconds(3);
 
     public static void Check(ProxyCommandLine line)

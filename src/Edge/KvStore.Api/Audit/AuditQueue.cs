@@ -100,8 +100,8 @@ public sealed class AuditQueue : IDisposable
     {
         lock (_lock)
         {
-            // Drop the line only if the file also lags, because a huge transaction's line may exceed the queue by
-            // itself.
+            // Drop a line that does not fit only if writing the file also lags, because the line of a huge transaction
+            // may by itself exceed the queue's limit.
             if (
                 _counts.QueuedBytes + line.Length > _options.QueueBytesMax
                 && _counts.QueuedBytes >= _options.BehindBytes

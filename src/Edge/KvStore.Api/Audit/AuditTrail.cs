@@ -23,7 +23,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
     /// </summary>
     private readonly Queue<RequestId> _abandoned = new();
 
-    /// <summary>Set once, before the first call.</summary>
+    /// <summary>Identifies the users of audited calls. Set once, before the first call.</summary>
     internal CallerIdentity Identity { get; set; } = null!;
 
     internal bool RefusesCalls => queue.RefusesCalls;

@@ -7,12 +7,12 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Tokens that a log entry assigns: random letters, a dot, and the index of the entry. All members keep them in memory.
-/// A token expires when it is not used for its lifetime. If there are too many, the ones that were unused for the
-/// longest time are removed first (#22338).
+/// A token expires when it has not been used for its TTL. If there are too many, the least recently used ones are
+/// removed first (etcd #22338).
 /// </summary>
 /// <remarks>
-/// The Apply lane assigns and revokes tokens, calls look them up, and a timer removes expired ones. A look-up takes no
-/// lock.
+/// The Apply thread assigns and revokes tokens, calls look them up, and a timer removes expired ones. A look-up takes
+/// no lock.
 /// </remarks>
 public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
 {

@@ -112,8 +112,8 @@ internal sealed class CallerServices(GrpcCall call)
             try
             {
                 var response = await ask(channel.Invoker).ConfigureAwait(false);
-                // Remember the user for later nested calls, but not after a lease grant, which also accepts a JWT that
-                // a change of users or roles has invalidated for keys.
+                // Remember the user for later nested calls, but not after a lease grant. A grant also accepts a JWT
+                // issued before a change of users or roles, and such a JWT must not give access to keys.
                 if (response is not LeaseGrantResponse)
                     EtcdCall.Of(call).NestedUser ??= EtcdCall.Of(channel.Call!).User;
                 return response;

@@ -13,8 +13,9 @@ namespace KvStore.Api;
 public sealed class KeyMemory(IKvNode node, MemoryOptions options)
 {
     /// <summary>
-    /// Measured memory per deleted key until its batch is written: the event, the new version, and two rows each in the
-    /// batch, RocksDB's copy of it, and the memtable.
+    /// Measured memory per deleted key until its write batch is written: the watch event, the new version, and two
+    /// RocksDB records that are each held three times (in the batch, in RocksDB's copy of the batch, and in the
+    /// memtable).
     /// </summary>
     private const int DeletedKeyBytes = 640;
 
@@ -26,7 +27,9 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
     /// </summary>
     private const int DeletionPerLeaseByte = 8;
 
-    /// <summary>A deletion may always use 1/16 of its memory limit, however much the stored keys use.</summary>
+    /// <summary>
+    /// A deletion may always use 1/16 of the memory limit for deletions, however much memory the stored keys use.
+    /// </summary>
     private const int SmallestDeletionShare = 16;
 
     /// <summary>

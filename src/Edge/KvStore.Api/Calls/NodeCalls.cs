@@ -173,8 +173,8 @@ public sealed class NodeCalls
 
     private ValueTask<Reply> Await(GrpcCall? call, RequestId id, ValueTask<Reply> reply, bool mayBeProlonged)
     {
-        // Observing cancellation costs a registration. Skip it if the call has no deadline and the server's timeout
-        // will end it.
+        // Registering for the call's cancellation has a cost. Skip it if the call has no deadline and the server's
+        // timeout will end the wait.
         return call is null || (call.Timeout is null && !mayBeProlonged)
             ? reply
             : AwaitUnlessCanceledAsync(call, id, reply);

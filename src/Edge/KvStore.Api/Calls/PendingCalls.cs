@@ -230,7 +230,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
 /// </summary>
 internal sealed class PendingCall(RequestId request, long started, long deadline) : IValueTaskSource<Reply>
 {
-    // Continuations run on the thread pool, because a lane that completes a call must not run the caller's code.
+    // Continuations run on the thread pool, because a node thread that completes a call must not run the caller's code.
     private ManualResetValueTaskSourceCore<Reply> _source = new() { RunContinuationsAsynchronously = true };
 
     public RequestId Request => request;

@@ -4,8 +4,8 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Passes commands to the node: at once, or in groups while the thread pool has a backlog. A group costs about as many
-/// peer messages and syncs as one command. It is sent when it is full, or when the work that was queued at its start
-/// has run. So no timer is needed, and an idle member delays nothing. Thread-safe.
+/// peer messages and syncs as one command. A group is sent when it is full, or when the pool has run the work items
+/// that were waiting when the group was opened. So no timer is needed, and an idle member delays nothing. Thread-safe.
 /// </summary>
 /// <remarks>
 /// Commands keep their order: for example, a client that abandons a lock must not delete its key before it is written.
@@ -29,8 +29,8 @@ internal sealed class ProposalGroups(
     public const int WaitingWorkMin = 4;
 
     /// <summary>
-    /// Commands per group. Measured with three members: 64 cost a tenth more CPU time, and larger groups gained
-    /// nothing.
+    /// The most commands per group. Measured with three members: a limit of 64 cost a tenth more CPU time, and limits
+    /// above this one gained nothing.
     /// </summary>
     public const int CommandsMax = 128;
 
@@ -57,7 +57,9 @@ internal sealed class ProposalGroups(
             static work => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false)
         ) { }
 
-    /// <summary>The proposal's request must already be in <see cref="PendingCalls"/>.</summary>
+    /// <summary>
+    /// Passes a proposal to the node, at once or in a group. Its request must already be in <see cref="PendingCalls"/>.
+    /// </summary>
     public void Propose(in Proposal proposal)
     {
         if (_hasUnsent || waitingWork() >= WaitingWorkMin)
@@ -121,7 +123,7 @@ internal sealed class ProposalGroups(
         }
     }
 
-    // Call this outside the lock, because proposing may run the Consensus lane on this thread.
+    // Call this outside the lock, because proposing may run the Consensus thread's work on the calling thread.
     private void Send(Proposal[] group)
     {
         try

@@ -6,9 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Proposes membership changes from any member. The strict reconfiguration check needs to know whom the leader can
-/// reach now. The member that got the call proposes the change itself, so it has applied the change when it answers,
-/// even if the leader was removed.
+/// Proposes membership changes from any member. For the strict reconfiguration check, it first asks the leader which
+/// members it can reach now. The member that got the call proposes the change itself, so it has applied the change when
+/// it answers, even if the leader was removed.
 /// </summary>
 internal sealed class MembershipProposals(NodeCalls calls, ClusterProgress progress)
 {

@@ -30,7 +30,8 @@ internal sealed class PromotionCalls(IKvNode node, NodeCalls calls, LeaderCalls 
         )
             return reply;
 
-        // An earlier attempt promoted the member, but its reply was lost or its leader was replaced (R16).
+        // Report success: an earlier attempt promoted the member, but its reply was lost or its leader was replaced
+        // (R16 in testing/failures.md).
         var read = await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false);
         var promoted = new MemberPromoteResponse
         {

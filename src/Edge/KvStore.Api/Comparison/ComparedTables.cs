@@ -20,8 +20,8 @@ internal static class ComparedTables
     public const string AuthRevision = "auth-revision";
 
     /// <summary>
-    /// Shorter lease TTLs are compared as this value, because each etcd member raises a short TTL by its own election
-    /// timeout, to at most this.
+    /// Lease TTLs below this value count as this value in a comparison. Each etcd member raises a short TTL to a
+    /// minimum that depends on its own election timeout, and that minimum is at most this value.
     /// </summary>
     private const long RaisedTtlSecondsMax = 75;
 
@@ -83,8 +83,8 @@ internal static class ComparedTables
     }
 
     /// <summary>
-    /// Takes one page of records. It includes all records at its last position, because the next page starts at the
-    /// next position.
+    /// Takes one page of records. Records with the same position (row index or revision) are never split between pages,
+    /// because the next page starts at the next position.
     /// </summary>
     private static StateRecords PageOf(IEnumerable<StateRecord> records)
     {

@@ -98,7 +98,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         }
 
         // Mark the compaction as checked only if another member was compared, or none exists. If no majority agrees,
-        // the same one is compared again, because the alarm forbids further compactions.
+        // leave it unchecked so that it is compared again: the CORRUPT alarm forbids further compactions.
         var isAnyCompared = compared > 0 || others == 0;
         if (atCompaction && areAllNotified && isAnyCompared && verdict is { Corrupt: not [{ IsNone: true }] })
             _checkedCompaction = verdict.Revision;

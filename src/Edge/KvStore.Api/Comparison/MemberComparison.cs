@@ -41,8 +41,8 @@ public sealed class MemberComparison(
     public StateAnswers Answers => answers;
 
     /// <summary>
-    /// Called after alignment, with the users whose password hashes differed. Empty if only the auth revisions
-    /// differed.
+    /// Called after the members' password hashes and auth revisions were made equal, with the users whose hashes
+    /// differed. The list is empty if only the auth revisions differed.
     /// </summary>
     public Action<IReadOnlyList<string>>? OnAligned { get; set; }
 
@@ -75,13 +75,16 @@ public sealed class MemberComparison(
     }
 
     /// <summary>
-    /// Compares the whole state at a log entry. If all members answer, makes their password hashes and auth revisions
-    /// equal. Skips unconnected members.
+    /// Compares the members' whole state at a log entry. If all members answer, makes their password hashes and auth
+    /// revisions equal. Skips unconnected members.
     /// </summary>
     /// <param name="mark">
-    /// The ID of an applied entry at which the members captured their state; zero to propose one.
+    /// The ID of an applied entry at which the members captured their state; zero to propose such an entry.
     /// </param>
-    /// <param name="countsCopies">False after a takeover: a member with a copy of another's store has no vote.</param>
+    /// <param name="countsCopies">
+    /// False after a takeover of etcd's data: a member whose store was copied from another member then does not count
+    /// towards a majority.
+    /// </param>
     /// <param name="stopping">Ends the comparison.</param>
     /// <returns>Null if a proposal failed, or this member could not hash its own state.</returns>
     public async Task<Verdict?> CompareStateAsync(ulong mark, bool countsCopies, CancellationToken stopping)
@@ -179,7 +182,8 @@ public sealed class MemberComparison(
             is not null;
 
     /// <summary>
-    /// True for a learner that supports suspension. An older one would keep serving wrong data, so it needs the alarm.
+    /// True for a learner that can stop serving when told that its data differs. A learner of an older release would
+    /// keep serving wrong data, so the CORRUPT alarm must be raised for it.
     /// </summary>
     internal bool CanSuspend(MemberId member) =>
         node.Status.Members.Any(known => known.Id == member && known.IsLearner)

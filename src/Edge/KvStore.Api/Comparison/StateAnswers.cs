@@ -86,10 +86,12 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
         _last = last;
         if ((await last.Item2.ConfigureAwait(false))?.Clone() is not { } state)
             return null;
-        // Read IsCopy after hashing. It is set before the store is replaced, so every hash of a copied store is marked.
+        // Read IsCopy after hashing. It becomes true before the store is replaced, so every hash of a copied store has
+        // Copied set.
         state.Copied = IsCopy();
-        // An older release asks with its own hashes (a nonzero revision), and compares the whole answer. Its table hash
-        // includes data that may legitimately differ, so echo it: then only the keys are compared.
+        // An older release sends its own hashes in the request (with a nonzero revision), and compares the whole answer
+        // with them. Its hash of the tables includes data that may legitimately differ, so send that hash back
+        // unchanged: then only the keys are compared.
         if (question.Revision == 0)
             return state;
         return new StateHash(question)

@@ -6,8 +6,8 @@ namespace KvStore.Api;
 
 /// <summary>
 /// The result of one comparison: which members have the same state, and whether they are a majority of the voters. The
-/// leader has no extra weight. Learners do not count, because they copied a leader's data. If a member sent no tables,
-/// only keys are compared.
+/// leader has no extra weight. Learners do not count, because they copied a leader's data. If a member sent no hashes
+/// of its tables (leases, users and so on), only keys are compared.
 /// </summary>
 public sealed class Verdict
 {
@@ -20,8 +20,9 @@ public sealed class Verdict
         States = states;
         var hasTables = states.Values.All(static state => state.TableHashes.Count > 0);
         IsComplete = hasTables && status.Members.All(member => states.ContainsKey(member.Id));
-        // Auth revisions affect how entries are applied. So they must match, unless they can be made equal now: all
-        // members answered, and their passwords match. If those differ too, a member missed a change.
+        // Auth revisions affect how entries are applied. So they must match, unless they can be made equal now, which
+        // requires that all members answered and their password hashes match. If both the revisions and the hashes
+        // differ, a member missed a change.
         if (hasTables)
             _tables.AddRange(
                 !IsComplete || Differs(ComparedTables.Passwords)
@@ -54,7 +55,10 @@ public sealed class Verdict
         : Majority is null ? [MemberId.None]
         : [.. States.Keys.Except(Majority)];
 
-    /// <summary>False if only non-voters differ, which never stops a voter, with or without a majority.</summary>
+    /// <summary>
+    /// True if voters differ from each other. False if only non-voters differ: that never stops a voter, whether or not
+    /// a majority agrees.
+    /// </summary>
     public bool DoVotersDiffer =>
         Groups.Count(group => _status.Members.Any(member => !member.IsLearner && group.Contains(member.Id))) > 1;
 
@@ -69,8 +73,8 @@ public sealed class Verdict
     public bool NeedsAlignment { get; }
 
     /// <summary>
-    /// True if only the auth revisions differ. Compare again after aligning them, because a change of users may come in
-    /// between.
+    /// True if only the auth revisions differ. Compare again after making them equal, because users may have been
+    /// changed between the comparison and that correction.
     /// </summary>
     public bool NeedsOneRevision { get; }
 
@@ -96,8 +100,8 @@ public sealed class Verdict
     }
 
     /// <summary>
-    /// True if the group is a majority of the voters. Copied stores can be excluded, so that a corrupt leader and its
-    /// copy cannot outvote a healthy member.
+    /// True if the group is a majority of the voters. Members whose store was copied from another member can be left
+    /// out, so that a corrupt leader and a member with a copy of its store cannot outvote a healthy member.
     /// </summary>
     private bool IsMajority(IEnumerable<MemberId> group, bool countsCopies)
     {

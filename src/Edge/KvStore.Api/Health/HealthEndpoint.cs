@@ -112,7 +112,7 @@ public sealed class HealthEndpoint
         name switch
         {
             Progress => _obstacles.Current,
-            // Fail at once, because the read would wait for the stalled lane until its timeout.
+            // Fail at once, because the read would wait for the stalled node thread until the read times out.
             "linearizable_read"
                 when _node.Stall is { Kind: StallKind.Consensus or StallKind.Log or StallKind.Apply } stall =>
                 stall.Text,

@@ -48,15 +48,15 @@ public sealed class LeaderMonitor : IDisposable
     }
 
     /// <summary>
-    /// True if a lane has been stalled for as long as an election may take (two election timeouts), and another member
-    /// would serve better.
+    /// True if a node thread has been stalled for as long as an election may take (two election timeouts), and clients
+    /// would be better served by another member.
     /// </summary>
     private bool Hangs => _node.Stall is { IsHang: true, SendsClientsAway: true } stall && stall.Duration >= _overdue;
 
     /// <summary>
-    /// True if this member hangs while the cluster makes progress. Only then does it refuse lease renewals: it can
-    /// usually still answer or forward them, and if all members refused, leases would expire while the leader's clock
-    /// runs (N-11).
+    /// True if this member hangs while the cluster makes progress. Only then does it refuse lease renewals. A hung
+    /// member can usually still answer or forward renewals, and if all members refused them, the leader would keep
+    /// counting the TTLs down and leases would expire (invariant N-11).
     /// </summary>
     private bool IsLeftBehind =>
         Hangs

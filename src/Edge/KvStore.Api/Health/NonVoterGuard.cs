@@ -18,8 +18,8 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
     public const string DiffersMethod = "state/differs";
 
     /// <summary>
-    /// Above this multiple of the keys' memory limit, the member stops taking log entries, because the index would use
-    /// up the heap. Below it, it keeps taking them, and waits for a compaction.
+    /// A non-voter stops accepting log entries when its keys use more than this multiple of their memory limit, because
+    /// the index would use up the heap. Below that, it keeps accepting entries, and waits for a compaction.
     /// </summary>
     private const double FillMax = 1.25;
 

@@ -30,7 +30,7 @@ internal sealed class KvReads(
 
     public ByteWriterPool Bodies { get; } = new();
 
-    /// <summary>The request must already be validated.</summary>
+    /// <summary>Answers a range or a read-only transaction. The request must already be validated.</summary>
     public async Task<EncodedAnswer> AnswerAsync(
         ReadKind kind,
         ReadOnlyMemory<byte> request,
@@ -182,8 +182,8 @@ internal sealed class KvReads(
     }
 
     /// <summary>
-    /// A lower bound of the response's size. It is checked first, so that no slow reader is evicted for a range that is
-    /// too large anyway.
+    /// A lower bound of the response's size. It is checked first, so that no slow client is evicted to free memory for
+    /// a range that is too large anyway.
     /// </summary>
     private long BytesAtLeast(ReadOnlySpan<byte> request)
     {

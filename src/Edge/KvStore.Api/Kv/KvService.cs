@@ -83,7 +83,7 @@ internal sealed class KvService(
 
     /// <summary>
     /// Checks how many bytes the transaction would write, then proposes it. It first waits for a linearizable read,
-    /// because this member's stale values may be smaller than the current ones.
+    /// because the size depends on stored values, and this member's stale ones may be smaller than the current ones.
     /// </summary>
     private async Task<EncodedAnswer> MeasureAndWriteAsync(ReadOnlyMemory<byte> request, ServerCallContext context)
     {

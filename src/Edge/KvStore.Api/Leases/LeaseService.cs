@@ -172,8 +172,8 @@ internal sealed class LeaseService(
         await leader.KeepAliveTogetherAsync(leases, identity.Caller, ttls, cancellationToken).ConfigureAwait(false);
         for (var i = 0; i < leases.Count; i++)
         {
-            // Leases without a TTL from the batch are renewed one by one. So are all after the first such lease,
-            // because waiting for it makes their TTLs stale.
+            // Renew a lease on its own if the batch returned no TTL for it. The same goes for all later leases, because
+            // their TTLs from the batch would be stale after that wait.
             var body =
                 i < ttls.Count
                     ? Renewed(leases[i], ttls[i])

@@ -16,7 +16,9 @@ namespace KvStore.Api;
 /// <param name="options">The clock, and the longest wait for an earlier group.</param>
 internal sealed class RenewalGroups(Func<NodeRequest.KeepAlives, Task<IReadOnlyList<long>>> ask, ApiOptions options)
 {
-    /// <summary>Renewals per group. This many take the Apply lane about 0.1 ms, so they delay no write.</summary>
+    /// <summary>
+    /// The most renewals per group. The Apply thread handles this many in about 0.1 ms, so they delay no write.
+    /// </summary>
     private const int RenewalsMax = 1024;
 
     private readonly Lock _lock = new();

@@ -11,8 +11,8 @@ namespace KvStore.Api;
 internal sealed class LimitAccounts(TimeProvider time)
 {
     /// <summary>
-    /// The spacing of one limit's refusals; a single refusal is not delayed. Even spacing keeps retrying clients from
-    /// returning together, which would delay other tenants.
+    /// The time between the answers to writes that one limit refuses; a single refusal is not delayed. Even spacing
+    /// keeps the refused clients from all retrying at once, which would delay other tenants.
     /// </summary>
     public static readonly TimeSpan RefusalInterval = TimeSpan.FromMilliseconds(10);
 

@@ -6,9 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Checks the rates of limited prefixes before a write is proposed. The state machine decides about keys and bytes.
-/// This class makes a loop of refused writes cheap: it keeps them out of the log, and delays their responses.
-/// Thread-safe.
+/// Checks the rate limits of prefixes before a write is proposed. Limits on the number of keys and on stored bytes are
+/// enforced by the state machine. This class makes a client's loop of refused writes cheap: it keeps those writes out
+/// of the log, and delays their responses. Thread-safe.
 /// </summary>
 internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts accounts, ApiOptions options)
 {
@@ -49,8 +49,8 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     }
 
     /// <summary>
-    /// Counts and delays a refusal by a limit, including one from the state machine. Afterwards, read the request only
-    /// through <see cref="GrpcCall.Request"/>.
+    /// Counts a write that a prefix limit refused, here or in the state machine, and delays its response. Afterwards,
+    /// read the request only through <see cref="GrpcCall.Request"/>.
     /// </summary>
     public ValueTask DelayRefusalAsync(GrpcCall call, EtcdError error, Dictionary<PrefixLimit, PutCost> puts) =>
         DelayAsync(call, Count(error, puts), CallBytes + (long)call.Request.Length);

@@ -81,8 +81,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
                 (other, at) = await LastBeforeAsync(entry).ConfigureAwait(false);
             }
 
-            // The entry still exists if the revision is unchanged. Otherwise read it, even if this call never waited:
-            // it and its predecessor may have been deleted before the first read.
+            // The entry still exists if the store's revision is unchanged. Otherwise read the entry, even if this call
+            // never waited: the entry and its predecessor may both have been deleted before the first read.
             if (at == entry.Header.Revision)
                 return entry.Header;
             var own = await services.RangeAsync(new RangeRequest { Key = entry.Key }).ConfigureAwait(false);

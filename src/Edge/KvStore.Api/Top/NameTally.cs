@@ -28,10 +28,15 @@ internal sealed class NameTally(int namesMax)
             DropRareNames();
     }
 
-    /// <summary>Adds a name to the report even if it was not used. Call it after the first count.</summary>
+    /// <summary>
+    /// Adds a name to the report even if it has no uses. Call this after the uses have been counted for the first time.
+    /// </summary>
     public void Include(ReadOnlyMemory<byte> name) => _counts.TryAdd(name, default);
 
-    /// <summary>Sets all counts to zero. From now on, only the present names are counted.</summary>
+    /// <summary>
+    /// Sets all counts to zero, so that the uses can be counted again exactly. From now on, only names already in the
+    /// tally are counted.
+    /// </summary>
     public void BeginSecondCount()
     {
         _isSecondCount = true;

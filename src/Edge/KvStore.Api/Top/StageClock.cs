@@ -9,7 +9,8 @@ namespace KvStore.Api;
 public sealed class StageClock(TimeProvider time)
 {
     /// <summary>
-    /// How many recent log syncs are remembered. A call that spans more syncs was not waiting for the disk.
+    /// How many recent log syncs are remembered. If more syncs than this happened during a call, the disk was not what
+    /// the call waited for.
     /// </summary>
     private const int SyncsMax = 64;
 
@@ -19,7 +20,7 @@ public sealed class StageClock(TimeProvider time)
     private long _batchBegan;
     private bool _batchHasEntries;
 
-    /// <summary>The Apply lane begins a batch, or adds entries to it.</summary>
+    /// <summary>Called when the Apply thread begins a batch, or adds entries to it.</summary>
     public void OnApplyStarted()
     {
         if (!_batchHasEntries)
@@ -29,7 +30,7 @@ public sealed class StageClock(TimeProvider time)
     /// <summary>Notes that the batch has entries; only then will <see cref="OnApplied"/> be called.</summary>
     public void OnEntryApplied() => _batchHasEntries = true;
 
-    /// <summary>The Apply lane has sent the replies of its batch.</summary>
+    /// <summary>Called when the Apply thread has sent the replies of its batch.</summary>
     public void OnApplied()
     {
         _batchHasEntries = false;

@@ -17,7 +17,10 @@ internal sealed class TopCount(PrefixRule rule, int rowsMax)
     private readonly NameTally _clients = new(rowsMax);
     private UseCounts _total;
 
-    /// <summary>Counts the records whose time is in [<paramref name="from"/>, <paramref name="to"/>].</summary>
+    /// <summary>
+    /// Builds the report from the key accesses recorded between <paramref name="from"/> and <paramref name="to"/>,
+    /// inclusive.
+    /// </summary>
     public TopResponse Run(
         MvccReader index,
         ListedWatcher[] watchers,

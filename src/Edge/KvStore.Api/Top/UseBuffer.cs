@@ -160,7 +160,8 @@ internal readonly record struct UseHead(
 }
 
 /// <summary>
-/// The counters that a recorded use increments. Only a call's first use counts as a call or an error.
+/// The counters that a recorded use (one access to a key) increments. Of a call's uses, only the first increments Call
+/// or Error.
 /// </summary>
 [Flags]
 internal enum UseKinds : byte

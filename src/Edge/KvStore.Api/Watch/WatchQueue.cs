@@ -11,9 +11,9 @@ namespace KvStore.Api;
 internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
 {
     private readonly Lock _lock = new();
-    private Queue<WatchFrame> _written = new(); // used by the lane
+    private Queue<WatchFrame> _written = new(); // used by the Watch thread
     private Queue<WatchFrame> _flushed = new(); // guarded by _lock
-    private Queue<WatchFrame> _taken = new(); // used by the reader
+    private Queue<WatchFrame> _taken = new(); // used by the connection's writer
     private ManualResetValueTaskSourceCore<bool> _arrival = new() { RunContinuationsAsynchronously = true };
     private KeptCredit _credit; // guarded by _lock
     private bool _isWaitedFor;
@@ -72,8 +72,8 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
     }
 
     /// <summary>
-    /// Keeps the flow-control credit of sent frames until the Watch thread asks for it. False if the caller must post
-    /// it there instead.
+    /// Keeps the flow-control credit of sent frames until the Watch thread asks for it. False if the caller must
+    /// instead post the credit to the Watch thread.
     /// </summary>
     public bool TryKeepCredit(WatchCredit sent)
     {

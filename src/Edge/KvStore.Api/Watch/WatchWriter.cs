@@ -70,8 +70,8 @@ internal sealed class WatchWriter(
     }
 
     /// <summary>
-    /// Writes a watch response that needs its own HTTP/2 frame or flush: the answer to a request, the response after
-    /// it, or a large one.
+    /// Writes a watch response that needs its own HTTP/2 frame or flush: the answer to a client's request, the first
+    /// response after such an answer, or a large response.
     /// </summary>
     private async Task WriteApartAsync(WatchFrame frame, CancellationToken cancellationToken)
     {
@@ -106,8 +106,8 @@ internal sealed class WatchWriter(
 }
 
 /// <summary>
-/// The frames that a watch writer sends in one pass of its loop. They are timed together, because reading the clock
-/// costs as much as writing a frame.
+/// The frames that a watch writer sends in one iteration of its loop. They are timed together, because reading the
+/// clock costs as much as writing a frame.
 /// </summary>
 internal struct SentFrames
 {
