@@ -10,9 +10,9 @@ namespace KvStore.Mvcc;
 /// The encoded <c>mvccpb.KeyValue</c> for <c>Event.kv</c>. For a delete it has only key and mod_revision.
 /// </param>
 /// <param name="Previous">
-///  The version that was live before this change's revision, to look up <c>prev_kv</c>. Null if there was none, if the
-///  key was created in this revision, if it was not requested, or if compaction has removed it. As in etcd, an earlier
-///  change in the same revision does not count.
+/// The version that was live before this change's revision, to look up <c>prev_kv</c>. Null if there was none, if the
+/// key was created in this revision, if it was not requested, or if compaction has removed it. As in etcd, an earlier
+/// change in the same revision does not count.
 /// </param>
 public readonly record struct KeyEvent(
     KeyEventType Type,

@@ -141,8 +141,8 @@ public abstract class MvccReader
 /// <param name="Version">The number of puts since the key was created, including the first.</param>
 /// <param name="Lease">The lease the version is attached to.</param>
 /// <param name="StoredBytes">
-///  The length of the stored <c>mvccpb.KeyValue</c>: exactly the number of bytes that
-///  <see cref="MvccReader.CopyKeyValue"/> appends, so that a length prefix can be written first.
+/// The length of the stored <c>mvccpb.KeyValue</c>: exactly the number of bytes that
+/// <see cref="MvccReader.CopyKeyValue"/> appends, so that a length prefix can be written first.
 /// </param>
 public readonly record struct KeyVersion(
     ItemRevision Modified,

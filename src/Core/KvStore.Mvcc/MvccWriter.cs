@@ -349,7 +349,7 @@ public sealed class MvccWriter : MvccReader
 /// <summary>The changes of one apply batch. Immutable and thread-safe.</summary>
 /// <param name="Before">The store's revision before the batch.</param>
 /// <param name="After">
-///  The store's revision after the batch; equal to <paramref name="Before"/> if no key changed.
+/// The store's revision after the batch; equal to <paramref name="Before"/> if no key changed.
 /// </param>
 /// <param name="Events">The changes of (Before, After], in revision order.</param>
 public sealed record CommittedBatch(Revision Before, Revision After, ReadOnlyMemory<KeyEvent> Events);

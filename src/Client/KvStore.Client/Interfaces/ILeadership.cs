@@ -20,7 +20,7 @@ public interface ILeadership : IAsyncDisposable
     /// <summary>Changes the value that the leader proclaims. Retried while members are unavailable.</summary>
     /// <exception cref="PlaceLostException">This client is no longer the leader.</exception>
     /// <exception cref="Grpc.GrpcException">
-    ///  The server refused the call, for example because of missing permissions.
+    /// The server refused the call, for example because of missing permissions.
     /// </exception>
     Task ProclaimAsync(KvBytes value, CancellationToken cancellationToken = default);
 }

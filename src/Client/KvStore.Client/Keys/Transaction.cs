@@ -66,7 +66,7 @@ public sealed class Transaction
     /// members are unavailable.
     /// </summary>
     /// <exception cref="Grpc.GrpcException">
-    ///  The transaction was refused. With the code unavailable or deadline exceeded, its outcome is unknown.
+    /// The transaction was refused. With the code unavailable or deadline exceeded, its outcome is unknown.
     /// </exception>
     public Task<TransactionOutcome> CommitAsync(CancellationToken cancellationToken = default) =>
         _calls.CommitAsync(this, cancellationToken);

@@ -42,8 +42,8 @@ public enum WatchEventKind
 /// Changes that arrived together. All changes of a revision are in one batch, so a transaction is never split.
 /// </summary>
 /// <param name="Revision">
-///  All changes up to this revision were received. With events, it is the revision of the last one. Without events, it
-///  is the revision of the store.
+/// All changes up to this revision were received. With events, it is the revision of the last one. Without events, it
+/// is the revision of the store.
 /// </param>
 /// <param name="Events">The changes, in the order of their revisions. Empty in a progress notification.</param>
 public sealed record WatchBatch(Revision Revision, IReadOnlyList<WatchEvent> Events)

@@ -46,7 +46,7 @@ public static class TakeoverFiles
 
     /// <summary>Finds out whether etcd or KvStore owns the data directory. Changes nothing.</summary>
     /// <exception cref="StorageException">
-    ///  Parts are missing, or belong to different members. The message has the remedy.
+    /// Parts are missing, or belong to different members. The message has the remedy.
     /// </exception>
     public static DirectoryOwner Find(IFileSystem files, NodeOptions given)
     {

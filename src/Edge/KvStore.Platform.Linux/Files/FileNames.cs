@@ -22,7 +22,7 @@ public static class FileNames
 
     /// <summary>Swaps the names of two files or directories, atomically and durably.</summary>
     /// <exception cref="StorageException">
-    ///  Nothing was changed. NFS and some other file systems cannot do this.
+    /// Nothing was changed. NFS and some other file systems cannot do this.
     /// </exception>
     public static void Exchange(string one, string other)
     {
