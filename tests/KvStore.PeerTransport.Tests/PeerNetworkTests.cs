@@ -184,6 +184,8 @@ public sealed class PeerNetworkTests
         a.Start();
         b.Start();
         await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Patience);
+        // On a busy machine, the first attempts to connect stall, which is rightly reported.
+        while (a.Inbox.Unreachable.TryRead(out _)) { }
         await a.SendUntilTakenAsync(b, PeerChannel.Snapshot, new byte[2_000]).WaitAsync(Patience);
         (await lost.Task.WaitAsync(Patience)).Should().Be(PeerChannel.Snapshot);
         // The next stream comes after everything the loss of this one causes.
