@@ -30,8 +30,9 @@ public sealed class WorkMeter
     }
 
     /// <summary>
-    /// Counts up to this many steps (units of work) in advance, for one long call that works in memory. Counting the
-    /// next step removes this advance, because the work after the call may hang.
+    /// Call this before one long in-memory operation of at most this many steps (units of work). The steps are added to
+    /// <see cref="Reading"/> in advance, so that the operation is not taken for a hang. The next <see cref="Count"/>
+    /// subtracts them again, so that they cannot hide a hang after the operation.
     /// </summary>
     public void Expect(long steps)
     {

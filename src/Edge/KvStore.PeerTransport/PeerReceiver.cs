@@ -107,7 +107,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     }
 
     /// <summary>
-    /// Checks the peer on a connection that this member has opened at its request, and receives until one side ends it.
+    /// Serves a connection that this member has opened because the peer asked for it. Checks the peer's handshake, then
+    /// receives until either side closes the connection.
     /// </summary>
     public async Task ReceiveCalledBackAsync(
         MemberId peer,

@@ -12,7 +12,8 @@ internal sealed class FullScreen : IDisposable
     private const string Enter = "\e[?1049h\e[?25l\e[?7l";
     private const string Leave = "\e[?7h\e[?25h\e[?1049l";
 
-    // Linux's struct termios: ICANON and ECHO in c_lflag, and VMIN and VSUSP in c_cc.
+    // The layout of Linux's struct termios: a buffer size that holds it, the offset of c_lflag, the flags ICANON and
+    // ECHO, and the offsets of c_cc[VMIN] and c_cc[VSUSP].
     private const int SettingsBytes = 256;
     private const int LocalFlagsAt = 12;
     private const uint LinesAndEcho = 2 | 8;

@@ -28,8 +28,8 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
         }
         catch (StorageException)
         {
-            // Ignore the failure: archiving must go on if this disk fails, and the member's store also records that
-            // this history has segments at this URL.
+            // Ignore the failure: archiving must go on if the queue's disk fails, and the member's store records the
+            // same fact as the marker file.
         }
     }
 

@@ -170,8 +170,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             HasDuty = writes,
             IsWriter = isWriter,
             End = end,
-            // False while the archive's last segment is unknown, because a full queue might otherwise keep changes that
-            // are already archived.
+            // Do not keep the oldest changes while the archive's last segment is unknown: they may be archived already,
+            // and a full queue would drop newer changes to keep them.
             KeepsOldest = writes && !mustFindEnd && feedState != FeedState.Gap,
             ArchivedUpTo =
                 feedState == FeedState.Archived ? _cursor.Head.Applied : end?.Header.End.Index ?? LogIndex.Zero,

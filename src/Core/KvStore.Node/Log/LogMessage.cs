@@ -41,7 +41,10 @@ internal abstract record LogMessage
         public required long SnapshotBytes { get; init; }
     }
 
-    /// <summary>A tick, at which the lane retries messages that a full lane refused.</summary>
+    /// <summary>
+    /// A timer tick. It wakes the Log lane to resend messages that the Consensus lane refused because its queue was
+    /// full.
+    /// </summary>
     public sealed record Tick : LogMessage
     {
         public static Tick Next { get; } = new();

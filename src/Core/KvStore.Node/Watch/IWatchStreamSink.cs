@@ -16,8 +16,9 @@ public interface IWatchStreamSink
     bool TryWrite(in WatchFrame frame);
 
     /// <summary>
-    /// No more frames follow for now, so the queued ones can be sent. Called once for all frames that one message to
-    /// the lane creates for the stream. So an event for a hundred of its watchers wakes the stream's writer only once.
+    /// Tells the sink that no more frames follow for now, so the queued ones can be sent. The Watch lane calls this
+    /// once per message that it handles, after all of that message's frames for this stream. So an event that matches a
+    /// hundred of the stream's watchers wakes the stream's writer only once.
     /// </summary>
     void Flush();
 

@@ -9,8 +9,8 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal sealed class Endpoint : IDisposable
 {
-    // After a failed attempt, other endpoints are preferred for a backoff. It starts short, because most failures are
-    // restarts.
+    // After a failed attempt to connect, this endpoint is avoided in favour of the others for a backoff period. The
+    // period starts short, because most failures are server restarts.
     private const int BackoffMillisFirst = 50;
     private const int BackoffMillisMax = 5_000;
 

@@ -17,7 +17,8 @@ internal sealed class EndpointPool : IDisposable
         for (var i = 0; i < _endpoints.Length; i++)
             _endpoints[i] = new Endpoint(endpoints[i], options, _endpoints);
         Names = [.. endpoints.Select(name => name.Text)];
-        // The pool's race needs no timeout, because each endpoint has its own.
+        // Each endpoint has its own connect timeout, so the pool needs none while it waits for the first endpoint to
+        // connect.
         _waiting = options with { ConnectTimeout = Timeout.InfiniteTimeSpan };
     }
 

@@ -8,9 +8,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Calls this process's own services in memory, with Grpc.Net.Client. The call passes the usual middleware and checks,
-/// but no socket or TLS. It has a certificate only if an outer caller's is passed on. Disposing the channel ends the
-/// call and waits for the handler.
+/// Calls this process's own services in memory, with Grpc.Net.Client. The call goes through the usual middleware and
+/// checks, but uses no socket or TLS. It has a client certificate only if the certificate of the original request is
+/// forwarded. Disposing the channel ends the call and waits for the handler.
 /// </summary>
 public sealed class LocalChannel : IAsyncDisposable
 {

@@ -148,8 +148,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
     /// <summary>
     /// Called when the handler has written everything. A small answer is sent together with its status. A large answer
-    /// must be flushed here: otherwise the web server would hold the rest after the call has ended, when it is no
-    /// longer counted.
+    /// must be flushed here: otherwise the web server would still buffer its unsent bytes after the call has ended,
+    /// when the memory budget no longer counts them.
     /// </summary>
     public ValueTask EndAsync()
     {

@@ -21,7 +21,9 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
 
     private ReadOnlySequence<byte> _given;
 
-    /// <summary>The connection's output, which needs to know how many bytes arrive.</summary>
+    /// <summary>
+    /// The connection's output. It is told how many bytes arrive, so that it can send pings during a slow upload.
+    /// </summary>
     public UploadPings? Output { get; init; }
 
     public override bool TryRead(out ReadResult result)

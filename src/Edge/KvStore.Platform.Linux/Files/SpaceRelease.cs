@@ -15,8 +15,8 @@ namespace KvStore.Platform.Linux;
 public sealed class SpaceRelease : IDisposable
 {
     /// <summary>
-    /// Bytes freed per step, and the minimum size of the files that are kept open. One step delays a sync by less than
-    /// a few milliseconds.
+    /// The bytes that one truncation frees; it delays a sync by less than a few milliseconds. Only files larger than
+    /// this are kept open to be truncated in steps.
     /// </summary>
     private const long StepBytes = 8L << 20;
 

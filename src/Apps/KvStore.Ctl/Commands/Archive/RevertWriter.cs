@@ -96,8 +96,8 @@ internal sealed class RevertWriter(
     }
 
     /// <summary>
-    /// Sends a transaction, and retries it at a rate limit. A batch of several keys gives up eventually: other writers
-    /// may never leave enough allowance for it.
+    /// Sends a transaction, and retries it if a prefix's rate limit refuses it. For a batch of several keys the retries
+    /// are limited, because other writers may never leave enough of the rate for the whole batch.
     /// </summary>
     private async Task<TxnResponse> SendAsync(List<RevertStep> batch)
     {

@@ -24,7 +24,8 @@ internal sealed class BenchOutput
     }
 
     /// <summary>
-    /// Checks the output format and the file of the page before the run, so that an error does not waste it.
+    /// Checks that the output format is supported and that the --report file is writable. Call it before the benchmark,
+    /// so that a wrong flag does not waste a run.
     /// </summary>
     public static BenchOutput Of(Invocation call)
     {

@@ -42,8 +42,9 @@ internal sealed class FolderScan(
     private const int BatchKeysMin = 8;
 
     /// <summary>
-    /// The scan starts to guess short ranges only after it has seen a range with this many keys. For a smaller range,
-    /// etcd's counting costs only about as much as one extra call.
+    /// Once a range has held this many keys, the scan asks for short ranges in which it expects the next name, instead
+    /// of the rest of the folder. etcd counts all keys of a requested range; with fewer keys, that costs only about as
+    /// much as one extra call.
     /// </summary>
     private const int GuessFromKeys = 10_000;
 

@@ -153,8 +153,8 @@ internal sealed class SnapshotSender(
     }
 
     /// <summary>
-    /// The running transfer that the request may evict, or null. Of those with the worst rank it is the newest, which
-    /// loses the least work.
+    /// The running transfer that the request may evict, or null. Among the transfers with the lowest priority
+    /// (<see cref="SnapshotRank"/>), picks the newest, because evicting it wastes the least work.
     /// </summary>
     private OutgoingSnapshot? TransferToEvictFor(BackgroundMessage.SendSnapshot request)
     {
