@@ -8,8 +8,8 @@ namespace KvStore.Decoding;
 public enum ValueKind
 {
     /// <summary>
-    /// A value shown as raw bytes: its format is unknown, or it is damaged, exceeds a decoding limit, or is hidden as a
-    /// whole.
+    /// A value that is not decoded: its format is unknown, or it is damaged, exceeds a decoding limit, or is hidden as
+    /// a whole.
     /// </summary>
     Bytes,
 

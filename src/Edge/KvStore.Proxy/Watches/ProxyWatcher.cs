@@ -23,7 +23,7 @@ internal sealed class ProxyWatcher(long id, WatchClient client, Topic topic)
 
     /// <summary>
     /// The lowest revision that a progress notification may report: that of the watch's start, or of the last event
-    /// sent. A lower one would make a reconnecting client receive events twice.
+    /// or progress notification sent. A lower one would make a reconnecting client receive events twice.
     /// </summary>
     public required long ProgressMin { get; set; }
 

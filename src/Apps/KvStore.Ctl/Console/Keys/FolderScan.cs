@@ -86,8 +86,8 @@ internal sealed class FolderScan(
     }
 
     /// <summary>
-    /// Yields increasingly distant guesses for the end of the next range to read. Each is the last child's name with
-    /// one byte increased: first the byte in which the last two names differ, then earlier bytes.
+    /// Yields increasingly distant guesses for the end of the next range to read. Each is the last child's name, cut
+    /// off after one byte, which is increased: first the byte in which the last two names differ, then earlier bytes.
     /// </summary>
     private IEnumerable<ByteString> GuessedEnds()
     {
