@@ -83,9 +83,8 @@ internal sealed class SnapshotImport
                 _finished = revision.Main;
         }
 
-        // The finished compaction revision may be above the scheduled one, because etcd records the end of a compaction
-        // even if a later one has already started. Raise the scheduled revision; the later compaction is then done
-        // again.
+        // Raise the scheduled compaction revision if it is below the finished one. It may stay above: etcd records the
+        // end of a compaction even if a later one has already started. The later compaction is then done again.
         if (_finished > _scheduled)
             _scheduled = _finished;
     }
