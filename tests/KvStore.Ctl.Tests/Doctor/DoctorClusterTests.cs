@@ -53,7 +53,10 @@ public sealed class DoctorClusterTests : IDisposable
             [.. root, "--command-timeout=3s"]
         );
         frozen.ExitCode.Should().Be(2);
-        frozen.TextOf("MemberDown").Should().Be($"m3: no answer at https://{members[2].Endpoint} (timed out).");
+        frozen
+            .TextOf("MemberDown")
+            .Should()
+            .Be($"m3: no answer at https://{members[2].Endpoint} (i/o timeout: the TLS handshake takes too long).");
 
         // Nobody can log in now, so only the metrics tell.
         await members[1].KillAsync();

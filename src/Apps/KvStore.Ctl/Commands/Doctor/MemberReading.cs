@@ -127,7 +127,8 @@ internal sealed record MemberReading(EndpointName Name)
     /// instead.
     /// </summary>
     public bool IsSilent =>
-        StatusFailure?.GetBaseException()
+        ConnectionFailure.Of(StatusFailure) is { IsSlow: true }
+        || StatusFailure?.GetBaseException()
             is SocketException { SocketErrorCode: SocketError.TimedOut }
                 or OperationCanceledException
                 or GrpcException { Code: StatusCode.DeadlineExceeded };
