@@ -31,7 +31,7 @@ internal sealed class PromotionCalls(IKvNode node, NodeCalls calls, LeaderCalls 
             return reply;
 
         // Report success: an earlier attempt promoted the member, but its reply was lost or its leader was replaced
-        // (R16 in testing/failures.md).
+        // (R16 in docs/internals/testing/failures.md).
         var read = await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false);
         var promoted = new MemberPromoteResponse
         {
