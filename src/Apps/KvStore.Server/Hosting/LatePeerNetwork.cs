@@ -10,7 +10,7 @@ namespace KvStore.Server;
 internal sealed class LatePeerNetwork : IPeerNetwork
 {
     // Removed members, kept until the transport is attached: a restarted node reports them only once, before the
-    // transport exists (C1 in testing/failures.md).
+    // transport exists (C1 in docs/internals/testing/failures.md).
     private readonly HashSet<MemberId> _removedEarly = [];
 
     private readonly Lock _lock = new();
