@@ -46,27 +46,6 @@ public sealed class Http1Tests
         (await host.PipeAsync($"GET {target} HTTP/1.0\r\n\r\n")).Should().EndWith($"<{target} >");
     }
 
-    /// <summary>After an offer to upgrade, a handler can read what is corrected as the next request line.</summary>
-    [Fact]
-    public async Task Handler_ThatWaitsForMoreThanACorrectedLine_IsNotGivenItForEver()
-    {
-        await using var host = await WireHost.StartAsync(tls: false, async http =>
-        {
-            var body = http.Request.BodyReader;
-            var hasEnded = false;
-            for (var reads = 0; reads < 100 && !hasEnded; reads++)
-            {
-                var read = await body.ReadAsync();
-                hasEnded = read.IsCompleted;
-                body.AdvanceTo(read.Buffer.Start, read.Buffer.End);
-            }
-
-            await WireHost.WriteAsync(http, $"<{hasEnded}>");
-        });
-        var answer = await host.PipeAsync("POST / HTTP/1.1\r\nHost: x\r\nConnection: upgrade\r\n\r\n\u00e9\n");
-        answer.Should().Contain("<True>");
-    }
-
     [Fact]
     public async Task Lengths_ThatDiffer_AreRefused()
     {

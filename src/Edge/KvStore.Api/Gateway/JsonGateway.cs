@@ -44,17 +44,10 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// <summary>Answers a request whose path begins with /v3/, also over a WebSocket.</summary>
     public Task AnswerAsync(HttpContext http, string path) =>
         JsonSocket.IsAskedFor(http.Request)
-            ? JsonSocket.AnswerAsync(http, post => AnswerPostAsync(post, path, hasBody: true))
-            : AnswerPostAsync(http, path, hasBody: !OffersUpgrade(http));
+            ? JsonSocket.AnswerAsync(http, post => AnswerPostAsync(post, path))
+            : AnswerPostAsync(http, path);
 
-    /// <summary>
-    /// True for a request with `Connection: upgrade` and no body, as `curl --http2` sends it. Kestrel presents all
-    /// further bytes of the connection as its body, so reading that body would never end.
-    /// </summary>
-    private static bool OffersUpgrade(HttpContext http) =>
-        http.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true };
-
-    private async Task AnswerPostAsync(HttpContext http, string path, bool hasBody)
+    private async Task AnswerPostAsync(HttpContext http, string path)
     {
         if (!GatewayRoutes.All.TryGetValue(path, out var method))
         {
@@ -75,8 +68,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         try
         {
             LiftBodyLimits(http);
-            var body = hasBody && !replaces ? http.Request.BodyReader : PipeReader.Create(Stream.Null);
-            await CallAsync(http, method, body).ConfigureAwait(false);
+            await CallAsync(http, method, replaces ? PipeReader.Create(Stream.Null) : http.Request.BodyReader)
+                .ConfigureAwait(false);
         }
         catch (GatewayException refused) when (!http.Response.HasStarted)
         {

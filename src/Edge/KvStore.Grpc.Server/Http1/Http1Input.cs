@@ -18,13 +18,6 @@ internal sealed class Http1Input(IDuplexPipe transport) : PipeReader, IDuplexPip
     /// <summary>Bytes that were taken from the transport and corrected. Kestrel reads them before all others.</summary>
     private ReadOnlySequence<byte> _corrected;
 
-    /// <summary>
-    /// Whether the reader has examined all corrected bytes but not consumed all of them. Kestrel's parser never does
-    /// that; a handler that reads them as a body may. That handler is then told that the input has ended, or it would
-    /// read the same bytes for ever.
-    /// </summary>
-    private bool _awaitsMoreThanCorrected;
-
     // How many of the transport's unread bytes were scanned by us, and how many were examined by Kestrel.
     private long _scanned;
     private long _examined;
@@ -62,9 +55,7 @@ internal sealed class Http1Input(IDuplexPipe transport) : PipeReader, IDuplexPip
         if (!_corrected.IsEmpty)
         {
             // The corrected bytes end with a whole line, so Kestrel needs no more input to consume them.
-            var isExamined = _corrected.Slice(examined).IsEmpty;
             _corrected = _corrected.Slice(consumed);
-            _awaitsMoreThanCorrected = isExamined && !_corrected.IsEmpty;
             return;
         }
 
@@ -95,5 +86,5 @@ internal sealed class Http1Input(IDuplexPipe transport) : PipeReader, IDuplexPip
         return Corrected(read.IsCanceled);
     }
 
-    private ReadResult Corrected(bool isCanceled) => new(_corrected, isCanceled, isCompleted: _awaitsMoreThanCorrected);
+    private ReadResult Corrected(bool isCanceled) => new(_corrected, isCanceled, isCompleted: false);
 }
