@@ -35,10 +35,11 @@ public interface ILoadClient : IDisposable
 internal sealed class UnaryClient(GrpcChannel channel, CallOptions options, Func<(string Path, byte[] Request)> next)
     : ILoadClient
 {
-    public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
+    // This method is not async, because each await would throw the exception of a refused call once more.
+    public ValueTask<long> CallAsync(CancellationToken cancellationToken)
     {
         var (path, request) = next();
-        return await channel.UnaryAsync(path, request, static answer => answer.Length, options, cancellationToken);
+        return new(channel.UnaryAsync<long>(path, request, static answer => answer.Length, options, cancellationToken));
     }
 
     public void Dispose() { }

@@ -74,13 +74,13 @@ public sealed class KeySequence(KeySpace keys, bool isSequential)
 /// </summary>
 internal sealed class RequestTemplate
 {
-    private readonly KeySpace _keys;
+    private readonly int _digits;
     private readonly byte[] _encoded;
     private readonly List<int> _digitsAt = [];
 
     public RequestTemplate(KeySpace keys, Func<ByteString, IMessage> make)
     {
-        _keys = keys;
+        _digits = keys.Digits;
         // No real key looks like this, so searching the encoded message for it finds exactly the key's positions.
         var placeholder = ByteString.CopyFromUtf8(keys.Prefix + new string('?', keys.Digits));
         _encoded = make(placeholder).ToByteArray();
@@ -96,12 +96,14 @@ internal sealed class RequestTemplate
         Check.That(_digitsAt.Count > 0, "a request of a load contains a key");
     }
 
-    /// <summary>The request for a key, in a new array, because the transport keeps it until it is sent.</summary>
+    /// <summary>
+    /// The request for a key. Each call returns the same array, so a template belongs to one client, which sends one
+    /// request at a time.
+    /// </summary>
     public byte[] Encode(long number)
     {
-        var request = _encoded.AsSpan().ToArray();
         foreach (var at in _digitsAt)
-            KeySpace.Write(number, request.AsSpan(at, _keys.Digits));
-        return request;
+            KeySpace.Write(number, _encoded.AsSpan(at, _digits));
+        return _encoded;
     }
 }

@@ -14,9 +14,15 @@ public sealed class PutWorkload(KeySpace keys, CallOptions options, bool isSeque
 
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random)
     {
-        var value = keys.Value(random);
-        var template = new RequestTemplate(keys, key => new PutRequest { Key = key, Value = value });
+        var template = TemplateOf(keys, random);
         return new UnaryClient(plan.ChannelOf(number), options, () => (Path, template.Encode(_sequence.Next(random))));
+    }
+
+    /// <summary>The value is a local of this method, so that a client does not keep it beside the template.</summary>
+    internal static RequestTemplate TemplateOf(KeySpace keys, Prng random)
+    {
+        var value = keys.Value(random);
+        return new RequestTemplate(keys, key => new PutRequest { Key = key, Value = value });
     }
 }
 
@@ -27,8 +33,7 @@ public sealed class MixedWorkload(KeySpace keys, CallOptions options, int readPe
 
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random)
     {
-        var value = keys.Value(random);
-        var put = new RequestTemplate(keys, key => new PutRequest { Key = key, Value = value });
+        var put = PutWorkload.TemplateOf(keys, random);
         var range = new RequestTemplate(keys, key => new RangeRequest { Key = key });
         return new UnaryClient(plan.ChannelOf(number), options, () =>
             random.Chance(readPercent, 100)

@@ -15,6 +15,8 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
     /// </summary>
     private const int RunningCallsMax = 600;
 
+    private const string NotSent = "DeadlineExceeded: not sent, because earlier calls had not ended";
+
     /// <summary>
     /// A call that has waited this long fails without being sent. This bounds the memory and the length of a run that
     /// overloads its cluster.
@@ -109,7 +111,8 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
         {
             if (queue is { } key)
                 await Join(key, done!.Task);
-            await SendAsync(call, due, cancellationToken);
+            if (!await TrySendAsync(call, due, cancellationToken))
+                tally.Failed(NameOf(call), NotSent);
         }
         catch (Exception ended)
             when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
@@ -118,7 +121,7 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
         }
         catch (GrpcException failed)
         {
-            tally.Failed(call.Kind.ToString().ToLowerInvariant(), failed);
+            tally.Failed(NameOf(call), failed);
         }
         catch (Exception bug)
         {
@@ -132,21 +135,28 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
         }
     }
 
-    private async Task SendAsync(DueCall call, long due, CancellationToken cancellationToken)
+    /// <summary>
+    /// False if the call has waited too long. Under overload most calls end so, and an exception would cost more than
+    /// sending them.
+    /// </summary>
+    private async Task<bool> TrySendAsync(DueCall call, long due, CancellationToken cancellationToken)
     {
         var permits = _permits[call.Server];
         var left = _waitMax - Stopwatch.GetElapsedTime(due);
         if (left <= TimeSpan.Zero || !await permits.WaitAsync(left, cancellationToken))
-            throw new GrpcException(StatusCode.DeadlineExceeded, "not sent, because earlier calls had not ended");
+            return false;
         try
         {
             await servers[call.Server].CallAsync(call, due, cancellationToken);
+            return true;
         }
         finally
         {
             permits.Release();
         }
     }
+
+    private static string NameOf(DueCall call) => call.Kind.ToString().ToLowerInvariant();
 
     /// <summary>
     /// Calls with the same queue run one after the other. Writes queue by object number; lists use negative numbers,
