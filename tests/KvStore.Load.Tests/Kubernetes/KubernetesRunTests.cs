@@ -202,6 +202,30 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         pages.Select(static page => (page.Limit, page.Revision > 0)).Should().Equal((10_000, false), (10_000, true));
     }
 
+    [Theory]
+    [InlineData(true, "RangeStream")]
+    [InlineData(false, "Range")]
+    public async Task StoreWithRangeStream_IsListedInTheSamePages_ByEitherCall(bool mayUseRangeStream, string call)
+    {
+        var pages = new ConcurrentQueue<(string Method, long Limit, bool HasRevision)>();
+        var store = new FaultyStore(member.Endpoint)
+        {
+            OnCall = (method, request) =>
+            {
+                var range = method is "Range" or "RangeStream" ? RangeRequest.Parser.ParseFrom(request) : null;
+                if (range is { Limit: > 0 } && Is(range.Key, "events/"))
+                    pages.Enqueue((method, range.Limit, range.Revision > 0));
+                return Task.FromResult<byte[]?>(null);
+            },
+        };
+
+        var result = await RunAsync(store, Small with { Events = 10_000 }, mayUseRangeStream);
+
+        ShouldHaveOnly(result, new KubernetesFaults());
+        result.UsedRangeStream.Should().Be(mayUseRangeStream);
+        pages.Should().Equal((call, 10_000, false), (call, 10_000, true));
+    }
+
     private static void ShouldHaveOnly(KubernetesResult result, KubernetesFaults faults, params string[] failures)
     {
         result.Failures.Should().Equal(failures.ToDictionary(static failure => failure, static _ => 1L));
@@ -265,7 +289,11 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
     }
 
     /// <summary>The period is too long for a compaction, which could overtake a watch on a busy machine.</summary>
-    private async Task<KubernetesResult> RunAsync(FaultyStore store, KubernetesModel? model = null)
+    private async Task<KubernetesResult> RunAsync(
+        FaultyStore store,
+        KubernetesModel? model = null,
+        bool mayUseRangeStream = true
+    )
     {
         await using var disposed = store;
         await store.StartAsync();
@@ -281,6 +309,7 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
                 Period = TimeSpan.FromHours(1),
                 Duration = TimeSpan.FromMilliseconds(299),
                 WarmUp = TimeSpan.Zero,
+                MayUseRangeStream = mayUseRangeStream,
             }
         );
         return await run.RunAsync(CancellationToken.None);

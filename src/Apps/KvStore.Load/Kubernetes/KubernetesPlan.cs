@@ -43,6 +43,9 @@ public sealed record KubernetesPlan
     /// <summary>When the first API server restarts, counted from the start of the warm-up. Null: never.</summary>
     public TimeSpan? RestartAfter { get; init; }
 
+    /// <summary>False: list with Range even if the cluster has RangeStream, as Kubernetes does before 1.37.</summary>
+    public bool MayUseRangeStream { get; init; } = true;
+
     public ulong Seed { get; init; } = 1;
 
     /// <summary>

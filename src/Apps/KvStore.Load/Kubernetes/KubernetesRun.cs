@@ -190,7 +190,7 @@ public sealed class KubernetesRun
             PeriodSeconds = _plan.Period.TotalSeconds,
             StoredKeys = _plan.Model.StoredKeys,
             StoredBytes = _plan.Model.StoredBytes,
-            UsedRangeStream = !_servers.Any(static server => server.Lister.UsesPages),
+            UsedRangeStream = _servers.All(static server => server.Lister.UsesRangeStream),
             Writes = _tally.Summarize(Timed.Write),
             Events = _tally.Summarize(Timed.Event),
             Progress = _tally.Summarize(Timed.Progress),

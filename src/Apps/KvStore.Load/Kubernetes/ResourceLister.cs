@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>
-/// Reads all keys of a resource at one revision: with RangeStream, or in pages once the cluster has answered
-/// `Unimplemented`. Thread-safe.
+/// Reads all keys of a resource at one revision, in pages, as an API server does when it checks its cache. A page is a
+/// call of RangeStream, or of Range once the cluster has answered `Unimplemented`. Thread-safe.
 /// </summary>
 internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
 {
@@ -15,7 +15,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     private const int PageKeys = 10_000;
 
     /// <summary>
-    /// The options for one stream or page. They time out after five minutes, when Kubernetes may have compacted the
+    /// The options for one page. They time out after five minutes, when Kubernetes may have compacted the
     /// list's revision.
     /// </summary>
     private readonly CallOptions _options = plan.Options with
@@ -24,9 +24,9 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         Repeat = RepeatRule.Never,
     };
 
-    private volatile bool _usesPages;
+    private volatile bool _usesRangeStream = plan.MayUseRangeStream;
 
-    public bool UsesPages => _usesPages;
+    public bool UsesRangeStream => _usesRangeStream;
 
     /// <summary>
     /// Connects, and probes whether the member supports RangeStream. With TLS, etcd 3.5 may reset the stream if it
@@ -39,13 +39,14 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         var repeated = _options with { Timeout = ServerLink.CallTimeout, Repeat = RepeatRule.IfUnavailable };
         try
         {
-            await plan.ListChannels[link.Member]
-                .UnaryAsync(RangeStreamWorkload.Path, noKey, repeated, cancellationToken);
+            var path = _usesRangeStream ? RangeStreamWorkload.Path : RangeWorkload.Path;
+            await plan.ListChannels[link.Member].UnaryAsync(path, noKey, repeated, cancellationToken);
         }
         catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
         {
             // Other errors are ignored here; if they persist, the lists report them.
-            _usesPages = failed.Code == StatusCode.Unimplemented;
+            if (failed.Code == StatusCode.Unimplemented)
+                _usesRangeStream = false;
         }
     }
 
@@ -56,11 +57,24 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     )
     {
         var member = link.Member;
-        var request = new RangeRequest { Key = resource.Prefix, RangeEnd = resource.End };
+        var request = new RangeRequest
+        {
+            Key = resource.Prefix,
+            RangeEnd = resource.End,
+            Limit = PageKeys,
+        };
         try
         {
-            if (_usesPages || !await TryStreamAsync(plan.ListChannels[member], request, onPair, cancellationToken))
-                await PagesAsync(plan.ListChannels[member], request, onPair, cancellationToken);
+            while (
+                await PageAsync(plan.ListChannels[member], request, onPair, cancellationToken)
+                    is { HasMore: true, Next: { } next } page
+            )
+            {
+                request.Key = next;
+                // Keep the first page's revision: later headers have the store's revision, not the list's.
+                if (request.Revision == 0)
+                    request.Revision = page.Revision;
+            }
         }
         catch (GrpcException failed)
         {
@@ -69,7 +83,26 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         }
     }
 
-    private async Task<bool> TryStreamAsync(
+    private async Task<ListPage> PageAsync(
+        GrpcChannel channel,
+        RangeRequest request,
+        Action<EncodedPair> onPair,
+        CancellationToken cancellationToken
+    )
+    {
+        if (_usesRangeStream && await TryStreamAsync(channel, request, onPair, cancellationToken) is { } streamed)
+            return streamed;
+        return await channel.UnaryAsync(
+            RangeWorkload.Path,
+            request.ToByteArray(),
+            answer => Read(answer.Span, onPair, before: default),
+            _options,
+            cancellationToken
+        );
+    }
+
+    /// <summary>Null if the member lacks RangeStream.</summary>
+    private async Task<ListPage?> TryStreamAsync(
         GrpcChannel channel,
         RangeRequest request,
         Action<EncodedPair> onPair,
@@ -84,51 +117,28 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         await stream.CompleteAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
+            ListPage page = default;
             while (await stream.MoveNextAsync(cancellationToken))
-                Read(EncodedFields.BytesOf(stream.Current.Span, RangeStreamResponse.RangeResponseFieldNumber), onPair);
-            return true;
+            {
+                var chunk = EncodedFields.BytesOf(stream.Current.Span, RangeStreamResponse.RangeResponseFieldNumber);
+                page = Read(chunk, onPair, page);
+            }
+
+            return page;
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.Unimplemented)
         {
-            _usesPages = true;
-            return false;
-        }
-    }
-
-    private async Task PagesAsync(
-        GrpcChannel channel,
-        RangeRequest request,
-        Action<EncodedPair> onPair,
-        CancellationToken cancellationToken
-    )
-    {
-        request.Limit = PageKeys;
-        while (true)
-        {
-            var (revision, next) = await channel.UnaryAsync(
-                RangeWorkload.Path,
-                request.ToByteArray(),
-                page => Read(page.Span, onPair),
-                _options,
-                cancellationToken
-            );
-            if (next is null)
-                return;
-            request.Key = next;
-            // Keep the first page's revision: later headers have the store's revision, not the list's.
-            if (request.Revision == 0)
-                request.Revision = revision;
+            _usesRangeStream = false;
+            return null;
         }
     }
 
     /// <summary>
-    /// Passes each pair of a page to the callback. Next is the start of the following page, or null after the last
-    /// page.
+    /// Passes each pair of an answer to the callback, and adds the answer to the page's earlier chunks.
     /// </summary>
-    private static (long Revision, ByteString? Next) Read(ReadOnlySpan<byte> answer, Action<EncodedPair> onPair)
+    private static ListPage Read(ReadOnlySpan<byte> answer, Action<EncodedPair> onPair, ListPage before)
     {
-        var revision = 0L;
-        var hasMore = false;
+        var page = before;
         EncodedPair last = default;
         for (var fields = new EncodedFields(answer); fields.MoveNext(); )
         {
@@ -139,17 +149,19 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
             }
             else if (fields.Field == RangeResponse.HeaderFieldNumber)
             {
-                revision = EncodedFields.NumberOf(fields.Bytes, ResponseHeader.RevisionFieldNumber);
+                page.Revision = EncodedFields.NumberOf(fields.Bytes, ResponseHeader.RevisionFieldNumber);
             }
             else if (fields.Field == RangeResponse.MoreFieldNumber)
             {
-                hasMore = fields.Number != 0;
+                page.HasMore = fields.Number != 0;
             }
         }
 
-        return (
-            revision,
-            hasMore && !last.Key.IsEmpty ? UnsafeByteOperations.UnsafeWrap((byte[])[.. last.Key, 0]) : null
-        );
+        if (!last.Key.IsEmpty)
+            page.Next = UnsafeByteOperations.UnsafeWrap((byte[])[.. last.Key, 0]);
+        return page;
     }
+
+    /// <summary>Next is the first possible key after the page, or null if the page is empty.</summary>
+    private record struct ListPage(long Revision, bool HasMore, ByteString? Next);
 }
