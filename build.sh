@@ -60,11 +60,12 @@ Search for faults
 
 Measure
   bench [args]               run the benchmarks beside etcd, and write docs/reference/benchmarks.md
+    --etcd PATH              compare with this etcd; also for large, kubernetes and overload
   bench release --earlier PATH
                              compare with an earlier kvstore
   bench large                a store of 50 GB; writes benchmarks-large.md
-  bench kubernetes           the most nodes that KvStore and etcd carry; takes about an hour, or ten minutes with
-                             `--period 10 --steps 1`
+  bench kubernetes           the most nodes that KvStore and etcd carry; takes an hour and a half, or twenty
+                             minutes with `--period 10 --steps 1`
   bench tails                the slowest calls in ten minutes
   bench breakdown            where the time of a put and of a range goes
   bench inner                pieces alone

@@ -13,7 +13,9 @@ internal sealed record BenchmarkOptions
 
     public Page Page { get; init; }
 
-    /// <summary>How often each side runs each row, unless its group says less; medians are quoted.</summary>
+    /// <summary>
+    /// How often each side runs each row; medians are quoted. A large store has one round by default.
+    /// </summary>
     public int Rounds { get; init; } = 3;
 
     /// <summary>
@@ -28,7 +30,7 @@ internal sealed record BenchmarkOptions
     /// <summary>And before its other rounds: the connections are new.</summary>
     public TimeSpan AgainWarmUp => WarmUp / 2;
 
-    /// <summary>Measured time of one run. With three rounds, the whole comparison takes about ten minutes.</summary>
+    /// <summary>Measured time of one run. With three rounds, the whole comparison takes about twenty minutes.</summary>
     public TimeSpan Duration { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>Measured time of <see cref="Page.Tails"/>.</summary>
@@ -45,7 +47,7 @@ internal sealed record BenchmarkOptions
     public string EtcdPath => OtherEtcd ?? Checkout.Etcd;
 
     /// <summary>What reports call the other side.</summary>
-    public string OtherName => MeasuredCluster.IsEtcdProgram(EtcdPath) ? "etcd" : "earlier";
+    public string OtherName => ServerProgram.Of(EtcdPath).IsEtcd ? "etcd" : "earlier";
 
     public string ServerPath { get; init; } = Checkout.Server;
 
@@ -86,7 +88,7 @@ internal sealed record BenchmarkOptions
     private string Times =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"{(Only.Length > 0 ? $"--only \"{Only}\" " : "")}--rounds {Rounds} --seconds {Duration.TotalSeconds} --warm-up {WarmUp.TotalSeconds}"
+            $"{(Only.Length > 0 ? $"--only \"{Only}\" " : "")}--rounds {Rounds} --seconds {Duration.TotalSeconds} --warm-up {WarmUp.TotalSeconds}{(OtherEtcd is null || Page == Page.Release ? "" : " --etcd PATH")}"
         );
 
     public static BenchmarkOptions Parse(IReadOnlyList<string> arguments)
@@ -126,11 +128,29 @@ internal sealed record BenchmarkOptions
             || (options.Page != Page.Tails && arguments.Contains("--minutes"))
         )
             throw new ArgumentException("--gigabytes belongs to large, --minutes to tails");
+        if (options.Page == Page.Tails)
+            options.RefuseOtherProgram();
+        if (options.Page == Page.Large && !arguments.Contains("--rounds"))
+            options = options with { Rounds = 1 };
         if (options.Page == Page.Release && options.OtherEtcd is null)
             throw new ArgumentException("release needs --earlier PATH: the program kvstore of an earlier release");
         // Some rows are no page to keep.
         var page = Path.Combine(Checkout.Root, options.Only.Length > 0 ? ".cache/benchmarks.md" : options.PagePath);
         return options.OutputPath.Length > 0 ? options : options with { OutputPath = page };
+    }
+
+    /// <summary>The options of a benchmark that runs no other program beside the server.</summary>
+    public static BenchmarkOptions ParseWithoutOther(IReadOnlyList<string> arguments)
+    {
+        var options = Parse(arguments);
+        options.RefuseOtherProgram();
+        return options;
+    }
+
+    private void RefuseOtherProgram()
+    {
+        if (OtherEtcd is not null)
+            throw new ArgumentException("this benchmark runs KvStore alone, so it takes neither --etcd nor --earlier");
     }
 }
 

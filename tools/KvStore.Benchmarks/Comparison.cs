@@ -82,7 +82,7 @@ internal sealed class Comparison(BenchmarkOptions options)
             row => row,
             _ => (Etcd: new List<Measurement>(), Ours: new List<Measurement>())
         );
-        for (var round = 0; round < Math.Min(group.RoundsMax, options.Rounds); round++)
+        for (var round = 0; round < options.Rounds; round++)
         {
             foreach (var side in Turns(round))
                 await TryAsync(group.Title, () =>
@@ -99,7 +99,7 @@ internal sealed class Comparison(BenchmarkOptions options)
     private async Task OnceAsync(RowGroup group, Side side, Action<Row, Measurement> add)
     {
         using var cluster = await StartAsync(group, side);
-        foreach (var row in group.Rows)
+        foreach (var row in group.Rows.Where(row => !row.NeedsRangeStream || cluster.Program.HasRangeStream))
         {
             if (
                 !await TryAsync($"{group.Title}: {row.Name}", async () =>
@@ -112,11 +112,13 @@ internal sealed class Comparison(BenchmarkOptions options)
 
     private async Task<MeasuredCluster> StartAsync(RowGroup group, Side side)
     {
+        var program = side == Side.Etcd ? options.EtcdPath : options.ServerPath;
         var cluster = await MeasuredCluster.StartAsync(
-            side == Side.Etcd ? options.EtcdPath : options.ServerPath,
+            program,
             group.Members,
             group.MemoryBytes,
-            usesTls: group.UsesTls
+            ServerProgram.Of(program).KubeadmFlags,
+            group.UsesTls
         );
         try
         {
@@ -175,7 +177,7 @@ internal sealed class Comparison(BenchmarkOptions options)
     {
         List<Measurement> etcd = [],
             ours = [];
-        for (var round = 0; round < Math.Min(group.RoundsMax, options.Rounds); round++)
+        for (var round = 0; round < options.Rounds; round++)
         {
             foreach (var side in Turns(round))
                 (side == Side.Etcd ? etcd : ours).Add(await measure(side));

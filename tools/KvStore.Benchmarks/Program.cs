@@ -14,13 +14,13 @@ try
             int.Parse(count, CultureInfo.InvariantCulture)
         ),
         ["--server", var server, "breakdown", .. var rest] => await new BreakdownRun(
-            BenchmarkOptions.Parse(["--server", server, .. rest])
+            BenchmarkOptions.ParseWithoutOther(["--server", server, .. rest])
         ).RunAsync(),
         ["--server", var server, "replicas", .. var rest] => await new ReplicaRun(
-            BenchmarkOptions.Parse(["--server", server, .. rest])
+            BenchmarkOptions.ParseWithoutOther(["--server", server, .. rest])
         ).RunAsync(),
         ["--server", var server, "top", .. var rest] => await new TopRun(
-            BenchmarkOptions.Parse(["--server", server, .. rest])
+            BenchmarkOptions.ParseWithoutOther(["--server", server, .. rest])
         ).RunAsync(),
         ["--server", var server, "archive", .. var parts] => await ArchiveBenchmark.RunAsync(server, parts),
         ["--server", var server, "client"] => await ClientRun.RunAsync(server),
@@ -28,7 +28,7 @@ try
         ["--server", var server, "kubernetes", .. var rest] => await new KubernetesComparison(
             KubernetesOptions.Parse(server, rest)
         ).RunAsync(),
-        ["breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(rest)).RunAsync(),
+        ["breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.ParseWithoutOther(rest)).RunAsync(),
         _ => await CompareAsync(BenchmarkOptions.Parse(args)),
     };
 }

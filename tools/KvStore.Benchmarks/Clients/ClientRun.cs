@@ -64,7 +64,7 @@ internal static class ClientRun
         }
 
         Console.WriteLine(
-            $"\nKvStore.TestServer, start and first put: first {millis[0]:F0} ms, then median {Median(millis[1..]):F0} ms, maximum {millis[1..].Max():F0} ms"
+            $"\nKvStore.TestServer, start and first put: first {millis[0]:F0} ms, then median {Median.Of(millis[1..]):F0} ms, maximum {millis[1..].Max():F0} ms"
         );
     }
 
@@ -129,7 +129,7 @@ internal static class ClientRun
 
         void Print(string figure, Func<Sample, double> read)
         {
-            var medians = Array.ConvertAll(samples, each => Median(each.Skip(WarmRounds).Select(read)));
+            var medians = Array.ConvertAll(samples, each => Median.Of(each.Skip(WarmRounds).Select(read)));
             var cells = medians.Select(static median => median < 1000 ? $"{median:N1}" : $"{median:N0}");
             Console.WriteLine($"| {load} | {figure} | {string.Join(" | ", cells)} | {medians[0] / medians[1]:F2} |");
         }
@@ -150,12 +150,6 @@ internal static class ClientRun
             (Environment.CpuUsage.TotalTime - processor).TotalMicroseconds / count,
             (GC.GetTotalAllocatedBytes(precise: true) - bytes) / count
         );
-    }
-
-    private static double Median(IEnumerable<double> values)
-    {
-        var sorted = values.Order().ToArray();
-        return sorted[sorted.Length / 2];
     }
 
     private readonly record struct Sample(double PerSecond, double ProcessorMicros, double Bytes);

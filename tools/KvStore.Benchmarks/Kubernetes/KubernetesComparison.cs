@@ -1,13 +1,13 @@
 using System.Runtime.InteropServices;
 using KvStore.Load;
-using KvStore.Testing;
 using static System.FormattableString;
 
 namespace KvStore.Benchmarks;
 
 /// <summary>
 /// Finds the most Kubernetes nodes that KvStore and etcd carry, and prints a line for each trial and then the
-/// comparison. The two take turns, because the machine's speed changes during a run. One run per instance.
+/// comparison of their costs with both ways of listing. The two take turns, because the machine's speed changes during
+/// a run. One run per instance.
 /// </summary>
 internal sealed class KubernetesComparison(KubernetesOptions options)
 {
@@ -44,8 +44,10 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
 
     private async Task CompareAsync(CancellationToken cancellationToken)
     {
+        if (!Sides.All(side => CanList(side, options.Listing)))
+            throw new ArgumentException("--lists stream needs etcd 3.7 or later: give it with --etcd PATH");
         var most = MostThatFits();
-        await PrintHeadAsync(most);
+        PrintHead(most);
         var searches = Sides.ToDictionary(
             static side => side,
             _ => new NodeSearch(Math.Min(options.From, most), options.Least, most, options.Steps)
@@ -55,30 +57,56 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
             foreach (var side in Sides)
             {
                 if (searches[side].Next is { } nodes)
-                    searches[side].Note((await TrialAsync(side, nodes, cancellationToken)).Passed);
+                    searches[side].Note((await TrialAsync(side, nodes, options.Listing, cancellationToken)).Passed);
             }
         }
 
         // If etcd passes at no size, the costs are compared at the smallest that it tried.
         var size = searches[Side.Etcd].LargestPassed ?? searches[Side.Etcd].SmallestFailed!.Value;
-        var etcd = await TrialAsync(Side.Etcd, size, cancellationToken);
-        var ours = await TrialAsync(Side.Ours, size, cancellationToken);
+        var searched = _trials.ToArray();
+        foreach (var listing in Enum.GetValues<Listing>())
+            await RoundsAsync(size, listing, cancellationToken);
         Console.WriteLine();
         Console.WriteLine(KubernetesReport.Sizes(searches[Side.Ours], searches[Side.Etcd]));
         if (searches.Values.All(static search => search.LargestPassed is null))
-            Console.WriteLine(KubernetesReport.Percentiles(_trials));
-        Console.WriteLine(KubernetesReport.Costs(ours, etcd));
+            Console.WriteLine(KubernetesReport.Percentiles(searched));
+        foreach (var listing in Enum.GetValues<Listing>())
+            Console.WriteLine(
+                KubernetesReport.Costs(TrialsOf(Side.Ours, size, listing), TrialsOf(Side.Etcd, size, listing))
+            );
+        Console.WriteLine(KubernetesReport.CostsNote);
     }
 
-    /// <summary>Runs a size once for each side.</summary>
-    private async Task<KubernetesTrial> TrialAsync(Side side, int nodes, CancellationToken cancellationToken)
+    /// <summary>Runs all rounds of a size. A trial of the search counts as the first round.</summary>
+    private async Task RoundsAsync(int nodes, Listing listing, CancellationToken cancellationToken)
     {
-        if (_trials.Find(trial => trial.Side == side && trial.Nodes == nodes) is { } done)
-            return done;
-        _trials.Add(await KubernetesTrial.RunAsync(options, side, nodes, cancellationToken));
+        for (var round = 0; round < options.Rounds; round++)
+        {
+            foreach (var side in Sides)
+            {
+                if (CanList(side, listing) && TrialsOf(side, nodes, listing).Count <= round)
+                    await TrialAsync(side, nodes, listing, cancellationToken);
+            }
+        }
+    }
+
+    private async Task<KubernetesTrial> TrialAsync(
+        Side side,
+        int nodes,
+        Listing listing,
+        CancellationToken cancellationToken
+    )
+    {
+        _trials.Add(await KubernetesTrial.RunAsync(options, side, nodes, listing, cancellationToken));
         Console.WriteLine(KubernetesReport.Row(_trials[^1]));
         return _trials[^1];
     }
+
+    private List<KubernetesTrial> TrialsOf(Side side, int nodes, Listing listing) =>
+        _trials.FindAll(trial => trial.Side == side && trial.Nodes == nodes && trial.Listing == listing);
+
+    private bool CanList(Side side, Listing listing) =>
+        listing == Listing.Pages || ServerProgram.Of(options.ProgramOf(side)).HasRangeStream;
 
     private int MostThatFits()
     {
@@ -100,22 +128,16 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
         );
     }
 
-    private async Task PrintHeadAsync(int most)
+    private void PrintHead(int most)
     {
         foreach (var line in Machine.Lines())
             Console.WriteLine(line);
         foreach (var program in Sides.Select(options.ProgramOf))
-        {
-            // KvStore first names the etcd that it stands in for.
-            var lines = (await ChildProcess.RunAsync(program, ["--version"])).Output.Split('\n');
-            Console.WriteLine(
-                $"{program}: {Array.Find(lines, static line => line.StartsWith("KvStore ", StringComparison.Ordinal)) ?? lines[0]}"
-            );
-        }
+            Console.WriteLine($"{program}: {ServerProgram.Of(program).VersionLine}");
 
         Console.WriteLine(
             Invariant(
-                $"Three members with mutual TLS. Each trial measures {options.Duration.TotalSeconds} s, with a compaction every {options.Period.TotalSeconds} s."
+                $"Three members with mutual TLS and kubeadm's settings. Each trial measures {options.Duration.TotalSeconds} s, with a compaction every {options.Period.TotalSeconds} s."
             )
         );
         if (most < options.Most)

@@ -5,12 +5,13 @@ using KvStore.Testing;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// The options of `bench kubernetes`. With the defaults it takes about an hour, and with `--period 10 --steps 1` about
-/// ten minutes.
+/// The options of `bench kubernetes`. With the defaults it takes about an hour and a half, and with `--period 10
+/// --steps 1` about twenty minutes.
 /// </summary>
 internal sealed record KubernetesOptions(string ServerPath)
 {
-    private const string Usage = "--from NODES --least NODES --most NODES --steps N --period SECONDS --etcd PATH";
+    private const string Usage =
+        "--from NODES --least NODES --most NODES --steps N --period SECONDS --rounds N --lists pages|stream --etcd PATH";
 
     public int From { get; init; } = 1000;
 
@@ -20,6 +21,12 @@ internal sealed record KubernetesOptions(string ServerPath)
 
     /// <summary>How often the search halves the gap between a size that passed and one that failed.</summary>
     public int Steps { get; init; } = 2;
+
+    /// <summary>How often the costs are measured, for each side and each way of listing; medians are quoted.</summary>
+    public int Rounds { get; init; } = 3;
+
+    /// <summary>How both sides are listed during the search.</summary>
+    public Listing Listing { get; init; } = Listing.Pages;
 
     /// <summary>A fifth of Kubernetes' own, which would make the search take half a day.</summary>
     public TimeSpan Period { get; init; } = TimeSpan.FromMinutes(1);
@@ -54,6 +61,10 @@ internal sealed record KubernetesOptions(string ServerPath)
                 "--most" => options with { Most = Number(1, KubernetesModel.NodesMax) },
                 "--steps" => options with { Steps = Number(0, 20) },
                 "--period" => options with { Period = TimeSpan.FromSeconds(Number(1, 3600)) },
+                "--rounds" => options with { Rounds = Number(1, 100) },
+                "--lists" when Text() == "pages" => options with { Listing = Listing.Pages },
+                "--lists" when Text() == "stream" => options with { Listing = Listing.Stream },
+                "--lists" => throw new ArgumentException($"--lists needs pages or stream, not '{Text()}'"),
                 "--etcd" => options with { OtherEtcd = Text() },
                 _ => throw new ArgumentException($"unknown argument {name}; known: {Usage}"),
             };
@@ -65,4 +76,14 @@ internal sealed record KubernetesOptions(string ServerPath)
                 $"--from ({options.From}) must be between --least ({options.Least}) and --most ({options.Most})"
             );
     }
+}
+
+/// <summary>The call with which the API servers read each 10,000 keys of a list.</summary>
+internal enum Listing
+{
+    /// <summary>Range, as Kubernetes does before 1.37.</summary>
+    Pages,
+
+    /// <summary>RangeStream, which etcd has since 3.7.</summary>
+    Stream,
 }

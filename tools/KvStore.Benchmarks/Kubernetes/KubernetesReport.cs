@@ -7,8 +7,12 @@ namespace KvStore.Benchmarks;
 internal static class KubernetesReport
 {
     public const string RowsHead =
-        "| Store | nodes | writes, 99 % in ms | events, 99 % in ms | progress, max in ms | the load's own delay, 99 % in ms | members' cores | load's cores | result |\n"
-        + "|---|--:|--:|--:|--:|--:|--:|--:|---|";
+        "| Store | nodes | lists | writes, 99 % in ms | events, 99 % in ms | progress, max in ms | the load's own delay, 99 % in ms | members' cores | load's cores | result |\n"
+        + "|---|--:|---|--:|--:|--:|--:|--:|--:|---|";
+
+    public const string CostsNote =
+        "The resident set counts etcd's database, which is a mapped file whose pages the system can take back.\n"
+        + "The data directory depends on how the values compress: these shrink to a quarter, and only KvStore compresses.";
 
     /// <summary>An overloaded cluster fails in many ways, and the first ones tell enough.</summary>
     private const int ReasonsMax = 4;
@@ -20,6 +24,7 @@ internal static class KubernetesReport
         return Cells(
             trial.Side == Side.Ours ? "KvStore" : "etcd",
             Invariant($"{trial.Nodes:N0}"),
+            NameOf(trial.Listing),
             Figure(Millis(result?.Writes, 99)),
             Figure(Millis(result?.Events, 99)),
             Figure(Millis(result?.Progress, 100)),
@@ -70,22 +75,34 @@ internal static class KubernetesReport
             + Table("99 % in ms", rows);
     }
 
-    public static string Costs(KubernetesTrial ours, KubernetesTrial etcd)
+    /// <summary>
+    /// The medians of the trials of one size and one way of listing. An etcd that lacks the call has none.
+    /// </summary>
+    public static string Costs(IReadOnlyList<KubernetesTrial> ours, IReadOnlyList<KubernetesTrial> etcd)
     {
-        string Of(string name, Func<TrialCosts, double> figure) =>
-            Compared(name, ours.Costs is { } mine ? figure(mine) : null, etcd.Costs is { } its ? figure(its) : null);
+        static double? MedianOf(IReadOnlyList<KubernetesTrial> trials, Func<KubernetesTrial, double?> figure) =>
+            trials.Select(figure).OfType<double>().ToList() is { Count: > 0 } figures ? Median.Of(figures) : null;
+        string Of(string name, Func<KubernetesTrial, double?> figure) =>
+            Compared(name, MedianOf(ours, figure), MedianOf(etcd, figure));
+        static string Passes(IReadOnlyList<KubernetesTrial> trials) =>
+            trials.Count == 0
+                ? "lacks the call"
+                : Invariant($"{trials.Count(static trial => trial.Passed)} of {trials.Count}");
         return Table(
-            Invariant(
-                $"At {etcd.Nodes:N0} nodes, {(etcd.Passed ? "etcd's largest size" : "where etcd fails")}{(ours.Passed ? "" : "; KvStore fails there")}"
-            ),
+            Invariant($"Medians at {ours[0].Nodes:N0} nodes, lists with {NameOf(ours[0].Listing)}"),
             [
-                Of("processor time of all members, in cores", static costs => costs.Cores),
-                Of("largest resident set of a member, in MiB", static costs => costs.ResidentMegabytes),
-                Of("the same without mapped files, in MiB", static costs => costs.OwnMegabytes),
-                Of("data directory of a member, in MiB", static costs => costs.DiskMegabytes),
+                Cells("trials that pass", Passes(ours), Passes(etcd), ""),
+                Of("99 % of the writes, in ms", static trial => Millis(trial.Result?.Writes, 99)),
+                Of("longest list, in ms", static trial => Millis(trial.Result?.Lists, 100)),
+                Of("processor time of all members, in cores", static trial => trial.Costs?.Cores),
+                Of("largest resident set of a member, in MiB", static trial => trial.Costs?.ResidentMegabytes),
+                Of("the same without mapped files, in MiB", static trial => trial.Costs?.OwnMegabytes),
+                Of("data directory of a member, in MiB", static trial => trial.Costs?.DiskMegabytes),
             ]
         );
     }
+
+    private static string NameOf(Listing listing) => listing == Listing.Pages ? "Range" : "RangeStream";
 
     private static string Table(string title, IEnumerable<string> rows) =>
         $"| {title} | KvStore | etcd | KvStore / etcd |\n|---|--:|--:|--:|\n{string.Join('\n', rows)}\n";

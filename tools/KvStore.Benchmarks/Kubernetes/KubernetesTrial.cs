@@ -6,12 +6,14 @@ namespace KvStore.Benchmarks;
 /// <summary>One run of the Kubernetes load on a fresh cluster of three members with mutual TLS.</summary>
 /// <param name="Side">Whose cluster it was.</param>
 /// <param name="Nodes">The size.</param>
+/// <param name="Listing">How the keys were listed.</param>
 /// <param name="Result">Null if the run broke off.</param>
 /// <param name="Costs">Null if the run broke off.</param>
 /// <param name="Reasons">Why the size does not pass.</param>
 internal sealed record KubernetesTrial(
     Side Side,
     int Nodes,
+    Listing Listing,
     KubernetesResult? Result,
     TrialCosts? Costs,
     IReadOnlyList<string> Reasons
@@ -25,10 +27,17 @@ internal sealed record KubernetesTrial(
         KubernetesOptions options,
         Side side,
         int nodes,
+        Listing listing,
         CancellationToken cancellationToken
     )
     {
-        using var cluster = await MeasuredCluster.StartAsync(options.ProgramOf(side), Members, usesTls: true);
+        var program = options.ProgramOf(side);
+        using var cluster = await MeasuredCluster.StartAsync(
+            program,
+            Members,
+            further: ServerProgram.Of(program).KubeadmFlags,
+            usesTls: true
+        );
         using Channels calls = new(cluster, connections: Members, Members),
             lists = new(cluster, connections: Members, Members);
         var members = TimeSpan.Zero;
@@ -62,19 +71,20 @@ internal sealed record KubernetesTrial(
                 Period = options.Period,
                 Duration = options.Duration,
                 WarmUp = options.WarmUp,
+                MayUseRangeStream = listing == Listing.Stream,
                 OnMeasuring = OnMeasuring,
             }
         );
         try
         {
             var result = await run.RunAsync(cancellationToken);
-            return new(side, nodes, result, costs, [.. result.Reasons, .. result.Faults.Examples]);
+            return new(side, nodes, listing, result, costs, [.. result.Reasons, .. result.Faults.Examples]);
         }
         catch (Exception failed) when (failed is GrpcException or IOException)
         {
             // The fill was refused, or a member has ended and has no figures in /proc.
             cancellationToken.ThrowIfCancellationRequested();
-            return new(side, nodes, Result: null, Costs: null, [$"broke off: {failed.Message}"]);
+            return new(side, nodes, listing, Result: null, Costs: null, [$"broke off: {failed.Message}"]);
         }
     }
 }

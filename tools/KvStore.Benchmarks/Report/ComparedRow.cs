@@ -11,9 +11,9 @@ internal sealed record ComparedRow(
     /// <summary>Medians that differ by no more than this count as the same.</summary>
     public const int SamePercent = 5;
 
-    public double Etcd(Func<Measurement, double?> figure) => Median(EtcdRuns, figure);
+    public double Etcd(Func<Measurement, double?> figure) => MedianOf(EtcdRuns, figure);
 
-    public double Ours(Func<Measurement, double?> figure) => Median(OurRuns, figure);
+    public double Ours(Func<Measurement, double?> figure) => MedianOf(OurRuns, figure);
 
     public double Ratio(Func<Measurement, double?> figure) =>
         Etcd(figure) is > 0 and var etcd ? Ours(figure) / etcd : 0;
@@ -79,21 +79,10 @@ internal sealed record ComparedRow(
     /// <summary>Half the distance between the least and the greatest run, in percent of the median.</summary>
     public static double SpreadPercent(IReadOnlyList<Measurement> runs)
     {
-        var median = Median(runs, run => run.Figure);
+        var median = MedianOf(runs, run => run.Figure);
         return median == 0 ? 0 : 50 * (runs.Max(run => run.Figure) - runs.Min(run => run.Figure)) / median;
     }
 
-    private static double Median(IReadOnlyList<Measurement> runs, Func<Measurement, double?> figure)
-    {
-        var sorted = runs.Select(figure)
-            .Where(value => value is not null)
-            .Select(value => value!.Value)
-            .Order()
-            .ToArray();
-        if (sorted.Length == 0)
-            return 0;
-        return sorted.Length % 2 == 1
-            ? sorted[sorted.Length / 2]
-            : (sorted[(sorted.Length / 2) - 1] + sorted[sorted.Length / 2]) / 2;
-    }
+    private static double MedianOf(IReadOnlyList<Measurement> runs, Func<Measurement, double?> figure) =>
+        Median.Of(runs.Select(figure).OfType<double>());
 }

@@ -37,8 +37,11 @@ internal static class MarkdownReport
             )
             .AppendLine();
         Explain(text, options);
-        text.AppendLine(CultureInfo.InvariantCulture, $"- {options.OtherName}: {await VersionAsync(options.EtcdPath)}");
-        text.AppendLine(CultureInfo.InvariantCulture, $"- KvStore: {await VersionAsync(options.ServerPath)}");
+        text.AppendLine(
+            CultureInfo.InvariantCulture,
+            $"- {options.OtherName}: {ServerProgram.Of(options.EtcdPath).VersionLine}"
+        );
+        text.AppendLine(CultureInfo.InvariantCulture, $"- KvStore: {ServerProgram.Of(options.ServerPath).VersionLine}");
         foreach (var line in Machine.Lines())
             text.AppendLine(CultureInfo.InvariantCulture, $"- {line}");
         text.AppendLine(CultureInfo.InvariantCulture, $"- time of the whole run: {took.TotalMinutes:0.#} minutes");
@@ -72,12 +75,6 @@ internal static class MarkdownReport
         }
     }
 
-    private static async Task<string> VersionAsync(string program)
-    {
-        var lines = (await ChildProcess.RunAsync(program, ["--version"])).Output.Split('\n');
-        return lines.FirstOrDefault(static line => line.StartsWith("KvStore", StringComparison.Ordinal)) ?? lines[0];
-    }
-
     /// <summary>The end of the committed page, which explains the rows.</summary>
     private static async Task<string> NotesAsync(string page)
     {
@@ -91,7 +88,7 @@ internal static class MarkdownReport
     {
         text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"`./build.sh bench {options.Command}` wrote this page. Clients and servers share the machine. Both servers sync every write to disk."
+                $"`./build.sh bench {options.Command}` wrote this page. Clients and servers share the machine. Both servers sync every write to disk, and have kubeadm's settings for snapshots and watches."
             )
             .AppendLine();
         text.AppendLine(

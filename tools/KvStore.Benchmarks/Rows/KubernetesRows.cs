@@ -32,7 +32,6 @@ internal static class KubernetesRows
             ]
         )
         {
-            RoundsMax = 1,
             UsesTls = true,
             Method =
                 "kube-apiserver 1.34 stores its data in three members with mutual TLS. It takes most of the machine itself, so look at CPU and memory, "

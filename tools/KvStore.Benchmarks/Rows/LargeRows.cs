@@ -45,14 +45,16 @@ internal static class LargeRows
                 {
                     Targets = [Target.AtMost(Aspect.Figure, 5)],
                 },
-                new Row("all of them as a stream", Unit.MegabytesPerSecond, StreamAsync)
+                new Row("all of them with RangeStream", Unit.MegabytesPerSecond, StreamAsync)
                 {
-                    Targets =
-                    [
-                        Target.AtLeast(Aspect.Ratio, 5, Bottleneck.Lists),
-                        Target.AtMost(Aspect.Growth, 64, Bottleneck.Buffers),
-                    ],
-                    Note = "RangeStream; etcd 3.5 has none, so it sends pages of 10,000 keys, as for kube-apiserver",
+                    NeedsRangeStream = true,
+                    Targets = [Target.AtMost(Aspect.Growth, 64, Bottleneck.Buffers)],
+                    Note = "one stream, as kube-apiserver 1.37 fills its cache; etcd lacks this call before 3.7",
+                },
+                new Row("all of them in pages of 10,000", Unit.MegabytesPerSecond, PagesAsync)
+                {
+                    Targets = [Target.AtLeast(Aspect.Ratio, 5, Bottleneck.Lists)],
+                    Note = "at one revision, as kube-apiserver lists without RangeStream",
                 },
                 new Row(
                     "put while 1,000,000 revisions are compacted and the store is defragmented: 99th percentile against idle",
@@ -66,7 +68,6 @@ internal static class LargeRows
             ]
         )
         {
-            RoundsMax = 1,
             Method = Method,
         };
 
@@ -113,13 +114,10 @@ internal static class LargeRows
         new(name, Unit.PerSecond, run => ClusterLoad.RateAsync(run, _ => load, clients: 200, connections: 20));
 
     private static Task<Measurement> StreamAsync(RowRun run) =>
-        ClusterLoad.VolumeAsync(
-            run,
-            run.Cluster.IsEtcd
-                ? new PagedWorkload(Keys, PageKeys, ClusterLoad.Options)
-                : new RangeStreamWorkload(List(Keys), ClusterLoad.Options),
-            calls: 1
-        );
+        ClusterLoad.VolumeAsync(run, new RangeStreamWorkload(List(Keys), ClusterLoad.Options), calls: 1);
+
+    private static Task<Measurement> PagesAsync(RowRun run) =>
+        ClusterLoad.VolumeAsync(run, new PagedWorkload(Keys, PageKeys, ClusterLoad.Options), calls: 1);
 
     /// <summary>Ends the servers in order and starts them on what they hold.</summary>
     internal static Row Start(string name, bool isCold = false) =>

@@ -63,7 +63,6 @@ internal static class LargeStoreRows
             [.. RowsOnDisk(size, scaled)]
         )
         {
-            RoundsMax = 1,
             Method = "One member without TLS. The same server does all rows.",
             MemoryBytes = size.MemoryBytes,
             PrepareAsync = _ =>
@@ -80,7 +79,7 @@ internal static class LargeStoreRows
 
     private static IEnumerable<Row> RowsOnDisk(DiskSize size, string scaled)
     {
-        double GigabytesOf(RowRun run) => run.Cluster.IsEtcd ? size.EtcdGigabytes : size.Gigabytes;
+        double GigabytesOf(RowRun run) => run.Cluster.Program.IsEtcd ? size.EtcdGigabytes : size.Gigabytes;
         KeySpace KeysOf(RowRun run) =>
             new()
             {
@@ -96,7 +95,7 @@ internal static class LargeStoreRows
                 return new Measurement { Figure = GigabytesOf(run) * 1000 / took.TotalSeconds }.WithPeaksOf(
                     run.Cluster
                 );
-            }) { Targets = [allowed], Note = $"{etcdSize}; its resident set counts the pages of its file, which the system may take back{scaled}" }, new Row("bytes of files for a byte of values", Unit.Times, run => Task.FromResult(new Measurement { Figure = run.Cluster.DiskBytes() / (GigabytesOf(run) * 1e9) })), LargeRows.Start("start until it answers, nothing cached by the system", isCold: true) with { Targets = [allowed], Note = etcdSize }, new Row("range of one key after that: 99th percentile", Unit.Milliseconds, async run =>
+            }) { Targets = [allowed], Note = $"{etcdSize}; its resident set counts the pages of its file, which the system may take back{scaled}" }, new Row("bytes of files for a byte of values", Unit.Times, run => Task.FromResult(new Measurement { Figure = run.Cluster.DiskBytes() / (GigabytesOf(run) * 1e9) })) { Note = "the values are random; KvStore needs less for values that compress, and etcd does not" }, LargeRows.Start("start until it answers, nothing cached by the system", isCold: true) with { Targets = [allowed], Note = etcdSize }, new Row("range of one key after that: 99th percentile", Unit.Milliseconds, async run =>
             {
                 await Task.Delay(size.Rest);
                 return await ClusterLoad.LatencyAsync(

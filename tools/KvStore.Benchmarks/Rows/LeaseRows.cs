@@ -35,7 +35,6 @@ internal static class LeaseRows
             ]
         )
         {
-            RoundsMax = 1,
             Method = "Three members without TLS.",
         };
 

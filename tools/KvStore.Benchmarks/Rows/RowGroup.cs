@@ -7,9 +7,6 @@ namespace KvStore.Benchmarks;
 /// <param name="Rows">In the order they are run.</param>
 internal sealed record RowGroup(string Title, int Members, ClusterLifetime Lifetime, IReadOnlyList<Row> Rows)
 {
-    /// <summary>Rounds at most, for groups that take long.</summary>
-    public int RoundsMax { get; init; } = int.MaxValue;
-
     /// <summary>What the report says above the table: how the rows are measured.</summary>
     public string Method { get; init; } = "";
 

@@ -46,7 +46,6 @@ internal static class WatchRows
             ]
         )
         {
-            RoundsMax = 2,
             Method = "One member without TLS. Each round has new servers.",
         };
 

@@ -53,20 +53,17 @@ internal sealed class Certificates
     }
 
     public HttpClient CreateHttpClient() =>
-        new(
-            new SocketsHttpHandler
+        new(new SocketsHttpHandler { UseProxy = false, SslOptions = CreateSslOptions() });
+
+    public SslClientAuthenticationOptions CreateSslOptions() =>
+        new()
+        {
+            ClientCertificates = [X509Certificate2.CreateFromPemFile(CertificateFile, KeyFile)],
+            CertificateChainPolicy = new X509ChainPolicy
             {
-                UseProxy = false,
-                SslOptions = new SslClientAuthenticationOptions
-                {
-                    ClientCertificates = [X509Certificate2.CreateFromPemFile(CertificateFile, KeyFile)],
-                    CertificateChainPolicy = new X509ChainPolicy
-                    {
-                        TrustMode = X509ChainTrustMode.CustomRootTrust,
-                        CustomTrustStore = { X509CertificateLoader.LoadCertificateFromFile(CaFile) },
-                        RevocationMode = X509RevocationMode.NoCheck,
-                    },
-                },
-            }
-        );
+                TrustMode = X509ChainTrustMode.CustomRootTrust,
+                CustomTrustStore = { X509CertificateLoader.LoadCertificateFromFile(CaFile) },
+                RevocationMode = X509RevocationMode.NoCheck,
+            },
+        };
 }

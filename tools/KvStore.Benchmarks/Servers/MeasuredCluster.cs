@@ -50,7 +50,7 @@ internal sealed class MeasuredCluster : IDisposable
         _folder = folder;
         _http = certificates?.CreateHttpClient() ?? new HttpClient();
         Certificates = certificates;
-        IsEtcd = IsEtcdProgram(program);
+        Program = ServerProgram.Of(program);
         _members =
             members == 1 && certificates is null
                 ? [ServerProcess.OneMember(program, _folder.Combine("data"), flags)]
@@ -66,8 +66,8 @@ internal sealed class MeasuredCluster : IDisposable
                     member.Name,
                     member.ClientPort,
                     member.PeerPort,
-                    [.. member.Arguments, .. MemoryAllowance.Flags(IsEtcd, bytes)],
-                    MemoryAllowance.Environment(IsEtcd, bytes)
+                    [.. member.Arguments, .. MemoryAllowance.Flags(Program.IsEtcd, bytes)],
+                    MemoryAllowance.Environment(Program.IsEtcd, bytes)
                 )),
             ];
         }
@@ -92,15 +92,15 @@ internal sealed class MeasuredCluster : IDisposable
     /// <summary>Of the members, in their order.</summary>
     public IReadOnlyList<int> Processes => [.. _members.Select(member => member.Process.Id)];
 
-    /// <summary>Whether its program is an etcd, by its name: it lacks some of what ours has.</summary>
-    public bool IsEtcd { get; }
+    /// <summary>The lines that each member has logged so far, in the order of the members.</summary>
+    public IReadOnlyList<string[]> Logs =>
+        [.. _members.Select(static member => member.Process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries))];
+
+    public ServerProgram Program { get; }
 
     public string Folder => _folder.Path;
 
     private string Scheme => Certificates is null ? "http" : "https";
-
-    public static bool IsEtcdProgram(string program) =>
-        Path.GetFileName(program).StartsWith("etcd", StringComparison.Ordinal);
 
     public static async Task<MeasuredCluster> StartAsync(
         string program,

@@ -44,9 +44,9 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
         Console.WriteLine("|---|--:|--:|--:|--:|--:|");
         var medians = results
             .Values.Select(static turns => new Turn(
-                Median(turns.Select(static turn => turn.Rate)),
-                Median(turns.Select(static turn => turn.Micros)),
-                Median(turns.Select(static turn => turn.ReplicaShare))
+                Median.Of(turns.Select(static turn => turn.Rate)),
+                Median.Of(turns.Select(static turn => turn.Micros)),
+                Median.Of(turns.Select(static turn => turn.ReplicaShare))
             ))
             .ToList();
         foreach (var (setting, (rate, micros, share)) in Settings.Zip(medians))
@@ -163,9 +163,6 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
         using var process = Process.GetProcessById(id);
         return process.TotalProcessorTime;
     }
-
-    private static double Median(IEnumerable<double> values) =>
-        values.Order().ToList() is var sorted ? (sorted[(sorted.Count - 1) / 2] + sorted[sorted.Count / 2]) / 2 : 0;
 
     private sealed record Turn(double Rate, double Micros, double ReplicaShare);
 

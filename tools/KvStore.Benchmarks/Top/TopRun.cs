@@ -56,8 +56,10 @@ internal sealed class TopRun(BenchmarkOptions options)
             turns.Add(await TurnAsync(cluster, channels, workload, options.WarmUp / 10));
         }
 
-        var rates = Array.ConvertAll(sides, static side => Median(side.Turns.ConvertAll(static turn => turn.Rate)));
-        var micros = Array.ConvertAll(sides, static side => Median(side.Turns.ConvertAll(static turn => turn.Micros)));
+        var rates = Array.ConvertAll(sides, static side => Median.Of(side.Turns.ConvertAll(static turn => turn.Rate)));
+        var micros = Array.ConvertAll(sides, static side =>
+            Median.Of(side.Turns.ConvertAll(static turn => turn.Micros))
+        );
         var report = await ReportMillisAsync(on, toOn);
         Console.WriteLine(
             Invariant(
@@ -103,11 +105,5 @@ internal sealed class TopRun(BenchmarkOptions options)
         for (var report = 0; report < Reports; report++)
             await channels.All[0].UnaryAsync("/kvstore.top.Top/Report", request, TopResponse.Parser);
         return (cluster.CpuTime() - before).TotalMilliseconds / Reports;
-    }
-
-    private static double Median(List<double> values)
-    {
-        values.Sort();
-        return (values[(values.Count - 1) / 2] + values[values.Count / 2]) / 2;
     }
 }
