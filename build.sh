@@ -66,6 +66,10 @@ Measure
   bench large                a store of 50 GB; writes benchmarks-large.md
   bench kubernetes           the most nodes that KvStore and etcd carry; takes an hour and a half, or twenty
                              minutes with `--period 10 --steps 1`
+  bench overload             what KvStore and etcd do at up to four times their limit; takes about three minutes
+    --members N, --seconds S, --value-bytes N, --tls
+                             N (3) members, S (10) seconds for each step, values of N (10000) bytes, mutual TLS
+    --earlier PATH, --alone  compare with an earlier kvstore, or with nothing
   bench tails                the slowest calls in ten minutes
   bench breakdown            where the time of a put and of a range goes
   bench inner                pieces alone

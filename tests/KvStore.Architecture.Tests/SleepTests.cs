@@ -47,6 +47,10 @@ public sealed partial class SleepTests
             3,
             "how long a site is cut off, and how long its link works, are the input of the test"
         ),
+        ["tools/KvStore.Benchmarks/Overload/OverloadGenerator.cs"] = (
+            1,
+            "the length of a step is the input of the run"
+        ),
         ["tools/KvStore.Benchmarks/Rows/LargeRows.cs"] = (
             1,
             "a load with a rate makes up for the calls that were held up, and is measured meanwhile"

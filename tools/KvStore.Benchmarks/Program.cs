@@ -28,6 +28,9 @@ try
         ["--server", var server, "kubernetes", .. var rest] => await new KubernetesComparison(
             KubernetesOptions.Parse(server, rest)
         ).RunAsync(),
+        ["--server", var server, "overload", .. var rest] => await new OverloadComparison(
+            OverloadOptions.Parse(server, rest)
+        ).RunAsync(),
         ["breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.ParseWithoutOther(rest)).RunAsync(),
         _ => await CompareAsync(BenchmarkOptions.Parse(args)),
     };
