@@ -21,6 +21,7 @@ faults        Faults   RealFaultTests KVSTORE_FAULT_MINUTES=${KVSTORE_FAULT_MINU
 audit         Server   AuditClusterTests KVSTORE_AUDIT=5000
 hangs         Server   LongHangTests KVSTORE_HANG_SECONDS=30
 full-load     Server   FullLoadTests KVSTORE_LOAD_MINUTES=10
+overload      Load     OverloadSoakTests KVSTORE_OVERLOAD_SECONDS=${KVSTORE_OVERLOAD_SECONDS:-300}
 catch-up      Server   BusyCatchUpTests KVSTORE_CATCH_UP_MB=2000
 kube-hour     Server   KubernetesHourTests KVSTORE_KUBERNETES_NODES=1000 KVSTORE_KUBERNETES_MINUTES=60
 memory        Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
@@ -67,7 +68,7 @@ soak() {
   # The run under wine builds what it needs itself.
   if [ "$*" = wine ]; then need_dotnet; else build; fi
   [[ "${runs[*]}" != *\ wine* ]] || need_wine
-  if [[ "${runs[*]}" =~ \ (Server|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
+  if [[ "${runs[*]}" =~ \ (Server|Load|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
   [[ "${runs[*]}" != *\ Faults\ * ]] || need_fault_tools
   [[ "${runs[*]}" != *KVSTORE_KUBERNETES=* ]] || need_kubernetes
   export KVSTORE_SEED=$seed
