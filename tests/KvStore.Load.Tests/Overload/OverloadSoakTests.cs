@@ -1,6 +1,6 @@
 using System.Globalization;
-using FluentAssertions.Execution;
 using KvStore.Benchmarks;
+using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
@@ -36,6 +36,7 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private static readonly TimeSpan _delayMax = TimeSpan.FromSeconds(5);
 
     private static readonly CallOptions _inTime = new() { Timeout = _delayMax };
+    private static readonly CallOptions _patient = new() { Timeout = TimeSpan.FromMinutes(1) };
 
     private static readonly KeySpace _keys = new()
     {
@@ -45,6 +46,7 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     };
 
     private readonly PutLedger _ledger = new(_keys);
+    private readonly List<string> _faults = [];
 
     public static bool IsAskedFor => _seconds is not null;
 
@@ -80,27 +82,16 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
             await call.DisposeAsync();
         await watch.CatchUpAsync(_delayMax);
         Print(steps, [.. calls, watch]);
-        using var failures = new AssertionScope();
-        AssertSteps(steps);
-        compactions.Failures.Should().BeEmpty("compactions get through");
-        compactions.Done.Should().BePositive();
-        health.Failures.Should().BeEmpty("health checks get through");
-        lists.LongestGap.Should().BeLessThan(_delayMax, "writes do not starve lists");
-        watch.Failure.Should().BeNull("the watch stays open");
-        watch.LongestLag.Should().BeLessThan(_delayMax, "the watch keeps up");
-        _ledger
-            .FaultsOfEvents(watch.Revision)
-            .Should()
-            .BeEmpty("the watch has each acknowledged put, and no refused one");
+        CheckSteps(steps);
+        Check(compactions is { Done: > 0, Failures.Count: 0 }, $"not all got through: {compactions}");
+        Check(health is { Done: > 0, Failures.Count: 0 }, $"not all got through: {health}");
+        Check(lists.LongestGap < _delayMax, $"starved: {lists}");
+        Check(watch.Failure is null && watch.LongestLag < _delayMax, $"did not keep up: {watch}");
+        _faults.AddRange(_ledger.FaultsOfEvents(watch.Revision));
         foreach (var (log, skipped) in cluster.Logs.Zip(linesBefore))
-            AssertFewLines(log[skipped..]);
-        (await leases.LostAsync()).Should().BeEmpty("no lease is lost");
-        foreach (var channel in channels.All)
-        {
-            (await HeaderAsync(channel)).RaftTerm.Should().Be(before.RaftTerm, "there is no election");
-            var stored = await RangeAsync(channel, limit: 0, CallOptions.None);
-            _ledger.FaultsOfStore(stored.Kvs).Should().BeEmpty("each member has the last acknowledged put of each key");
-        }
+            CheckLog(log[skipped..]);
+        await CheckMembersAsync(channels.All, leases, before.RaftTerm);
+        Assert.True(_faults.Count == 0, string.Join('\n', _faults));
     }
 
     private static async Task<StepResult[]> StepsAsync(OverloadGenerator generator)
@@ -113,26 +104,56 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         return [limit, half, overload, await generator.ReturnToAsync(half, StepSecondsMax)];
     }
 
-    private static void AssertSteps(StepResult[] steps)
+    private void CheckSteps(StepResult[] steps)
     {
-        var limit = steps[0];
+        var limit = steps[0].Step.DonePerSecond;
         var overload = steps[2];
-        var again = steps[3];
-        overload.IsGeneratorBehind.Should().BeFalse("the run shows nothing unless the generator offers its rate");
-        overload.Step.DonePerSecond.Should().BeGreaterThan(limit.Step.DonePerSecond / 2, "writes make progress");
-        steps.SelectMany(static result => result.Step.Closes).Should().BeEmpty("no connection is closed");
-        steps.Max(static result => result.OwnMegabytes).Should().BeLessThan(MemoryMegabytes, "that is the budget");
-        var secondsToNormal = again.Step.SecondsToNormal ?? StepSecondsMax;
-        secondsToNormal.Should().BeLessThanOrEqualTo(SecondsToNormalMax, "the cluster returns to normal");
+        var closes = steps.Sum(static result => result.Step.Closes.Values.Sum());
+        var megabytes = steps.Max(static result => result.OwnMegabytes);
+        Check(!overload.IsGeneratorBehind, $"the generator offered only {overload.OfferedShare:P0} of its rate");
+        Check(
+            overload.Step.DonePerSecond > limit / 2,
+            $"the puts fell from {limit:N0} to {overload.Step.DonePerSecond:N0} a second"
+        );
+        Check(closes == 0, $"{closes} connections were closed");
+        Check(megabytes < MemoryMegabytes, $"a member used {megabytes:N0} MiB of its {MemoryMegabytes:N0}");
+        Check(steps[3].Step.SecondsToNormal <= SecondsToNormalMax, $"not back to normal within {SecondsToNormalMax} s");
     }
 
-    private void AssertFewLines(string[] log)
+    private void CheckLog(string[] log)
     {
         output.WriteLine(Invariant($"- a member logged {log.Length} warnings and errors"));
         foreach (var line in log.Take(3))
             output.WriteLine($"    {line}");
         var linesMax = LogLinesMax + (LogLinesPerMinuteMax * Seconds / 60);
-        log.Length.Should().BeLessThanOrEqualTo(linesMax, "a few lines tell of an overload");
+        Check(log.Length <= linesMax, $"a member logged {log.Length} lines, more than {linesMax}");
+    }
+
+    private async Task CheckMembersAsync(IReadOnlyList<GrpcChannel> channels, RenewedLeases leases, ulong term)
+    {
+        try
+        {
+            _faults.AddRange((await leases.LostAsync(_patient)).Select(static lease => $"{lease} was lost"));
+            foreach (var channel in channels)
+            {
+                var stored = await RangeAsync(channel, limit: 0, _patient);
+                Check(
+                    stored.Header.RaftTerm == term,
+                    $"an election raised the term from {term} to {stored.Header.RaftTerm}"
+                );
+                _faults.AddRange(_ledger.FaultsOfStore(stored.Kvs));
+            }
+        }
+        catch (GrpcException failed)
+        {
+            _faults.Add($"a member did not answer at the end: {failed.Message}");
+        }
+    }
+
+    private void Check(bool holds, FormattableString fault)
+    {
+        if (!holds)
+            _faults.Add(Invariant(fault));
     }
 
     private void Print(StepResult[] steps, object[] probes)
@@ -151,7 +172,7 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     }
 
     private static async Task<ResponseHeader> HeaderAsync(GrpcChannel channel) =>
-        (await RangeAsync(channel, limit: 1, CallOptions.None)).Header;
+        (await RangeAsync(channel, limit: 1, _patient)).Header;
 
     private static Task<RangeResponse> RangeAsync(GrpcChannel channel, long limit, CallOptions options)
     {

@@ -35,12 +35,13 @@ internal sealed class RenewedLeases(GrpcChannel granter) : IAsyncDisposable
         return leases;
     }
 
-    public async Task<string[]> LostAsync()
+    public async Task<string[]> LostAsync(CallOptions options)
     {
         var live = await granter.UnaryAsync(
             Service + "LeaseLeases",
             new LeaseLeasesRequest(),
-            LeaseLeasesResponse.Parser
+            LeaseLeasesResponse.Parser,
+            options
         );
         return [.. _names.Keys.Except(live.Leases.Select(static lease => lease.ID)).Select(lease => _names[lease])];
     }
