@@ -27,8 +27,8 @@ Try it
 Develop
   build                      build everything, and kvctl as a native program into .cache/kvctl
   format [PATH...]           format all C#, or these files and folders, with CSharpier
-  lint                       check the format of the C#, the scripts, the Go, the Ansible collection, the Helm chart
-                             and the workflows; installs the checkers
+  lint                       check the C# with its formatter and analyzers, and the scripts, the Go, the Ansible
+                             collection, the Helm chart and the workflows; installs the checkers
   docs [serve]               make the site of the manual in .cache/site, and fail on a broken link; `serve` then shows
                              it at 127.0.0.1:8080
   kubernetes-table           make the decoder's table of Kubernetes' fields from Debian's newest packages, and check it
@@ -48,6 +48,7 @@ Test
 
 Search for faults
   simulate [args]            run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
+    --overload               offer more writes than the members can do; give this before the seeds
     --procedures [--archive] recover, restore and replace members, too; give this before the seeds
   soak [NAME...]             the long runs with new seeds, or those with these names; `soak list` shows them; some need
                              root
@@ -107,17 +108,21 @@ die() { say "build.sh: $*"; exit 1; }
 # Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
 sdk() { DOTNET_TieredPGO=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=${young_bytes:-0x8000000} dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
 
-# $1 = a project, or nothing for all
+# $1 = a project, or nothing for all; the rest = options for the SDK
 build() {
   need_dotnet
   local log="$CACHE/build.log"
   mkdir -p "$CACHE"
   say "building ($CONFIGURATION)"
-  if ! sdk build "${1:-KvStore.sln}" >"$log" 2>&1; then
+  if ! sdk build "${1:-KvStore.sln}" "${@:2}" >"$log" 2>&1; then
     grep -E 'error|warning' "$log" | sort -u >&2 || cat "$log" >&2
     die "the build failed; the whole output is in .cache/build.log"
   fi
 }
+
+# The analyzers take half of a build's time, so the tests leave them to `lint` and `build`.
+# $1 = as in build
+build_for_tests() { build "${1:-}" -p:RunAnalyzers=false; }
 
 # Builds the two programs alone, without looking for faults in the code, and only if a file that they are made of has changed. They lie in a folder
 # of their own: the next whole build looks at the code again.
@@ -182,11 +187,11 @@ fetch_peers() {
   fetching=$!
 }
 
-simulate() { build tests/KvStore.Simulation; exec "$SIMULATOR" "$@"; }
+simulate() { build_for_tests tests/KvStore.Simulation; exec "$SIMULATOR" "$@"; }
 
 # $1 = as in build
 fresh_server() {
-  build "${1:-}"
+  build_for_tests "${1:-}"
   ahead_of_time KvStore.Server kvstore "$CACHE/publish" || die "publishing failed"
 }
 
@@ -246,6 +251,8 @@ test_net8() {
 lint() {
   local scripts
   lint_format
+  build
+  say "the analyzers found no fault in the C#"
   need_program shellcheck "to check the shell scripts"
   mapfile -t scripts < <(git grep --untracked -InE '^(#!.*[/ ](ba)?sh|# shellcheck shell=bash)$' | sed -n 's/:1:.*//p')
   [ "${#scripts[@]}" != 0 ] || die "no scripts were found; 'lint' needs a git clone"

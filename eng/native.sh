@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Part of build.sh: compiles kvstore and kvctl ahead of time (ADR 0021).
 
-# A build must have made the libraries, and had the analyzers look at the code.
+# A build must have made the libraries.
 # $1 = project, $2 = Native or ReadyToRun, $3 = folder, the rest = further options
 compile_ahead() {
   # The native compiler keeps most of what it allocates, so collecting often gains nothing.

@@ -8,6 +8,7 @@ soak_runs() {
   cat <<TABLE
 swarm         simulate --swarm 1800 $(($1 * 100000))
 swarm-archive simulate --archive --seeds $1..$(($1 + 999))
+shedding      simulate --overload --seeds $1..$(($1 + 9999))
 procedures    simulate --procedures --seeds $1..$(($1 + 9999))
 proc-archive  simulate --procedures --archive --seeds $1..$(($1 + 1999))
 raft          Raft     ClusterFuzzTests KVSTORE_RAFT_SEEDS=$1:1000
@@ -66,7 +67,7 @@ soak() {
   done
 
   # The run under wine builds what it needs itself.
-  if [ "$*" = wine ]; then need_dotnet; else build; fi
+  if [ "$*" = wine ]; then need_dotnet; else build_for_tests; fi
   [[ "${runs[*]}" != *\ wine* ]] || need_wine
   if [[ "${runs[*]}" =~ \ (Server|Load|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
   [[ "${runs[*]}" != *\ Faults\ * ]] || need_fault_tools

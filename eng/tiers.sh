@@ -32,17 +32,17 @@ run_tests() {
   fi
   local has_e2e=''
   for project in "${projects[@]}"; do
-    build "tests/$project"
+    build_for_tests "tests/$project"
     if has_e2e_tests "$project"; then has_e2e=yes; fi
   done
   if [[ " ${projects[*]} " = *" KvStore.Faults.Tests "* ]] || { [ "$tier" = e2e ] && [ -z "${1:-}" ]; }; then need_fault_tools; fi
   if [ "$tier" = e2e ]; then
     [ -z "${1:-}" ] || [ -n "$has_e2e" ] || die "there is no test of this tier in ${projects[*]}; run './build.sh test $1'"
     need_peers
-    build
+    build_for_tests
     both_fast
   elif [ -z "${1:-}" ]; then
-    build
+    build_for_tests
   else
     tier=all
     [ -z "$has_e2e" ] || need_peers

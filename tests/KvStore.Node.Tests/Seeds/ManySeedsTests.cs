@@ -1,0 +1,42 @@
+using KvStore.Simulation;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>
+/// Enough seeds of whole members to reach every fault. A failing seed is reproduced by
+/// <c>./build.sh simulate --seed N --lines</c>.
+/// </summary>
+[Trait("Tier", "e2e")]
+public sealed class ManySeedsTests
+{
+    private const int Seeds = 200;
+
+    /// <summary>
+    /// C18: besides being right, the seeds have to have done something. A sample of them gives the same transcript a
+    /// second time.
+    /// </summary>
+    [Fact]
+    public void ManySeeds_FaultsOfEveryKind_SafeAndLiveAndNotIdle()
+    {
+        var report = NodeMinimums.NewReport();
+        foreach (var result in ParallelEnumerable.Range(1, Seeds).Select(Run))
+            report.Add(result);
+
+        report.Seeds.Should().Be(Seeds);
+        report.Shortfalls.Should().BeEmpty();
+    }
+
+    private static RunResult Run(int seed)
+    {
+        var result = NodeRun.Run((ulong)seed);
+        (result.Failure is null).Should().BeTrue(result.ToString());
+        if (seed % 20 == 0)
+        {
+            var second = NodeRun.Run((ulong)seed);
+            second.TranscriptHash.Should().Be(result.TranscriptHash);
+            second.Events.Should().Be(result.Events);
+        }
+
+        return result;
+    }
+}
