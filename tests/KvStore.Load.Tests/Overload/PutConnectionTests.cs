@@ -40,14 +40,14 @@ public sealed class PutConnectionTests
     [Fact]
     public void Puts_WaitForTheConnectionsWindow_AndARenewalGoesFirst()
     {
-        Set(MaxConcurrentStreams, 100);
+        Set(MaxConcurrentStreams, 6);
 
-        BeginAll().Should().Be(4);
+        BeginAll().Should().Be(5);
         _connection.Renew(lease: 7);
         SentData().Sum(static frame => frame.Payload.Length).Should().Be(65_535);
         Receive(Http2Frame.WindowUpdate, 0, stream: 0, Number(100));
 
-        SentData().Select(static frame => (frame.Stream, frame.Payload.Length)).Should().Equal((9, 7), (7, 93));
+        SentData().Select(static frame => (frame.Stream, frame.Payload.Length)).Should().Equal((11, 7), (7, 93));
     }
 
     [Fact]
@@ -55,7 +55,7 @@ public sealed class PutConnectionTests
     {
         Set(InitialWindowSize, 1_000);
 
-        BeginAll().Should().Be(1);
+        _connection.BeginPut(default);
         var first = SentData().Should().ContainSingle().Subject;
         Receive(Http2Frame.WindowUpdate, 0, stream: 1, Number(50_000));
         var rest = SentData();
@@ -71,7 +71,7 @@ public sealed class PutConnectionTests
     public void Put_ThatIsRefusedBeforeItsEnd_IsNotSentFurther()
     {
         Set(InitialWindowSize, 1_000);
-        BeginAll();
+        _connection.BeginPut(default);
         Sent();
 
         Receive(Http2Frame.Headers, Last, stream: 1, Status("2", "etcdserver: too many requests"));

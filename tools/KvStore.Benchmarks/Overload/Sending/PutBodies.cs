@@ -40,17 +40,17 @@ internal sealed class PutBodies
 
     public static long NumberOf(ReadOnlySpan<byte> value) => BinaryPrimitives.ReadInt64LittleEndian(value);
 
-    /// <summary>A buffer for <see cref="WriteNext"/>.</summary>
+    /// <summary>A buffer for <see cref="Write"/>.</summary>
     public byte[] CreateBody() => [.. _template];
 
-    /// <summary>Turns a body into that of the next put, and returns the number of that put.</summary>
-    public long WriteNext(Span<byte> body)
+    public long NextNumber() => Interlocked.Increment(ref _numbered) - 1;
+
+    /// <summary>Turns a body into that of the put with this number.</summary>
+    public void Write(long number, Span<byte> body)
     {
-        var number = Interlocked.Increment(ref _numbered) - 1;
         KeySpace.Write(number % Keys.Count, body.Slice(_digitsAt, _digits));
         var value = body[^Keys.ValueBytes..];
         _random.AsSpan((int)(number * value.Length % RandomBytes), value.Length).CopyTo(value);
         BinaryPrimitives.WriteInt64LittleEndian(value, number);
-        return number;
     }
 }

@@ -36,6 +36,7 @@ internal sealed class PutConnection
     private readonly CallHeaders _headers;
     private readonly StatusReader _statuses = new();
     private readonly Dictionary<int, SentPut> _open = [];
+    private readonly Queue<int> _withoutBody = new();
     private readonly Upload _put;
     private readonly Upload _renewal = new();
     private ArrayBufferWriter<byte> _output = new();
@@ -66,15 +67,17 @@ internal sealed class PutConnection
     public int OutputBytes => _output.WrittenCount;
 
     /// <summary>False while the server's limits allow no further put. One stream is kept for the renewals.</summary>
-    public bool CanBeginPut =>
-        _put.UnsentBytes == 0 && _window > 0 && _open.Count + 1 < _streamsMax && _open.Count < OpenPutsMax;
+    public bool CanBeginPut => _open.Count + 1 < _streamsMax && _open.Count < OpenPutsMax;
 
+    /// <summary>
+    /// As gRPC's libraries do, sends the headers at once, even if the body must wait for flow control.
+    /// </summary>
     public void BeginPut(SentPut put)
     {
-        put.Number = _bodies.WriteNext(_put.Body);
-        Open(_put, _headers.NextOfPut());
-        _open.Add(_put.Stream, put);
-        _put.UnsentBytes = _put.Body.Length;
+        put.Number = _bodies.NextNumber();
+        var stream = Open(_headers.NextOfPut());
+        _open.Add(stream, put);
+        _withoutBody.Enqueue(stream);
         SendWhatFits();
     }
 
@@ -84,7 +87,7 @@ internal sealed class PutConnection
         if (_streamsMax is null || _renewal.UnsentBytes > 0)
             return;
         if (_renewal.Stream == 0)
-            Open(_renewal, _headers.OfRenewals);
+            Assign(_renewal, Open(_headers.OfRenewals));
         _renewal.Body = Http2Wire.Message(new LeaseKeepAliveRequest { ID = lease }.ToByteArray());
         _renewal.UnsentBytes = _renewal.Body.Length;
         SendWhatFits();
@@ -236,18 +239,32 @@ internal sealed class PutConnection
         return stream == _renewal.Stream ? _renewal : null;
     }
 
-    private void Open(Upload upload, byte[] headers)
+    private int Open(byte[] headers)
     {
         _lastStream += 2;
-        upload.Stream = _lastStream;
+        WriteFrame(Http2Frame.Headers, Http2Frame.EndHeaders, _lastStream, headers);
+        return _lastStream;
+    }
+
+    private void Assign(Upload upload, int stream)
+    {
+        upload.Stream = stream;
         upload.Window = _initialStreamWindow;
-        WriteFrame(Http2Frame.Headers, Http2Frame.EndHeaders, upload.Stream, headers);
     }
 
     private void SendWhatFits()
     {
         SendWhatFits(_renewal, lastFlags: 0);
         SendWhatFits(_put, lastFlags: Http2Frame.EndStream);
+        while (_put.UnsentBytes == 0 && _withoutBody.TryDequeue(out var stream))
+        {
+            if (!_open.TryGetValue(stream, out var put))
+                continue;
+            Assign(_put, stream);
+            _bodies.Write(put.Number, _put.Body);
+            _put.UnsentBytes = _put.Body.Length;
+            SendWhatFits(_put, lastFlags: Http2Frame.EndStream);
+        }
     }
 
     private void SendWhatFits(Upload upload, byte lastFlags)
