@@ -57,7 +57,8 @@ public sealed class GrpcMiddleware
         var request = features.Find<IHttpRequestFeature>()!;
         if (!HttpProtocol.IsHttp2(request.Protocol))
             return PassOn(context, next);
-        ClientGuard.OnBegun(features);
+        var backlog = features.Find<CallBacklog>();
+        backlog?.OnBegun();
 
         // CONNECT has no path.
         var path = request.Path ?? "";
@@ -92,6 +93,7 @@ public sealed class GrpcMiddleware
                     Entry = outer is null ? entry : entry.Uncounted(),
                     Timeout = timeout,
                     Outer = outer,
+                    ReceivedAt = backlog?.Input?.ArrivedAt,
                     Memory = features.Find<ConnectionMemory>(),
                     HeaderBytes = headerBytes + TargetBytes(request),
                 }

@@ -56,7 +56,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         Outer = start.Outer;
         Memory = start.Memory;
         HeaderBytes = start.HeaderBytes;
-        _arrived = start.Middleware.Options.Time.GetTimestamp();
+        var time = start.Middleware.Options.Time;
+        _arrived = time.GetTimestamp();
+        QueueTime = time.GetElapsedTime(start.ReceivedAt ?? _arrived, _arrived);
     }
 
     public static GrpcStatus OutcomeUnknown { get; } =
@@ -115,6 +117,12 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// The duration of the call for logs and metrics, without the time in <see cref="DelayAnswerAsync"/>.
     /// </summary>
     public TimeSpan Elapsed => _middleware.Options.Time.GetElapsedTime(_arrived);
+
+    /// <summary>
+    /// How long the call waited to be read and for a thread, before <see cref="Elapsed"/> began. It is an estimate, so
+    /// the deadline does not count it.
+    /// </summary>
+    public TimeSpan QueueTime { get; }
 
     /// <summary>The timestamp at which the call began, plus the time in <see cref="DelayAnswerAsync"/>.</summary>
     public long Arrived => _arrived;

@@ -1,6 +1,5 @@
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Http.Features;
 
 namespace KvStore.Grpc.Server;
 
@@ -35,6 +34,7 @@ internal sealed class ClientGuard : IDuplexPipe
         var backlog = new CallBacklog(options.CallsWaitingMax, options.Time)
         {
             Memory = connection.Features.Get<ConnectionMemory>(),
+            Input = connection.Features.Get<TimedInput>(),
         };
         connection.Features.Set(backlog);
         var answers = new FramedAnswers();
@@ -48,7 +48,4 @@ internal sealed class ClientGuard : IDuplexPipe
             output
         );
     }
-
-    /// <summary>Call this when a request starts to run on a thread.</summary>
-    public static void OnBegun(IFeatureCollection request) => request.Find<CallBacklog>()?.OnBegun();
 }
