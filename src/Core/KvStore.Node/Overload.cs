@@ -12,6 +12,10 @@ public sealed class Overload
         "inbox",
         "requests arrive faster than the member handles them; send fewer at once, or add processors"
     );
+    public static readonly Overload SlowWrites = new(
+        "slow_writes",
+        "the member is overloaded, and refuses the writes that it cannot do in time; find the writers with `kvctl top`"
+    );
     public static readonly Overload Log = new(
         "log_backlog",
         "too many writes wait to be committed; check the disks and the network of all members"
@@ -83,6 +87,7 @@ public sealed class Overload
     public static IReadOnlyList<Overload> All { get; } =
     [
         Inbox,
+        SlowWrites,
         Log,
         Apply,
         HeldWrites,

@@ -17,6 +17,7 @@ internal static class LimitsPage
 {
     private static readonly NodeOptions _node = Defaults<NodeOptions>();
     private static readonly ApiOptions _api = Defaults<ApiOptions>();
+    private static readonly LoadShedder _shedder = new(_api.ElectionTimeout);
     private static readonly GrpcKestrelOptions _clients = new();
 
     public static string Write()
@@ -80,6 +81,12 @@ internal static class LimitsPage
             (
                 "Committed entries that a member has yet to apply, before writes get `too many requests`",
                 Count(_node.CommitApplyGapMax)
+            ),
+            ("Time that most writes may be slow, before a member sheds load", Time(LoadShedder.BurstTime)),
+            ("Time above which a write is slow, which grows with `--election-timeout`", Time(_shedder.SlowLatency)),
+            (
+                "Predicted time above which a member that sheds load refuses a write, which grows likewise",
+                Time(_shedder.LatencyTarget)
             ),
             ("Snapshots that clients read from one member at once", Count(_node.StoreCopiesMax)),
         ];

@@ -25,9 +25,10 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     /// <summary>
     /// A member may log this many warnings, and <see cref="LogLinesPerMinuteMax"/> more in each minute.
     /// </summary>
-    private const int LogLinesMax = 10;
+    private const int LogLinesMax = 20;
 
-    private const int LogLinesPerMinuteMax = 6;
+    /// <summary>A line about refusals and one about late heartbeats, each every ten seconds.</summary>
+    private const int LogLinesPerMinuteMax = 12;
 
     private static readonly string? _seconds = Environment.GetEnvironmentVariable("KVSTORE_OVERLOAD_SECONDS");
     private static readonly TimeSpan _probeInterval = TimeSpan.FromSeconds(1);

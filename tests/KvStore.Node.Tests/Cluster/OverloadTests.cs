@@ -1,4 +1,8 @@
+using Google.Protobuf;
+using KvStore.Primitives;
 using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
@@ -60,6 +64,40 @@ public sealed class OverloadTests
         cluster.Run(TimeSpan.FromSeconds(2));
 
         (follower.Answers.TryGet(put, out _), follower.Get("k"), follower.Get("lost")).Should().Be((true, "v", null));
+    }
+
+    [Fact]
+    public void Compaction_AtALeaderThatRefusesWrites_IsApplied()
+    {
+        var cluster = Small();
+        var leader = cluster.Leader();
+        var revision = cluster.AwaitOk(leader, leader.Put("k", "v")).Revision;
+        var puts = Enumerable.Range(0, 100).Select(_ => leader.Put("k", new string('v', 1000))).ToList();
+
+        var request = new CompactionRequest { Revision = revision.Value };
+        var compaction = leader.Propose(CommandKind.Compaction, request.ToByteArray());
+
+        cluster.Await(leader, puts[^1]).Error.Should().Be(EtcdErrors.TooManyRequests);
+        cluster.Await(leader, compaction).Error.Should().BeNull();
+    }
+
+    [Fact]
+    public void Write_WhoseCallerLeftWhileItWaited_IsDropped()
+    {
+        var gone = new HashSet<RequestId>();
+        var cluster = TestCluster.Found(3, seed: 1, options =>
+            options with
+            {
+                Applier = options.Applier with { IsAwaitedHere = request => !gone.Contains(request) },
+            }
+        );
+        var member = cluster.Members[0];
+        member.Status.HasLeader.Should().BeFalse();
+
+        gone.Add(member.Put("abandoned", "v"));
+        cluster.AwaitOk(member, member.Put("awaited", "v"));
+
+        member.Get("abandoned").Should().BeNull();
     }
 
     private static TestCluster Small()

@@ -16,14 +16,19 @@ internal sealed class ServerParts
         Sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, logger));
         Descriptors = DescriptorBudget.Of(logger);
         Probes = new StartProbes(options, Sockets, Descriptors, logger);
-        var slow = new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger);
-        Metrics = new MetricsExposition(options, slow, Descriptors.Clients);
         var refusals = ServiceLog.Refusals(logger, TimeProvider.System);
         Memory = new MemberMemory(options.Memory, refusals, logger);
-        Metrics.Memory = Memory;
         Lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
         Api = options.Memory.Limit(ApiOptionsOf(options, refusals, logger), Memory.Entries);
         Calls = new PendingCalls(Api);
+        var slow = new SlowRequests(
+            options.SlowApplyWarning,
+            options.SlowCallWarning,
+            Calls.Writes,
+            TimeProvider.System,
+            logger
+        );
+        Metrics = new MetricsExposition(options, slow, Descriptors.Clients) { Memory = Memory };
         Auth = new AuthSetup(options, logger, TimeProvider.System);
     }
 

@@ -1,3 +1,4 @@
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Primitives;
 using Serilog;
@@ -12,7 +13,7 @@ internal sealed class LateHeartbeatLog(ILogger logger, TimeSpan heartbeatInterva
     /// <summary>
     /// An overloaded leader is late at every tick, so one line covers all late heartbeats of this time.
     /// </summary>
-    private static readonly TimeSpan _lineInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _lineInterval = LogThrottle.Interval;
 
     private long _logged;
     private Instant _quietUntil;

@@ -1,6 +1,7 @@
 using System.Globalization;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
+using KvStore.Node;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
 using Serilog;
@@ -10,10 +11,28 @@ namespace KvStore.Server;
 /// <summary>
 /// Logs slow requests and their keys with etcd's two messages. Thread-safe. The apply limit (--warning-apply-duration)
 /// covers reads, commands and store writes. The call limit (--warning-unary-request-duration) covers whole unary calls;
-/// zero turns it off.
+/// zero turns it off. A stall makes thousands of requests slow at once, so only the first few are logged; none are
+/// while the member sheds load, because the log of refusals then names the cause.
 /// </summary>
-internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, TimeProvider time, ILogger logger)
+internal sealed class SlowRequests(
+    TimeSpan applyLimit,
+    TimeSpan callLimit,
+    LoadShedder shedder,
+    TimeProvider time,
+    ILogger logger
+)
 {
+    /// <summary>The most lines of each message in one <see cref="LogThrottle.Interval"/>.</summary>
+    private const int LinesMax = 5;
+
+    /// <summary>
+    /// The default apply limit. Lines about faster requests are not throttled, because an operator has lowered a limit
+    /// to see them all.
+    /// </summary>
+    private static readonly TimeSpan _throttledAbove = TimeSpan.FromMilliseconds(100);
+
+    private readonly LogThrottle _applyLines = new(time, LinesMax);
+    private readonly LogThrottle _callLines = new(time, LinesMax);
     private long _slowApplies;
 
     /// <summary>How many reads, commands and writes to the store took longer than their limit.</summary>
@@ -23,14 +42,14 @@ internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, Time
     {
         if (call.Method.Shape != RpcShape.Unary)
             return;
-        if (took > applyLimit && ReadPrefix(call) is { } prefix)
+        if (took > applyLimit && ReadPrefix(call) is { } prefix && CountSlowApply(took))
             WarnOfApply(
                 took,
                 prefix,
                 TextOf(call),
                 string.Create(CultureInfo.InvariantCulture, $"size:{call.AnswerBytes}")
             );
-        if (callLimit <= TimeSpan.Zero || took < callLimit || call.IsNested)
+        if (callLimit <= TimeSpan.Zero || took < callLimit || call.IsNested || !ShouldLog(_callLines, took))
             return;
         logger.Warn(
             "request stats",
@@ -47,16 +66,24 @@ internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, Time
 
     public void OnApplied(TimeSpan took, ReadOnlyMemory<byte> command)
     {
-        if (took > applyLimit)
+        if (took > applyLimit && CountSlowApply(took))
             WarnOfApply(took, "", RequestText.OfCommand(command.Span), "");
     }
 
     /// <summary>A slow write to the store is logged without a request, because it covers many commands.</summary>
     public void OnStoreWritten(TimeSpan took) => OnApplied(took, default);
 
-    private void WarnOfApply(TimeSpan took, string prefix, string request, string response)
+    /// <summary>Returns true if the slow request should be logged.</summary>
+    private bool CountSlowApply(TimeSpan took)
     {
         Interlocked.Increment(ref _slowApplies);
+        return ShouldLog(_applyLines, took);
+    }
+
+    private bool ShouldLog(LogThrottle lines, TimeSpan took) =>
+        took <= _throttledAbove || (!shedder.IsShedding && lines.ShouldLog(out _));
+
+    private void WarnOfApply(TimeSpan took, string prefix, string request, string response) =>
         logger.Warn(
             "apply request took too long",
             ("took", took),
@@ -65,7 +92,6 @@ internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, Time
             ("request", request),
             ("response", response)
         );
-    }
 
     /// <summary>etcd's words for a read; null for other calls.</summary>
     private static string? ReadPrefix(GrpcCall call) =>

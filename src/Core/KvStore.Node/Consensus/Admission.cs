@@ -60,7 +60,7 @@ internal sealed class Admission(
 
     public void Propose(RequestId request, ReadOnlyMemory<byte> command, Instant now)
     {
-        var refusal = Refusal(command.Length);
+        var refusal = Refusal(command.Span);
         if (refusal is not null)
             Fail(request, refusal);
         else if (_held.Count > 0 || MustWait)
@@ -109,12 +109,15 @@ internal sealed class Admission(
 
     public void OnSnapshotInstalled() => _forwarded.Forget();
 
-    /// <summary>Call this when a leader may have appeared. Proposes the waiting commands in order.</summary>
+    /// <summary>
+    /// Call this when a leader may have appeared. Proposes the waiting commands in order, and drops those whose callers
+    /// have gone.
+    /// </summary>
     public void Release()
     {
         while (!MustWait && _held.TryPeek(out var proposal))
         {
-            var result = IsOutdated(proposal) ? null : ToRaft(proposal);
+            var result = IsOutdated(proposal) || IsAbandoned(proposal) ? null : ToRaft(proposal);
             if (MustHold(result))
                 return;
             _held.Take();
@@ -145,18 +148,29 @@ internal sealed class Admission(
             Fail(_held.Take().Request, error);
     }
 
-    private EtcdError? Refusal(int bytes)
+    private EtcdError? Refusal(ReadOnlySpan<byte> command)
     {
         if (Closed is not null)
             return Closed;
-        if (bytes > _options.CommandBytesMax || !peers.CanTake(bytes))
+        if (command.Length > _options.CommandBytesMax || !peers.CanTake(command.Length))
             return EtcdErrors.RequestTooLarge;
+        return Backlog() is { } backlog && !IsCompaction(command) ? backlog.Error : null;
+    }
+
+    private Overload? Backlog()
+    {
         // An overloaded leader refuses its own clients, to keep room for the commands of followers. A leader that only
         // waits to measure a transaction is not overloaded.
         if (IsBackedUp && _txnWaitsAt is null)
-            return Overload.Log.Error;
-        return _raft.CommitIndex > _raft.AppliedIndex + _options.CommitApplyGapMax ? Overload.Apply.Error : null;
+            return Overload.Log;
+        return _raft.CommitIndex > _raft.AppliedIndex + _options.CommitApplyGapMax ? Overload.Apply : null;
     }
+
+    /// <summary>
+    /// A compaction is not refused for a backlog, because a flood of writes would then fill the store.
+    /// </summary>
+    private static bool IsCompaction(ReadOnlySpan<byte> command) =>
+        CommandFields.TryRead(command, out var fields) && fields.Kind == CommandKind.Compaction;
 
     private void Offer(in HeldProposal proposal)
     {
@@ -165,7 +179,7 @@ internal sealed class Admission(
             case ProposeResult.Accepted or ProposeResult.Forwarded:
                 Accepted++;
                 break;
-            case ProposeResult.Overloaded when _txnWaitsAt is null:
+            case ProposeResult.Overloaded when _txnWaitsAt is null && !IsCompaction(proposal.Command.Span):
                 Fail(proposal.Request, Overload.Log.Error);
                 break;
             case not null:
@@ -179,6 +193,9 @@ internal sealed class Admission(
 
     private bool IsOutdated(in HeldProposal proposal) =>
         proposal.OnlyIn != Term.Zero && (proposal.OnlyIn != _raft.Term || _raft.Role != RaftRole.Leader);
+
+    private bool IsAbandoned(in HeldProposal proposal) =>
+        !proposal.Request.IsNone && !_options.Applier.IsAwaitedHere(proposal.Request);
 
     /// <summary>
     /// Offers the proposal to raft. Returns null if it was refused for good; a caller at another member does not hear

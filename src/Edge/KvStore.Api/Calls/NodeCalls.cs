@@ -21,6 +21,7 @@ public sealed class NodeCalls
     private readonly IKvNode _node;
     private readonly PendingCalls _calls;
     private readonly ProposalGroups _proposals;
+    private readonly WriteAdmission _admission;
     private readonly RequestIds _ids;
     private readonly IPeerCalls _peers;
     private readonly ApiOptions _options;
@@ -39,6 +40,7 @@ public sealed class NodeCalls
         _node = node;
         _calls = calls;
         _proposals = new ProposalGroups(node, calls);
+        _admission = new WriteAdmission(node, calls.Writes);
         _merges = new StoreMerges(node, calls);
         _ids = ids;
         _peers = peers;
@@ -80,6 +82,9 @@ public sealed class NodeCalls
 
     private ValueTask<Reply> Propose(GrpcCall? call, in Caller caller, CommandKind kind, ReadOnlySpan<byte> request)
     {
+        var cost = call is null ? 0 : WriteAdmission.CostOf(kind, request);
+        if (cost > 0 && _admission.Refusal(call!, kind, request) is { } refusal)
+            return Refused(_calls.Refuse(refusal));
         var id = _ids.Next();
         var command = new ByteWriter(request.Length + CommandHeadBytesMax + (caller.IsNone ? 0 : CallerBytes));
         CommandWriter.Write(command, id, Encode(caller), kind, request);
@@ -87,7 +92,7 @@ public sealed class NodeCalls
             return Refused(EtcdErrors.RequestTooLarge);
         _options.Audit?.OnProposing(call, id, kind);
         call?.MayHaveEffect = true;
-        var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: true);
+        var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: true, cost);
         _proposals.Propose(new Proposal(id, command.WrittenMemory));
         var isPhysical =
             kind == CommandKind.Compaction
@@ -117,7 +122,7 @@ public sealed class NodeCalls
             call.MayHaveEffect = true;
         }
 
-        var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: false);
+        var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: false, cost: 0);
         if (!_node.TryAsk(id, request))
             _calls.Fail(id, Overload.Inbox.Error);
         return request is NodeRequest.AwaitSweepRequest

@@ -28,6 +28,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public PendingCalls(ApiOptions options)
     {
         _options = options;
+        Writes = new LoadShedder(options.ElectionTimeout);
         Stages = options.Top.BufferBytes > 0 ? new StageClock(options.Time) : null;
         for (var i = 0; i < Stripes; i++)
             _stripes[i] = new Stripe();
@@ -47,22 +48,26 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// <summary>Times the stages of calls for `kvctl top`. Null if recording is off.</summary>
     public StageClock? Stages { get; }
 
+    /// <summary>Measures the clients' writes that are in this table.</summary>
+    public LoadShedder Writes { get; }
+
     public int Count => _stripes.Sum(stripe => stripe.Count);
 
     /// <summary>
-    /// Commands that ended without the node's reply, because its inbox was full, or they timed out or were cancelled.
+    /// Commands that ended without the node's reply, because of overload, or because they timed out or were cancelled.
     /// </summary>
     public long FailedCommands => Interlocked.Read(ref _failedCommands);
 
     /// <summary>
     /// Adds a call to the table. Do this before sending the request to the node, or the reply may be missed.
     /// </summary>
-    public ValueTask<Reply> Begin(RequestId request) => Begin(request, clientCall: null, isCommand: false);
+    public ValueTask<Reply> Begin(RequestId request) => Begin(request, clientCall: null, isCommand: false, cost: 0);
 
     /// <summary>
     /// Like <see cref="Begin(RequestId)"/>. The reply also sets the client call's <see cref="EtcdCall.Timestamps"/>.
+    /// A client's call with a <paramref name="cost"/> above zero counts in <see cref="Writes"/>.
     /// </summary>
-    internal ValueTask<Reply> Begin(RequestId request, EtcdCall? clientCall, bool isCommand)
+    internal ValueTask<Reply> Begin(RequestId request, EtcdCall? clientCall, bool isCommand, int cost)
     {
         var now = _options.Time.GetTimestamp();
         var limit = (_options.RequestTimeout + _options.TimeoutSlack).TotalSeconds;
@@ -70,9 +75,20 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         {
             ClientCall = clientCall,
             IsCommand = isCommand,
+            Cost = cost,
         };
+        if (cost > 0)
+            Writes.Begin(cost);
         StripeOf(request).Add(call);
         return call.Reply;
+    }
+
+    /// <summary>Counts a command that is refused before it enters the table, and returns its error.</summary>
+    internal EtcdError Refuse(EtcdError error)
+    {
+        Interlocked.Increment(ref _failedCommands);
+        CountIfOverload(error);
+        return error;
     }
 
     public void Complete(RequestId request, in Reply reply)
@@ -122,8 +138,8 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public void Dispose() => _sweep.Dispose();
 
     /// <summary>
-    /// Fails the timed-out calls. Runs every <see cref="ApiOptions.SweepInterval"/>, and when the owner calls it.
-    /// Thread-safe.
+    /// Fails the timed-out calls, and gives <see cref="Writes"/> the time. Runs every
+    /// <see cref="ApiOptions.SweepInterval"/>, and when the owner calls it. Thread-safe.
     /// </summary>
     public void Expire()
     {
@@ -135,6 +151,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         foreach (var call in _expired)
             Fail(call, TimeoutError(call.Started));
         _expired.Clear();
+        Writes.Tick(new Instant(_options.Time.GetElapsedTime(0, now).Ticks));
         Volatile.Write(ref _isSweeping, 0);
     }
 
@@ -147,9 +164,17 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
 
     private void Complete(PendingCall call, in Reply reply)
     {
-        if (reply.Error is { } error && Overload.Of(error) is { } overload)
-            _options.Refusals.Count(overload);
+        if (reply.Error is { } error)
+            CountIfOverload(error);
+        if (call.Cost > 0)
+            Writes.End(call.Cost, call.ClientCall!.QueueTime + call.ClientCall.Elapsed, reply.Error);
         call.Complete(reply, Stages);
+    }
+
+    private void CountIfOverload(EtcdError error)
+    {
+        if (Overload.Of(error) is { } overload)
+            _options.Refusals.Count(overload);
     }
 
     private Stripe StripeOf(RequestId request) => _stripes[request.Value % Stripes];
@@ -244,6 +269,9 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
     public EtcdCall? ClientCall { get; init; }
 
     public bool IsCommand { get; init; }
+
+    /// <summary>What the call counts in <see cref="PendingCalls.Writes"/>; zero if it does not count.</summary>
+    public int Cost { get; init; }
 
     public ValueTask<Reply> Reply => new(this, _source.Version);
 

@@ -1,0 +1,153 @@
+using System.Threading;
+using KvStore.Primitives;
+using KvStore.Protocol;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Decides which client calls a member refuses under sustained overload (ADR 0076). It refuses nothing until most calls
+/// have been slow for <see cref="BurstTime"/>. From then on, it predicts how long a new call would take, from its wait
+/// so far, the work in flight and the recent rate. It refuses the call if that exceeds <see cref="LatencyTarget"/> or
+/// the caller's timeout. One thread calls <see cref="Tick"/>; any thread may call the other members.
+/// </summary>
+/// <remarks>
+/// The election timeout scales the limits on latency, because operators raise it for slow disks and long distances.
+/// </remarks>
+public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = LoadShedder.InFlightMin)
+{
+    /// <summary>
+    /// By default, a call whose caller still waits is not refused while less work than this is in flight, in the units
+    /// of <see cref="CostOf"/>. This much keeps the batches of the log full, and so the rate at its best.
+    /// </summary>
+    public const int InFlightMin = 256;
+
+    /// <summary>
+    /// The bytes of a request that count as much as one more call. <see cref="InFlightMin"/> is then 1 MiB at most: a
+    /// quarter of a connection's flow-control window, whose rest must stay open for the calls that are refused.
+    /// </summary>
+    private const int BytesPerUnit = 4 << 10;
+
+    /// <summary>
+    /// A refusal costs up to a fifth of a small write, so a flood could keep a member busy with refusals alone. Beyond
+    /// this many per unit of work done, calls are accepted although they have waited too long to be read; flow control
+    /// then slows their clients.
+    /// </summary>
+    private const int RefusalsPerUnitMax = 5;
+
+    /// <summary>Shedding ends when no call was refused for this long.</summary>
+    private static readonly TimeSpan _calmTime = TimeSpan.FromSeconds(3);
+
+    /// <summary>
+    /// The rate is a moving average over this time, which evens out pauses of the store and the heap.
+    /// </summary>
+    private static readonly TimeSpan _rateTime = TimeSpan.FromSeconds(1);
+
+    // Shorter election timeouts do not lower the limits, because clients' timeouts stay the same.
+    private readonly TimeSpan _scale = TimeSpan.FromTicks(Math.Max(electionTimeout.Ticks, TimeSpan.TicksPerSecond));
+
+    private long _inFlight;
+
+    // The work that has ended since the last tick: all of it, the part that was done, and the part that was done fast.
+    private long _ended;
+    private long _done;
+    private long _doneFast;
+    private volatile bool _hasRefused;
+
+    private volatile bool _isShedding;
+    private double _unitsPerSecond;
+    private long _refusalsLeft;
+    private Instant? _lastTick;
+    private Instant _keptUpAt;
+    private Instant _shedsUntil;
+
+    /// <summary>How long calls may be slow before any is refused: etcd's time for the work of a request.</summary>
+    public static TimeSpan BurstTime { get; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>A call that takes longer is slow.</summary>
+    public TimeSpan SlowLatency => _scale * 3 / 4;
+
+    /// <summary>The longest predicted time of a call that is admitted while the member sheds load.</summary>
+    public TimeSpan LatencyTarget => _scale * 6 / 10;
+
+    public bool IsShedding => _isShedding;
+
+    /// <summary>The work that a request causes; 1 for a small request.</summary>
+    public static int CostOf(int requestBytes) => 1 + (requestBytes / BytesPerUnit);
+
+    /// <summary>True if a new call must be refused.</summary>
+    /// <param name="waited">How long ago the call arrived.</param>
+    /// <param name="timeout">The caller's timeout, from the call's arrival; null if it has none.</param>
+    public bool Refuses(TimeSpan waited, TimeSpan? timeout)
+    {
+        if (!_isShedding || !IsLate(waited, timeout))
+            return false;
+        _hasRefused = true;
+        return true;
+    }
+
+    /// <summary>Counts an admitted call. Pass the same cost to <see cref="End"/>.</summary>
+    public void Begin(int cost) => Interlocked.Add(ref _inFlight, cost);
+
+    /// <param name="cost">The call's cost.</param>
+    /// <param name="took">The time since the call arrived.</param>
+    /// <param name="error">The call's error; null if it succeeded.</param>
+    public void End(int cost, TimeSpan took, EtcdError? error)
+    {
+        Interlocked.Add(ref _inFlight, -cost);
+        Interlocked.Add(ref _ended, cost);
+        if (error is not null && IsUnfinished(error))
+            return;
+        Interlocked.Add(ref _done, cost);
+        if (took <= SlowLatency)
+            Interlocked.Add(ref _doneFast, cost);
+    }
+
+    /// <summary>Updates the rate, and starts or stops shedding. Call this several times a second.</summary>
+    public void Tick(Instant now)
+    {
+        var passed = now - (_lastTick ?? now);
+        var ended = Interlocked.Exchange(ref _ended, 0);
+        var doneFast = Interlocked.Exchange(ref _doneFast, 0);
+        var keepsUp = ended > 0 ? 2 * doneFast >= ended : Volatile.Read(ref _inFlight) == 0;
+        if (keepsUp || _lastTick is null)
+            _keptUpAt = now;
+        _lastTick = now;
+        if (passed > TimeSpan.Zero)
+            UpdateRate(Interlocked.Exchange(ref _done, 0), passed);
+
+        if (_hasRefused || now - _keptUpAt >= BurstTime)
+            _shedsUntil = now + _calmTime;
+        _hasRefused = false;
+        _isShedding = now < _shedsUntil;
+    }
+
+    private bool IsLate(TimeSpan waited, TimeSpan? timeout)
+    {
+        if (waited >= timeout)
+            return true;
+        var inFlight = Volatile.Read(ref _inFlight);
+        if (inFlight < inFlightMin)
+            return false;
+        // Half of the caller's timeout is left as a margin for the error of the prediction.
+        var allowed = timeout / 2 is { } half && half < LatencyTarget ? half : LatencyTarget;
+        var unitsPerSecond = Volatile.Read(ref _unitsPerSecond);
+        // The work in flight may take only half of the time. The rest is for waiting to be read, which costs no memory.
+        if (inFlight >= (allowed / 2).TotalSeconds * unitsPerSecond)
+            return true;
+        var predicted = waited + TimeSpan.FromSeconds(inFlight / unitsPerSecond);
+        return predicted > allowed && Interlocked.Decrement(ref _refusalsLeft) >= 0;
+    }
+
+    private void UpdateRate(long done, TimeSpan passed)
+    {
+        var latest = done / passed.TotalSeconds;
+        var weight = Math.Min(passed / _rateTime, 1);
+        Volatile.Write(ref _unitsPerSecond, _unitsPerSecond + (weight * (latest - _unitsPerSecond)));
+        Volatile.Write(ref _refusalsLeft, (long)(RefusalsPerUnitMax * _unitsPerSecond * passed.TotalSeconds));
+    }
+
+    /// <summary>True if the call timed out, was abandoned or found a full queue. Any other error is a result.</summary>
+    private static bool IsUnfinished(EtcdError error) =>
+        error.Code is GrpcCode.Canceled or GrpcCode.DeadlineExceeded or GrpcCode.Unavailable
+        || error.OverloadCause is not null;
+}

@@ -1,0 +1,50 @@
+using KvStore.Grpc.Server;
+using KvStore.Node;
+using KvStore.Protocol;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Refuses a client's write before it is proposed, if its caller has gone or the member cannot do it in time
+/// (<see cref="LoadShedder"/>). Thread-safe.
+/// </summary>
+internal sealed class WriteAdmission(IKvNode node, LoadShedder shedder)
+{
+    /// <summary>Kubernetes compacts only after its transaction on this key has succeeded.</summary>
+    private static ReadOnlySpan<byte> CompactorKey => "compact_rev_key"u8;
+
+    /// <summary>
+    /// The cost of a command for <see cref="LoadShedder"/>. Zero for the commands that are never shed: compactions,
+    /// revocations of leases, and those of operators.
+    /// </summary>
+    public static int CostOf(CommandKind kind, ReadOnlySpan<byte> request) =>
+        kind is CommandKind.Put or CommandKind.DeleteRange or CommandKind.Txn or CommandKind.LeaseGrant
+            ? LoadShedder.CostOf(request.Length)
+            : 0;
+
+    /// <summary>Returns null if the write may be proposed.</summary>
+    public EtcdError? Refusal(GrpcCall call, CommandKind kind, ReadOnlySpan<byte> request)
+    {
+        if (call.RemainingTime == TimeSpan.Zero)
+            return EtcdErrors.CallerDeadlineExceeded;
+        // Without a leader, writes are slow although the member is not overloaded.
+        var mayShed = shedder.IsShedding && node.Status.HasLeader && !PreparesCompaction(kind, request);
+        return mayShed && shedder.Refuses(call.QueueTime + call.Elapsed, call.Timeout)
+            ? Overload.SlowWrites.Error
+            : null;
+    }
+
+    private static bool PreparesCompaction(CommandKind kind, ReadOnlySpan<byte> request)
+    {
+        if (kind != CommandKind.Txn || !TxnFields.TryRead(request, out var txn))
+            return false;
+        foreach (var encoded in txn.Compares)
+        {
+            if (CompareFields.TryRead(encoded, out var compare) && compare.Key.SequenceEqual(CompactorKey))
+                return true;
+        }
+
+        return false;
+    }
+}
