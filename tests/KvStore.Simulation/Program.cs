@@ -12,6 +12,7 @@ const string Usage = """
     ./build.sh simulate --elections TIMES    loses the leader of three and of five members so often, by the delay between them
     With --raft first: clusters of consensus, log and disk only, instead of whole members.
     With --archive first: whole members with an archive, whose store loses, delays and repeats uploads.
+    With --overload first: sound members get more writes than they can do.
     With --procedures first: an operator recovers, restores and replaces members; --archive may follow.
     """;
 Func<ulong, TextWriter?, RunResult> run = NodeRun.Run;
@@ -32,6 +33,12 @@ if (args is ["--procedures", ..])
 {
     run = ProcedureRun.Run;
     report = ProcedureMinimums.NewReport();
+    args = args[1..];
+}
+if (args is ["--overload", ..])
+{
+    run = NodeRun.RunOverloaded;
+    report = OverloadPhase.NewReport();
     args = args[1..];
 }
 if (args is ["--archive", ..])

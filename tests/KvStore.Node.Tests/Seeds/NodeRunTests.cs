@@ -8,21 +8,21 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class NodeRunTests
 {
-    private const int Seeds = 200;
-
-    /// <summary>
-    /// C18: besides being right, the seeds have to have done something. A sample of them gives the same transcript a
-    /// second time.
-    /// </summary>
+    /// <summary><see cref="ManySeedsTests"/> runs ten times as many.</summary>
     [Fact]
-    public void ManySeeds_FaultsOfEveryKind_SafeAndLiveAndNotIdle()
+    public void Seeds_FaultsOfEveryKind_SafeAndLive()
     {
-        var report = NodeMinimums.NewReport();
-        foreach (var result in ParallelEnumerable.Range(1, Seeds).Select(Run))
-            report.Add(result);
+        var results = Enumerable.Range(1, 20).Select(static seed => NodeRun.Run((ulong)seed));
 
-        report.Seeds.Should().Be(Seeds);
-        report.Shortfalls.Should().BeEmpty();
+        results.Should().OnlyContain(result => result.Failure == null);
+    }
+
+    [Fact]
+    public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
+    {
+        var results = Enumerable.Range(1, 10).Select(static seed => NodeRun.RunOverloaded((ulong)seed));
+
+        results.Should().OnlyContain(result => result.Failure == null);
     }
 
     /// <summary>At 3d73959, a member joined late in these, and its snapshot arrived before its first tick.</summary>
@@ -30,18 +30,4 @@ public sealed class NodeRunTests
     [InlineData(7011668)]
     [InlineData(7013763)]
     public void Seed_ThatFailedOnce_Passes(ulong seed) => NodeRun.Run(seed).Failure.Should().BeNull();
-
-    private static RunResult Run(int seed)
-    {
-        var result = NodeRun.Run((ulong)seed);
-        (result.Failure is null).Should().BeTrue(result.ToString());
-        if (seed % 20 == 0)
-        {
-            var second = NodeRun.Run((ulong)seed);
-            second.TranscriptHash.Should().Be(result.TranscriptHash);
-            second.Events.Should().Be(result.Events);
-        }
-
-        return result;
-    }
 }

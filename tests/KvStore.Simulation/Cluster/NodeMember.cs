@@ -57,7 +57,7 @@ internal sealed class NodeMember : IReplies<Reply>
         Node = null;
         var process = new SimulatedProcess(_run.World, Id, OnEnded)
         {
-            LaneDelay = _run.LaneDelay,
+            LaneDelay = lane => _run.LaneDelay(Id, lane),
             LaneCapacity = _run.LaneCapacity,
         };
         Process = process;

@@ -43,12 +43,14 @@ public sealed class NodeRun
     private long _streams;
     private long _watched;
 
-    private NodeRun(ulong seed, TextWriter? lines)
+    private NodeRun(ulong seed, TextWriter? lines, bool isOverloaded = false)
     {
         World = new SimulatedWorld(seed, lines);
         _sampling = new Prng(~seed);
         Plan = FaultPlan.Of(World.Chance);
         Options = WithLittleMemory(DrawOptions(World.Chance)) with { TransferHold = Sites.TransferHold };
+        Overload = isOverloaded ? new OverloadPhase(this, seed) : null;
+        Options = Overload?.Scale(Options) ?? Options;
         Sites = new Sites(this, seed);
         Faults = NodeFaults.Of(World.Chance);
         _operator = new MembershipFaults(this);
@@ -111,6 +113,9 @@ public sealed class NodeRun
     /// <summary>Null unless the members have an archive.</summary>
     internal ArchiveRun? Archive { get; private set; }
 
+    /// <summary>Null unless the run has an overload instead of faults.</summary>
+    internal OverloadPhase? Overload { get; }
+
     internal bool IsHealed { get; private set; }
 
     /// <summary>
@@ -129,11 +134,23 @@ public sealed class NodeRun
         return Run(run, seed);
     }
 
+    public static RunResult RunOverloaded(ulong seed, TextWriter? lines = null)
+    {
+        var run = new NodeRun(seed, lines, isOverloaded: true);
+        run.RunOverloadPhase();
+        return Judge(run, seed);
+    }
+
     private static RunResult Run(NodeRun run, ulong seed)
     {
         run.RunSafetyPhase();
         run.RunLivenessPhase();
         run.Archive?.Finish();
+        return Judge(run, seed);
+    }
+
+    private static RunResult Judge(NodeRun run, ulong seed)
+    {
         run.History.CheckSightings(run.Events);
         return new RunResult(
             seed,
@@ -161,6 +178,8 @@ public sealed class NodeRun
 
     internal void OnReply(NodeMember member, RequestId request, in Reply reply)
     {
+        if (Overload?.OnReply(request, reply) == true)
+            return;
         if (!_operator.OnReply(request, reply) && !_sick.OnReply(request, reply))
             Clients.OnReply(member, request, reply);
     }
@@ -212,8 +231,10 @@ public sealed class NodeRun
 
     internal long NextStream() => ++_streams;
 
-    internal TimeSpan LaneDelay(string lane)
+    internal TimeSpan LaneDelay(MemberId member, string lane)
     {
+        if (lane == "apply" && Overload?.TakeApplyTime(member) is { Ticks: > 0 } applying)
+            return applying;
         if (_sick.LaneDelay(lane) is { } slow)
             return slow;
         if (lane == "log")
@@ -228,7 +249,7 @@ public sealed class NodeRun
     }
 
     internal int LaneCapacity(string lane, int capacity) =>
-        Faults.LaneCapacityMax is { } max ? Math.Min(max, capacity) : capacity;
+        Overload is null && Faults.LaneCapacityMax is { } max ? Math.Min(max, capacity) : capacity;
 
     private void RunSafetyPhase()
     {
@@ -289,6 +310,25 @@ public sealed class NodeRun
             _sick.Run();
         Must(HasConverged, "the cluster does not converge after a hang");
         Must(() => _watchers.TrueForAll(static w => w.IsComplete), "watchers do not get what happened");
+        if (World.Failure is not null)
+            return;
+        foreach (var member in _active)
+            Clients.ObserveAll(member);
+    }
+
+    private void RunOverloadPhase()
+    {
+        IsHealed = true;
+        Network.Faults = NetworkFaults.None;
+        foreach (var member in _active)
+            member.Start();
+        _watchers[0].Begin();
+        Must(() => HasSettled() && HasConverged(), "the new cluster does not settle");
+        Sites.MustComeToRest();
+        if (World.Failure is null)
+            Overload!.Run();
+        Must(HasConverged, "the cluster does not converge after an overload");
+        Must(() => _watchers[0].IsComplete, "a watcher does not get what happened");
         if (World.Failure is not null)
             return;
         foreach (var member in _active)

@@ -39,6 +39,7 @@ internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
                 when CommandFields.TryRead(traceEvent.Data.Span, out var command) && !command.Request.IsNone:
                 if (!_applied.Add(command.Request))
                     run.World.Fail($"member {member.Id} has applied request {command.Request} twice");
+                run.Overload?.OnEntryApplied(member.Id, command.Request);
                 break;
             case TraceKind.Applied:
                 member.OnApplied(new LogIndex(traceEvent.C));
