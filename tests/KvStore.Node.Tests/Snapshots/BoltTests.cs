@@ -41,6 +41,25 @@ public sealed class BoltTests
         }
     }
 
+    [Theory]
+    [InlineData(100)]
+    [InlineData(1400)]
+    [InlineData(2050)]
+    [InlineData(4100)]
+    [InlineData(10_000)]
+    public void File_WithValuesOfAnySize_IsLittleLargerThanItsRecords(int valueBytes)
+    {
+        const int KeyBytes = 17;
+        var records = new SortedDictionary<string, byte[]>(StringComparer.Ordinal);
+        while (records.Count * valueBytes < 1_000_000)
+            records[$"{records.Count:d17}"] = new byte[valueBytes];
+        var recordBytes = records.Count * (BoltFormat.ElementBytes + KeyBytes + valueBytes);
+
+        var file = Write(new(StringComparer.Ordinal) { ["key"] = records });
+
+        ((double)file.Length / recordBytes).Should().BeLessThan(1.1);
+    }
+
     /// <summary>
     /// Each transaction has the same records in other pages, so every page that a reader still expects is overwritten.
     /// </summary>
@@ -50,7 +69,7 @@ public sealed class BoltTests
     public void File_ThatIsInUse_GivesEachRecordOnce(int readsOfATransaction)
     {
         var prng = new Prng(1);
-        var records = Records(prng, 600, keyBytesMax: 900, valueBytesMax: 500);
+        var records = Records(prng, 1000, keyBytesMax: 900, valueBytesMax: 500);
         var versions = Enumerable
             .Range(0, 3)
             .Select(i =>

@@ -8,6 +8,12 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class BoltPageBuilder(ushort flags)
 {
+    /// <summary>A leaf takes further overflow pages while its padding is more than one part in this many.</summary>
+    private const int PaddingParts = 16;
+
+    /// <summary>At this size, less than a page of padding is small enough, so a leaf need not grow beyond it.</summary>
+    private const int GrownLeafBytesMax = PaddingParts * BoltFormat.PageBytes;
+
     // A branch page takes at least two children, so that each level halves the number of pages. Otherwise keys that
     // fill whole pages would make the tree endlessly high.
     private readonly int _elementsMin = flags == BoltFormat.BranchFlag ? 2 : 1;
@@ -20,9 +26,19 @@ internal sealed class BoltPageBuilder(ushort flags)
 
     public ReadOnlySpan<byte> FirstKey => IsEmpty ? default : _data.WrittenSpan[.._elements[0].KeyBytes];
 
-    public bool HasRoomFor(int keyBytes, int valueBytes) =>
-        _elements.Count < _elementsMin
-        || UsedBytes + BoltFormat.ElementBytes + keyBytes + valueBytes <= BoltFormat.PageBytes;
+    /// <summary>
+    /// A leaf may span several pages, as bbolt's own do. Otherwise each record of a little over half a page would take
+    /// a whole one.
+    /// </summary>
+    public bool HasRoomFor(int keyBytes, int valueBytes)
+    {
+        var needed = (long)UsedBytes + BoltFormat.ElementBytes + keyBytes + valueBytes;
+        var padded = (long)UsedPages * BoltFormat.PageBytes;
+        if (_elements.Count < _elementsMin || needed <= padded)
+            return true;
+        var isWasteful = (padded - UsedBytes) * PaddingParts > padded;
+        return flags == BoltFormat.LeafFlag && isWasteful && needed <= GrownLeafBytesMax;
+    }
 
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, uint elementFlags, ulong child)
     {
@@ -38,7 +54,7 @@ internal sealed class BoltPageBuilder(ushort flags)
     public int Emit(ByteWriter output, ulong id)
     {
         var used = UsedBytes;
-        var pages = (used + BoltFormat.PageBytes - 1) / BoltFormat.PageBytes;
+        var pages = UsedPages;
         var page = output.Take(pages * BoltFormat.PageBytes);
         page[used..].Clear();
         BoltFormat.WritePageHeader(page, id, flags, _elements.Count, pages - 1);
@@ -59,6 +75,8 @@ internal sealed class BoltPageBuilder(ushort flags)
 
     private int UsedBytes =>
         BoltFormat.PageHeaderBytes + (BoltFormat.ElementBytes * _elements.Count) + _data.WrittenCount;
+
+    private int UsedPages => (UsedBytes + BoltFormat.PageBytes - 1) / BoltFormat.PageBytes;
 
     private void WriteElement(
         Span<byte> element,
