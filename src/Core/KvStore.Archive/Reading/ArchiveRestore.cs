@@ -20,8 +20,6 @@ public static class ArchiveRestore
     /// </summary>
     private const int BatchBytes = 1 << 20;
 
-    private const int SweepVersions = 4096;
-
     /// <summary>
     /// The amount to add to a restored revision so that it exceeds every revision that clients can have seen. The new
     /// revision is at least the current time in microseconds, because an earlier restore may have left no trace in this
@@ -79,8 +77,10 @@ public static class ArchiveRestore
         StoredRevisions.PutCompaction(batch, compacted, replay.Manifest.Swept);
         new ArchiveLineage(0, replay.History, reached).Put(batch);
         store.Write(batch);
+        // The replay has written every version since the base, and a member would count the compacted ones against its
+        // quota until it has removed them.
         if (compacted > replay.Manifest.Swept)
-            Sweep(store, onStep);
+            OfflineSweep.Run(store, onStep);
         return current;
 
         void WriteWhenFull()
@@ -100,22 +100,5 @@ public static class ArchiveRestore
         var batch = new StoreBatch();
         MetaRecords.PutConsistent(batch, restored.Index, new Term(1));
         store.Write(batch);
-    }
-
-    /// <summary>
-    /// Removes compacted versions. The replay has written every version since the base, and a member would count the
-    /// compacted ones against its quota until it has removed them.
-    /// </summary>
-    private static void Sweep(IOrderedStore store, Action onStep)
-    {
-        var sweep = MvccStore.Open(store, new MvccOptions(), NoTrace.Instance).Sweep;
-        while (sweep.Finished < sweep.Scheduled)
-        {
-            Check.That(
-                sweep.Next(SweepVersions) != SweepProgress.WaitingForViews,
-                "no view of a restored store is open"
-            );
-            onStep();
-        }
     }
 }
