@@ -14,11 +14,23 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
 
     public override void Get(RangeResponse answer)
     {
-        Header(answer.Header);
-        foreach (var pair in answer.Kvs)
+        BeginGet(answer.Header);
+        GetPairs(answer.Kvs);
+        EndGet(answer.More, answer.Count);
+    }
+
+    public override void BeginGet(ResponseHeader? header) => Header(header);
+
+    public override void GetPairs(IEnumerable<KeyValue> pairs)
+    {
+        foreach (var pair in pairs)
             Pair("", pair);
-        Field("More", Rows.Bool(answer.More));
-        Field("Count", answer.Count);
+    }
+
+    public override void EndGet(bool more, long count)
+    {
+        Field("More", Rows.Bool(more));
+        Field("Count", count);
     }
 
     public override void Put(PutResponse answer)

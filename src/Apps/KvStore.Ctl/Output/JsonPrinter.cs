@@ -4,13 +4,50 @@ using Google.Protobuf;
 using Google.Protobuf.Collections;
 using KvStore.Node;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
 /// <summary>One line of JSON for each answer, in the form of etcd's Go client.</summary>
 internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
 {
+    private bool _hasHeader;
+    private bool _hasPairs;
+
     protected override string Format => "json";
+
+    public override void Get(RangeResponse answer)
+    {
+        BeginGet(answer.Header);
+        GetPairs(answer.Kvs);
+        EndGet(answer.More, answer.Count);
+    }
+
+    public override void BeginGet(ResponseHeader? header)
+    {
+        _hasHeader = header is not null;
+        _hasPairs = false;
+        Output.Write(header is null ? "{" : "{\"header\":" + GoJson.Of(header));
+    }
+
+    public override void GetPairs(IEnumerable<KeyValue> pairs)
+    {
+        var json = new StringBuilder();
+        foreach (var pair in pairs)
+        {
+            json.Clear().Append(_hasHeader || _hasPairs ? "," : "").Append(_hasPairs ? "" : "\"kvs\":[");
+            GoJson.Append(json, pair);
+            Output.Write(json);
+            _hasPairs = true;
+        }
+    }
+
+    public override void EndGet(bool more, long count)
+    {
+        var json = new StringBuilder(_hasPairs ? "]" : "");
+        GoJson.AppendFields(json, new RangeResponse { More = more, Count = count }, first: !_hasHeader && !_hasPairs);
+        Line(json.Append('}').ToString());
+    }
 
     public override void Watch(WatchResponse answer)
     {

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Node;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
 using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
@@ -24,6 +25,16 @@ internal abstract class Printer(TextWriter output)
         };
 
     public virtual void Get(RangeResponse answer) => Message(answer);
+
+    /// <summary>
+    /// Begins an answer that is printed in parts. <see cref="GetPairs"/> follows for each part, and then
+    /// <see cref="EndGet"/>. Together they print the same as <see cref="Get"/>.
+    /// </summary>
+    public virtual void BeginGet(ResponseHeader? header) => Get(new RangeResponse { Header = header });
+
+    public virtual void GetPairs(IEnumerable<KeyValue> pairs) => Get(new RangeResponse { Kvs = { pairs } });
+
+    public virtual void EndGet(bool more, long count) => Get(new RangeResponse { More = more, Count = count });
 
     public virtual void Put(PutResponse answer) => Message(answer);
 
