@@ -43,6 +43,8 @@ public static class StateTables
     /// </summary>
     public static void PutOrphan(StoreBatch batch, LeaseId lease) => LeaseRecords.PutOrphan(batch, lease);
 
+    public static void DeleteOrphan(StoreBatch batch, LeaseId lease) => LeaseRecords.DeleteOrphan(batch, lease);
+
     /// <summary>The target version of a downgrade; empty if there is none.</summary>
     public static string DowngradeTarget(IOrderedStore store) => ClusterRecords.LoadDowngrade(store);
 

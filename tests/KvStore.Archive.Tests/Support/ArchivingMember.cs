@@ -57,7 +57,10 @@ public sealed class ArchivingMember : IAsyncLifetime
 
     public Task<ProcessResult> CtlAsync(params string[] words) => CtlAsync(new StringWriter(), words);
 
-    public async Task<ProcessResult> CtlAsync(StringWriter output, params string[] words)
+    public Task<ProcessResult> CtlAsync(StringWriter output, params string[] words) =>
+        CtlAsync(output, new SortSpace(), words);
+
+    internal async Task<ProcessResult> CtlAsync(StringWriter output, SortSpace space, params string[] words)
     {
         using var errors = new StringWriter();
         var variables = new Dictionary<string, string>
@@ -73,6 +76,7 @@ public sealed class ArchivingMember : IAsyncLifetime
             Output = output,
             Errors = errors,
             HasTerminal = false,
+            SortSpace = space,
             Variables = variables,
             AskPassword = static _ => "",
         };

@@ -159,7 +159,7 @@ public sealed class ExportFileTests
             .Range(0, 200)
             .Select(line => Record($"{random.Next(50)}", $"{line}", lease: line, ttl: line + 1) with { Line = line })
             .ToList();
-        using var sorted = new KeySorter(runBytes);
+        using var sorted = new KeySorter(new SortSpace { RunBytes = runBytes });
 
         records.ForEach(sorted.Add);
 

@@ -27,7 +27,7 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
         var random = new Random(seed);
         var from = $"from{seed}/";
         var to = $"to{seed}/";
-        var model = new SortedDictionary<ByteString, ByteString>(ArchivedKeys.Order);
+        var model = new SortedDictionary<ByteString, ByteString>(Comparer<ByteString>.Create(ArchivedKeys.Compare));
         while (model.Count < 300)
             model[RandomBytes(random)] = RandomBytes(random);
         await Task.WhenAll(

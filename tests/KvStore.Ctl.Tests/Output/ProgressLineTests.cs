@@ -47,6 +47,25 @@ public sealed class ProgressLineTests
     }
 
     [Fact]
+    public void WorkThatBlocks_IsShownMeanwhile()
+    {
+        using var errors = new StringWriter();
+        using var shown = new ManualResetEventSlim();
+        string Text()
+        {
+            shown.Set();
+            return "working";
+        }
+
+        var progress = new ProgressLine(errors, hasTerminal: true, TimeProvider.System);
+        progress
+            .While(() => shown.Wait(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken), Text)
+            .Should()
+            .BeTrue();
+        errors.ToString().Should().EndWith("working\r\u001b[K");
+    }
+
+    [Fact]
     public async Task WorkThatFails_FailsAsItself()
     {
         using var errors = new StringWriter();

@@ -1,4 +1,3 @@
-using System.Text;
 using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
@@ -22,7 +21,7 @@ public sealed class OddRecordTests
             Message((3, new byte[] { 0 })),
             Message((3, new byte[] { 0 })),
         ];
-        var file = FileOf(
+        var file = SnapshotFixture.FileOf(
             ("alarm", [(Message((1, 5)), []), (Message((1, 5), (2, 9)), []), (Message((2, 2)), [])]),
             ("authRoles", [(Latin, Message((1, Latin), (2, odd[0]), (2, odd[1]), (2, odd[2])))]),
             ("authUsers", [(Latin, Message((1, Latin), (2, "hash"), (3, Latin))), (Other, Message((1, Other)))]),
@@ -51,7 +50,10 @@ public sealed class OddRecordTests
     public void Names_ThatWouldBecomeOne_AreRefused()
     {
         var spelled = @"j\xfc"u8.ToArray();
-        var file = FileOf(("authUsers", [(spelled, Message((1, spelled))), (Latin, Message((1, Latin)))]), ("key", []));
+        var file = SnapshotFixture.FileOf(
+            ("authUsers", [(spelled, Message((1, spelled))), (Latin, Message((1, Latin)))]),
+            ("key", [])
+        );
         Invoking(() => Imported(file))
             .Should()
             .ThrowExactly<StorageException>()
@@ -100,7 +102,7 @@ public sealed class OddRecordTests
         List<(byte[] Key, byte[] Value)> pairs = [Pair(2), Pair(1003)];
         pairs = pairs[..(isWrittenSince ? 2 : 1)];
         List<(byte[] Key, byte[] Value)> all = [pairs[0], (Place(1002), []), .. pairs[1..]];
-        var file = FileOf(("key", all), ("meta", [("scheduledCompactRev"u8.ToArray(), Place(1002))]));
+        var file = SnapshotFixture.FileOf(("key", all), ("meta", [("scheduledCompactRev"u8.ToArray(), Place(1002))]));
         for (var round = 0; round < 2; round++)
         {
             using var store = Imported(file);
@@ -146,24 +148,4 @@ public sealed class OddRecordTests
 
     private static byte[] Saved(IOrderedStore store) =>
         [.. SnapshotImage.Of(store, static () => true)!.Pieces(4096).SelectMany(static piece => piece.ToArray())];
-
-    /// <summary>Buckets and records must be in order.</summary>
-    private static byte[] FileOf(params (string Name, List<(byte[] Key, byte[] Value)> Records)[] buckets)
-    {
-        var pages = new ByteWriter();
-        Write(new BoltWriter(pages, Write(new BoltWriter(new ByteWriter(), default))));
-        return pages.ToArray();
-
-        BoltLayout Write(BoltWriter file)
-        {
-            foreach (var (name, records) in buckets)
-            {
-                file.BeginBucket(Encoding.ASCII.GetBytes(name));
-                records.ForEach(record => file.Add(record.Key, record.Value));
-                file.EndBucket();
-            }
-
-            return file.Finish();
-        }
-    }
 }

@@ -125,4 +125,24 @@ internal static class SnapshotFixture
             records.Add((Convert.ToHexString(scan.Key), Convert.ToHexString(scan.Value)));
         return records;
     }
+
+    /// <summary>Buckets and records must be in order.</summary>
+    public static byte[] FileOf(params (string Name, List<(byte[] Key, byte[] Value)> Records)[] buckets)
+    {
+        var pages = new ByteWriter();
+        Write(new BoltWriter(pages, Write(new BoltWriter(new ByteWriter(), default))));
+        return pages.ToArray();
+
+        BoltLayout Write(BoltWriter file)
+        {
+            foreach (var (name, records) in buckets)
+            {
+                file.BeginBucket(System.Text.Encoding.ASCII.GetBytes(name));
+                records.ForEach(record => file.Add(record.Key, record.Value));
+                file.EndBucket();
+            }
+
+            return file.Finish();
+        }
+    }
 }

@@ -44,6 +44,8 @@ internal sealed record CtlEnvironment
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    public SortSpace SortSpace { get; init; } = new();
+
     /// <summary>Creates the DNS client when it is needed.</summary>
     public Func<DnsServiceLookup> Names { get; init; } = DnsServiceLookup.OfThisMachine;
 }

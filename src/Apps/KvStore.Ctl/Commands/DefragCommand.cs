@@ -71,9 +71,15 @@ internal static class OfflineDefragCommand
         Required.Check(call, DataDirectory.Flag);
         var directory = call.Line.GetRequiredValue(DataDirectory.Flag);
         var started = Stopwatch.GetTimestamp();
+        var copied = 0L;
         try
         {
-            var (before, after) = await DataDirectory.WithAsync(call, StoppedMember.Rewrite);
+            var (before, after) = await DataDirectory.WithAsync(call, (files, stores, options) =>
+                call.Progress.While(
+                    () => StoppedMember.Rewrite(files, stores, options, bytes => Volatile.Write(ref copied, bytes)),
+                    () => $"{GoNumbers.Size((ulong)Volatile.Read(ref copied))} copied"
+                )
+            );
             call.Errors.Write(
                 $"defragmented {directory}: {GoNumbers.Size((ulong)before.TotalBytes)} before, {GoNumbers.Size((ulong)after.TotalBytes)} after, "
                     + $"took {GoNumbers.Duration(Stopwatch.GetElapsedTime(started))}\n"

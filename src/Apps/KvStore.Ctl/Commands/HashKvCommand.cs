@@ -38,9 +38,7 @@ internal static class HashKvCommand
                 UsageOf = call.Command,
             };
         var revision = new Revision(call.Line.GetValue(_revision));
-        call.Printer.SnapshotHash(
-            isDirectory ? await OfDirectoryAsync(call, revision) : OfFile(call.Arguments[0], revision)
-        );
+        call.Printer.SnapshotHash(isDirectory ? await OfDirectoryAsync(call, revision) : OfFile(call, revision));
     }
 
     private static async Task<SnapshotHash> OfDirectoryAsync(Invocation call, Revision revision)
@@ -48,7 +46,7 @@ internal static class HashKvCommand
         try
         {
             return await DataDirectory.WithAsync(call, (files, stores, options) =>
-                StoppedMember.Read(files, stores, options, store => SnapshotHash.Of(store, revision, NoTrace.Instance))
+                StoppedMember.Read(files, stores, options, store => OfStore(call, store, revision))
             );
         }
         catch (StorageException refused)
@@ -57,24 +55,34 @@ internal static class HashKvCommand
         }
     }
 
-    private static SnapshotHash OfFile(string file, Revision revision)
+    private static SnapshotHash OfFile(Invocation call, Revision revision)
     {
         // Import the snapshot into a temporary store: the file contains all revisions, but the hash covers only live
         // data.
         var scratch = Directory.CreateTempSubdirectory("kvctl-hashkv-").FullName;
         try
         {
-            return SnapshotReading.With(file, "stat", source =>
+            return SnapshotReading.With(call.Arguments[0], "stat", (source, file) =>
             {
                 using var store = new RocksOrderedStoreProvider(new RocksStoreOptions()).Open(
                     Path.Combine(scratch, "db")
                 );
-                return SnapshotHash.Of(source, store, revision, NoTrace.Instance);
+                call.Progress.While(() => SnapshotRestore.Fill(store, source, bump: 0), file.Progress);
+                return OfStore(call, store, revision);
             });
         }
         finally
         {
             Directory.Delete(scratch, recursive: true);
         }
+    }
+
+    private static SnapshotHash OfStore(Invocation call, IOrderedStore store, Revision revision)
+    {
+        var hashed = 0L;
+        return call.Progress.While(
+            () => SnapshotHash.Of(store, revision, NoTrace.Instance, count => Volatile.Write(ref hashed, count)),
+            () => $"versions hashed: {Rows.Number(Volatile.Read(ref hashed))}"
+        );
     }
 }

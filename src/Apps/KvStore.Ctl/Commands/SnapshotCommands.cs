@@ -148,7 +148,7 @@ internal static class SnapshotCommands
     {
         if (call.Arguments.Count != 1)
             throw new CtlException(ExitCode.BadArguments, "snapshot status requires exactly one argument");
-        call.Printer.Snapshot(SnapshotReading.With(call.Arguments[0], "stat", source =>
+        call.Printer.Snapshot(SnapshotReading.WithProgress(call, "stat", source =>
             {
                 if (call.Line.GetValue<bool>("--verify"))
                 {
@@ -156,8 +156,16 @@ internal static class SnapshotCommands
                     SnapshotRestore.Verify(source, bump: 0);
                 }
 
-                return SnapshotStatus.Of(source);
+                return SnapshotStatus.Of(source, CountOptions(call.Environment.SortSpace));
             }));
         return Task.CompletedTask;
+    }
+
+    /// <summary>The keys may take a quarter of the heap's limit, which .NET derives from a container's.</summary>
+    private static KeyCountOptions CountOptions(SortSpace space)
+    {
+        var options = new KeyCountOptions { CreateFile = () => new TemporaryFile(space) };
+        var fitting = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4 / KeyCountOptions.KeyBytes;
+        return fitting > 0 && fitting < options.KeysMax ? options with { KeysMax = (int)fitting } : options;
     }
 }

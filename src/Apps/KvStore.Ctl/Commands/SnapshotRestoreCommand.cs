@@ -42,7 +42,7 @@ internal static class SnapshotRestoreCommand
     {
         if (call.Arguments.Count != 1)
             throw new CtlException(ExitCode.BadArguments, "snapshot bump requires exactly one argument");
-        var revision = SnapshotReading.With(call.Arguments[0], "stat", source =>
+        var revision = SnapshotReading.WithProgress(call, "stat", source =>
         {
             if (!call.Line.GetValue<bool>("--skip-hash-check"))
                 source.CheckSum();
@@ -107,7 +107,7 @@ internal static class SnapshotRestoreCommand
     private static Outcome Replace(DataReplacement replacement, BootstrapPlan plan, SnapshotSource source, long bump)
     {
         var name =
-            bump > 0 && SnapshotStatus.Of(source) is var status
+            bump > 0 && SnapshotStatus.IdentityOf(source) is var status
                 ? FormattableString.Invariant($"snapshot {status.Hash:x8} {status.Revision.Value} bump {bump}")
                 : null;
         RestoredData Data(Revision revision) => new(revision, name);
@@ -130,8 +130,6 @@ internal static class SnapshotRestoreCommand
                     source.CheckSum();
                 return read(source);
             }));
-        return call.Progress.WhileAsync(reading, () =>
-            $"{GoNumbers.Size((ulong)(Volatile.Read(ref opened)?.BytesRead ?? 0))} read"
-        );
+        return call.Progress.WhileAsync(reading, () => Volatile.Read(ref opened)?.Progress() ?? "opening the snapshot");
     }
 }

@@ -84,7 +84,7 @@ internal static class TakeoverCommands
         {
             return TakeoverFiles.Find(files, etcd) switch
             {
-                DirectoryOwner.Etcd => CheckSpace(call, etcd, EtcdDirectory.Verify(files, etcd)),
+                DirectoryOwner.Etcd => CheckSpace(call, etcd, Verify(call, files, etcd)),
                 DirectoryOwner.TakenOver => throw new CtlException(
                     ExitCode.Error,
                     GoText.Of($"KvStore has already taken over {etcd.DataDirectory}")
@@ -99,6 +99,15 @@ internal static class TakeoverCommands
         {
             return [refused.Message];
         }
+    }
+
+    private static EtcdDirectory Verify(Invocation call, OsFileSystem files, NodeOptions etcd)
+    {
+        var read = 0L;
+        return call.Progress.While(
+            () => EtcdDirectory.Verify(files, etcd, bytes => Volatile.Write(ref read, bytes)),
+            () => $"{Size(Volatile.Read(ref read))} checked"
+        );
     }
 
     private static List<string> CheckSpace(Invocation call, NodeOptions etcd, EtcdDirectory directory)

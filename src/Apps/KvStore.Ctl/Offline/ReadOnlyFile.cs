@@ -30,11 +30,12 @@ internal sealed class ReadOnlyFile : IFile
 
     public long Length { get; }
 
-    /// <summary>For the progress line. Bytes that are read twice count twice. Thread-safe.</summary>
-    public long BytesRead => Volatile.Read(ref _bytesRead);
-
     /// <summary>Once this token is cancelled, the next read throws.</summary>
     public CancellationToken Stopping { private get; set; }
+
+    /// <summary>The text of the progress line. Bytes that are read twice count twice. Thread-safe.</summary>
+    public string Progress() =>
+        $"{GoNumbers.Size((ulong)Volatile.Read(ref _bytesRead))} read, in passes over {GoNumbers.Size((ulong)Length)}";
 
     public int ReadAt(long offset, Span<byte> destination)
     {

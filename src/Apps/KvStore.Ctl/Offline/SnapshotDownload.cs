@@ -80,6 +80,11 @@ internal sealed class SnapshotDownload
         return version;
     }
 
-    private string Shown() =>
-        $"{GoNumbers.Size(Volatile.Read(ref _arrived))} of {GoNumbers.Size(Volatile.Read(ref _arrived) + Volatile.Read(ref _remaining))}";
+    private string Shown()
+    {
+        var arrived = Volatile.Read(ref _arrived);
+        return arrived == 0
+            ? "waiting for the member, which reads all its data once before it sends any"
+            : $"{GoNumbers.Size(arrived)} of {GoNumbers.Size(arrived + Volatile.Read(ref _remaining))}";
+    }
 }

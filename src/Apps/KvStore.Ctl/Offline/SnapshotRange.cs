@@ -12,22 +12,40 @@ namespace KvStore.Ctl;
 /// <summary>
 /// Answers `get --snapshot` and `export --snapshot` from a file, as a member with the same data would.
 /// </summary>
-internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
+internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request, SortSpace space) : IDisposable
 {
     /// <summary>
-    /// Memory for one pass over the file: about 300,000 Kubernetes keys. A larger range takes more passes.
+    /// Without a temporary file, one pass over the snapshot has the memory of this many runs of a sort: by default,
+    /// about 100,000 Kubernetes keys.
     /// </summary>
-    private const long PassBytes = 64 << 20;
+    private const int RunsInPass = 3;
 
+    private readonly SnapshotKeySorter _byKey = new(space)
+    {
+        IsDescending = request is { SortTarget: SortTarget.Key, SortOrder: SortOrder.Descend },
+    };
+    private readonly SnapshotKeySorter _byTarget = new(space)
+    {
+        IsDescending = request.SortOrder == SortOrder.Descend,
+        MayStayInMemory = true,
+    };
+    private IEnumerable<SnapshotKey> _sorted = [];
     private long _count;
 
     public SnapshotKeys Keys => keys;
 
     public Revision At => request.Revision > 0 ? new Revision(request.Revision) : keys.Latest;
 
+    /// <summary>The pairs of the range, in the order of the request.</summary>
+    public IEnumerable<KeyValue> Pairs => _sorted.Select(PairOf);
+
     public static void Print(Invocation call, RangeRequest request, Printer printer) => With(call, request, range =>
         {
-            range.PrintWith(printer);
+            // On a terminal, the progress line would mix with the keys.
+            if (call.Environment.PrintsToTerminal)
+                range.PrintWith(printer);
+            else
+                call.Progress.While(() => range.PrintWith(printer), range.Progress);
             return true;
         });
 
@@ -40,48 +58,94 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
         return SnapshotReading.With(path, "open", (source, file) =>
         {
             file.Stopping = call.Stopping;
-            // The database file of a stopped etcd has no hash.
-            if (source.HasSum && !call.Line.GetValue<bool>("--skip-hash-check"))
-                SnapshotReading.CheckSum(source, path, remedy: "--skip-hash-check reads it anyway");
-            var keys = new SnapshotKeys(source);
+            var keys = call.Progress.While(() => Open(call, source, path), file.Progress);
             if (request.Revision > keys.Latest.Value)
                 throw new CtlException(ExitCode.Error, EtcdErrors.FutureRevision.Text);
             if (request.Revision > 0 && request.Revision < keys.Compacted.Value)
                 throw new CtlException(ExitCode.Error, EtcdErrors.Compacted.Text);
-            return read(new SnapshotRange(keys, request));
+            using var range = new SnapshotRange(keys, request, call.Environment.SortSpace);
+            call.Progress.While(() => range.Sort(call.Stopping), file.Progress);
+            return read(range);
         });
     }
 
-    /// <summary>All pairs of the range in key order, with `passBytes` of memory for each pass over the file.</summary>
-    public IEnumerable<KeyValue> Pairs(long passBytes) => Found(passBytes).Select(PairOf);
+    public void Dispose()
+    {
+        _byKey.Dispose();
+        _byTarget.Dispose();
+    }
+
+    private static SnapshotKeys Open(Invocation call, SnapshotSource source, string path)
+    {
+        // The database file of a stopped etcd has no hash.
+        if (source.HasSum && !call.Line.GetValue<bool>("--skip-hash-check"))
+            SnapshotReading.CheckSum(source, path, remedy: "--skip-hash-check reads it anyway");
+        return new SnapshotKeys(source);
+    }
+
+    private string Progress() => $"keys found: {Rows.Number(Volatile.Read(ref _count))}";
 
     private void PrintWith(Printer printer)
     {
-        var answer = new RangeResponse { Header = new ResponseHeader { Revision = keys.Latest.Value } };
-        // These formats print no key count, so they can stream, and stop at the limit.
-        var isStreamed = printer is SimplePrinter or DecodingPrinter;
+        // These formats print no key count, so they can stop at the limit.
+        var needsCount = printer is not (SimplePrinter or DecodingPrinter);
         var left = request.Limit > 0 ? request.Limit : long.MaxValue;
-        foreach (var key in Sorted(Found(PassBytes)))
+        printer.BeginGet(new ResponseHeader { Revision = keys.Latest.Value });
+        foreach (var key in _sorted)
         {
-            answer.More = left <= 0;
-            left--;
-            if (answer.More && isStreamed)
+            if (--left >= 0)
+                printer.GetPairs([PairOf(key)]);
+            else if (!needsCount)
                 break;
-            if (isStreamed)
-                printer.Get(new RangeResponse { Kvs = { PairOf(key) } });
-            else if (!answer.More)
-                answer.Kvs.Add(PairOf(key));
         }
 
-        answer.Count = _count;
-        if (!isStreamed)
-            printer.Get(answer);
+        printer.EndGet(more: left < 0, _count);
+    }
+
+    private void Sort(CancellationToken stopping)
+    {
+        _sorted = Filtered(InKeyOrder(), stopping);
+        if (request.SortTarget == SortTarget.Key)
+            return;
+        foreach (var key in _sorted)
+        {
+            if (request.SortTarget == SortTarget.Value)
+                _byTarget.Add(keys.ValueOf(key), key);
+            else
+                _byTarget.Add(SortNumberOf(key), key);
+        }
+
+        _sorted = _byTarget.Read();
+    }
+
+    private long SortNumberOf(SnapshotKey key) =>
+        request.SortTarget switch
+        {
+            SortTarget.Create => key.CreateRevision,
+            SortTarget.Mod => key.Modified.Main.Value,
+            _ => key.Version,
+        };
+
+    private IEnumerable<SnapshotKey> InKeyOrder()
+    {
+        var first = request.Key.ToByteArray();
+        var end = request.RangeEnd.ToByteArray();
+        try
+        {
+            foreach (var version in keys.Versions(first, end, At))
+                _byKey.Add(version.Key, version);
+            return KeyVersions.LastOfEach(_byKey.Read(), static key => key.Key).Where(static key => !key.IsDeleted);
+        }
+        catch (CtlException noRoom) when (noRoom.Code == ExitCode.Io)
+        {
+            _byKey.Dispose();
+            return keys.Find(first, end, At, _byKey.IsDescending, RunsInPass * space.RunBytes);
+        }
     }
 
     /// <summary>Counts all keys of the range, and returns those that pass the filters.</summary>
-    private IEnumerable<SnapshotKey> Found(long passBytes)
+    private IEnumerable<SnapshotKey> Filtered(IEnumerable<SnapshotKey> found, CancellationToken stopping)
     {
-        var isDescending = request is { SortTarget: SortTarget.Key, SortOrder: SortOrder.Descend };
         // As in etcd, with a sort target but no order, only the first limit + 1 keys are sorted.
         var isLimited =
             request is
@@ -93,10 +157,9 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
                 MinCreateRevision: 0,
                 MaxCreateRevision: 0
             };
-        foreach (
-            var key in keys.Find(request.Key.ToByteArray(), request.RangeEnd.ToByteArray(), At, isDescending, passBytes)
-        )
+        foreach (var key in found)
         {
+            stopping.ThrowIfCancellationRequested();
             var isWithinLimit = _count <= request.Limit || !isLimited;
             _count++;
             var passesFilters =
@@ -108,26 +171,6 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
 
         static bool IsWithin(long revision, long min, long max) =>
             (min == 0 || revision >= min) && (max == 0 || revision <= max);
-    }
-
-    private IEnumerable<SnapshotKey> Sorted(IEnumerable<SnapshotKey> found)
-    {
-        return request.SortTarget switch
-        {
-            SortTarget.Create => By(static key => key.CreateRevision, null),
-            SortTarget.Mod => By(static key => key.Modified.Main.Value, null),
-            SortTarget.Version => By(static key => key.Version, null),
-            SortTarget.Value => By(
-                keys.ValueOf,
-                Comparer<byte[]>.Create(static (one, other) => one.AsSpan().SequenceCompareTo(other))
-            ),
-            _ => found,
-        };
-
-        IEnumerable<SnapshotKey> By<T>(Func<SnapshotKey, T> target, IComparer<T>? order) =>
-            request.SortOrder == SortOrder.Descend
-                ? found.OrderByDescending(target, order)
-                : found.OrderBy(target, order);
     }
 
     private KeyValue PairOf(SnapshotKey key) =>

@@ -15,6 +15,14 @@ internal static class SnapshotReading
     public static T With<T>(string path, string act, Func<SnapshotSource, T> read) =>
         With(path, act, (source, _) => read(source));
 
+    /// <summary>Opens the snapshot of the first argument for `read`, which only reads. Shows the progress.</summary>
+    public static T WithProgress<T>(Invocation call, string act, Func<SnapshotSource, T> read) =>
+        With(call.Arguments[0], act, (source, file) =>
+        {
+            file.Stopping = call.Stopping;
+            return call.Progress.While(() => read(source), file.Progress);
+        });
+
     /// <summary>Opens a snapshot, and also gives `read` the file, which counts the bytes read.</summary>
     public static T With<T>(string path, string act, Func<SnapshotSource, ReadOnlyFile, T> read)
     {

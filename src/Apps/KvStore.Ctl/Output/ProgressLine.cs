@@ -34,6 +34,18 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
         return await work;
     }
 
+    /// <summary>For work that blocks its thread.</summary>
+    public T While<T>(Func<T> work, Func<string> text) =>
+        hasTerminal ? WhileAsync(Task.Run(work), text).GetAwaiter().GetResult() : work();
+
+    public void While(Action work, Func<string> text)
+    {
+        if (hasTerminal)
+            WhileAsync(Task.Run(work), text).GetAwaiter().GetResult();
+        else
+            work();
+    }
+
     /// <summary>Writes a permanent line over the progress line. The progress line then reappears below it.</summary>
     public Task InsertAsync(string line) => WriteAsync(hasTerminal ? Wiped + line : line);
 

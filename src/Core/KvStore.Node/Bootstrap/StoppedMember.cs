@@ -37,14 +37,15 @@ public static class StoppedMember
     /// <summary>
     /// Copies the current data to a new store, without overwritten and deleted data. The new store replaces the
     /// member's store in one step (C10), and the old one is removed. Needs disk space for both. After a crash, one of
-    /// the two is complete.
+    /// the two is complete. <paramref name="onCopied"/> gets the bytes that were copied so far.
     /// </summary>
     /// <returns>The sizes before and after.</returns>
     /// <exception cref="StorageException">The same reasons as for <c>Read</c>. The store is then unchanged.</exception>
     public static (StoreSizes Before, StoreSizes After) Rewrite(
         IFileSystem files,
         IOrderedStoreProvider stores,
-        NodeOptions options
+        NodeOptions options,
+        Action<long>? onCopied = null
     )
     {
         using var held = Hold(files, options);
@@ -58,7 +59,7 @@ public static class StoppedMember
             catalog = StoreCatalog.Open(files, stores, options.StoreDirectory);
             path = catalog.Begin();
             before = store.Sizes;
-            after = CopyInto(stores, path, store);
+            after = CopyInto(stores, path, store, onCopied);
         }
 
         catalog.Adopt(path);
@@ -66,17 +67,26 @@ public static class StoppedMember
         return (before, after);
     }
 
-    private static StoreSizes CopyInto(IOrderedStoreProvider stores, string path, IOrderedStore store)
+    private static StoreSizes CopyInto(
+        IOrderedStoreProvider stores,
+        string path,
+        IOrderedStore store,
+        Action<long>? onCopied
+    )
     {
         using var copy = stores.Open(path);
         var batch = new StoreBatch();
+        var copied = 0L;
         using (var scan = store.Scan([], []))
         {
             while (scan.MoveNext())
             {
                 batch.Put(scan.Key, scan.Value);
-                if (batch.Length >= BatchBytes)
-                    Write(copy, batch);
+                if (batch.Length < BatchBytes)
+                    continue;
+                copied += batch.Length;
+                Write(copy, batch);
+                onCopied?.Invoke(copied);
             }
         }
 

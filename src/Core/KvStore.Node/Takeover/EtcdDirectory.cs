@@ -113,19 +113,19 @@ public sealed class EtcdDirectory
 
     /// <summary>
     /// Reads all that a conversion reads, including every record of the database, and writes nothing. etcd may run
-    /// meanwhile.
+    /// meanwhile. <paramref name="onRead"/> gets the bytes of records that were read so far.
     /// </summary>
     /// <exception cref="StorageException">The directory cannot be converted. The message has the remedy.</exception>
-    public static EtcdDirectory Verify(IFileSystem files, NodeOptions etcd)
+    public static EtcdDirectory Verify(IFileSystem files, NodeOptions etcd, Action<long>? onRead = null)
     {
         try
         {
             using var held = Hold(files, etcd);
-            return Explained(etcd, () => ReadAll(files, etcd, isInUse: false));
+            return Explained(etcd, () => ReadAll(files, etcd, isInUse: false, onRead));
         }
         catch (StorageException refused) when (refused.Failure == StorageFailure.Locked)
         {
-            return Explained(etcd, () => ReadAllInUse(files, etcd));
+            return Explained(etcd, () => ReadAllInUse(files, etcd, onRead));
         }
     }
 
@@ -207,10 +207,15 @@ public sealed class EtcdDirectory
         return new EtcdDirectory(files, etcd, database, log);
     }
 
-    private static EtcdDirectory ReadAll(IFileSystem files, NodeOptions etcd, bool isInUse)
+    private static EtcdDirectory ReadAll(IFileSystem files, NodeOptions etcd, bool isInUse, Action<long>? onRead)
     {
         var directory = Read(files, etcd, isInUse);
-        directory.Import(static _ => { });
+        var read = 0L;
+        directory.Import(batch =>
+        {
+            read += batch.Length;
+            onRead?.Invoke(read);
+        });
         return directory;
     }
 
@@ -218,14 +223,14 @@ public sealed class EtcdDirectory
     /// Reads the files of a running etcd, with retries. A write in progress, or a file that etcd shortens or deletes,
     /// looks like damage; only real damage gives the same error twice.
     /// </summary>
-    private static EtcdDirectory ReadAllInUse(IFileSystem files, NodeOptions etcd)
+    private static EtcdDirectory ReadAllInUse(IFileSystem files, NodeOptions etcd, Action<long>? onRead)
     {
         var last = "";
         for (var attempt = 0; attempt < AttemptsMax; attempt++)
         {
             try
             {
-                return ReadAll(files, etcd, isInUse: true);
+                return ReadAll(files, etcd, isInUse: true, onRead);
             }
             catch (StorageException failed) when (failed.Message != last)
             {

@@ -23,6 +23,13 @@ internal static class LeaseRecords
         batch.Put(key, default);
     }
 
+    public static void DeleteOrphan(StoreBatch batch, LeaseId lease)
+    {
+        Span<byte> key = stackalloc byte[KeyBytes];
+        WriteKey(key, OrphanTable, lease);
+        batch.Delete(key);
+    }
+
     public static void Put(StoreBatch batch, LeaseId lease, long ttlSeconds, long remainingSeconds)
     {
         Span<byte> key = stackalloc byte[KeyBytes];

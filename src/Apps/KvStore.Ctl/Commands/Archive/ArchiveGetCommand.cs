@@ -9,22 +9,38 @@ internal static class ArchiveGetCommand
     {
         var printer = DecodingPrinter.ForGet(call);
         var isPrefix = call.Line.GetValue<bool>("--prefix");
-        printer.Get(await OpenedArchive.WithAsync(call, 2, archive =>
+        using var keys = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: true);
+        var revision = await OpenedArchive.WithAsync(call, 2, archive =>
+        {
+            var wanted = GoText.ToBytes(call.Arguments[1]);
+            if (wanted.IsEmpty && !isPrefix)
+                throw new CtlException(ExitCode.BadArguments, "etcdserver: key is not provided");
+            var replay = archive.Replay("--at", "--rev", indexFlag: null);
+            keys.Read(
+                replay,
+                key => isPrefix ? key.StartsWith(wanted.Span) : key.SequenceEqual(wanted.Span),
+                static _ => { }
+            );
+            return replay.Reached.Revision.Value;
+        });
+        var count = 0L;
+        void Print()
+        {
+            printer.BeginGet(new ResponseHeader { Revision = revision });
+            foreach (var pair in keys.Pairs)
             {
-                var wanted = GoText.ToBytes(call.Arguments[1]);
-                if (wanted.IsEmpty && !isPrefix)
-                    throw new CtlException(ExitCode.BadArguments, "etcdserver: key is not provided");
-                var replay = archive.Replay("--at", "--rev", indexFlag: null);
-                var pairs = ArchivedKeys
-                    .Read(replay, key => isPrefix ? key.StartsWith(wanted.Span) : key.SequenceEqual(wanted.Span))
-                    .Values.ToList();
-                pairs.Sort(static (left, right) => ArchivedKeys.Compare(left.Key, right.Key));
-                return new RangeResponse
-                {
-                    Header = new ResponseHeader { Revision = replay.Reached.Revision.Value },
-                    Kvs = { pairs },
-                    Count = pairs.Count,
-                };
-            }));
+                call.Stopping.ThrowIfCancellationRequested();
+                printer.GetPairs([pair]);
+                count++;
+            }
+
+            printer.EndGet(more: false, count);
+        }
+
+        // On a terminal, the progress line would mix with the keys.
+        if (call.Environment.PrintsToTerminal)
+            Print();
+        else
+            call.Progress.While(Print, () => $"keys printed: {Rows.Number(Volatile.Read(ref count))}");
     }
 }

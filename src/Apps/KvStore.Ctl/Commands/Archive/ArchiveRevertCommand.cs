@@ -2,7 +2,6 @@ using Google.Protobuf;
 using KvStore.Archive;
 using KvStore.Client;
 using KvStore.Grpc;
-using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
@@ -12,6 +11,10 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? display)
 {
+    /// <summary>The steps that wait in memory to be written: enough for some transactions.</summary>
+    private const int BatchKeysMax = 1024;
+    private const int BatchBytesMax = 8 << 20;
+
     private readonly PlanReport _report = new(call, display);
 
     /// <summary>The --prefix flags that match no archived or current key, probably mistyped.</summary>
@@ -19,6 +22,9 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
 
     /// <summary>The --exclude flags that match an archived or current key.</summary>
     private readonly HashSet<ByteString> _usedExclusions = [];
+
+    private long _comparedKeys;
+    private long _keysToWrite;
 
     public static async Task RunAsync(Invocation call)
     {
@@ -44,25 +50,24 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
             );
         if (display is not null && !flags.GetValue<bool>("--dry-run"))
             throw new CtlException(ExitCode.BadArguments, "--decode needs --dry-run");
-        var (then, at, isAfterEnd) = await OpenedArchive.WithAsync(call, 1, archive =>
+        using var then = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: true);
+        var (at, isAfterEnd) = await OpenedArchive.WithAsync(call, 1, archive =>
         {
             var replay = RevertSource.Find(call, archive);
-            return (
-                ArchivedKeys.Read(replay, key => ArchivedKeys.HasPrefix(key, prefixes)),
-                replay.Reached,
-                replay.IsAfterEnd
-            );
+            then.Read(replay, key => ArchivedKeys.HasPrefix(key, prefixes), static _ => { });
+            return (replay.Reached, replay.IsAfterEnd);
         });
         var plan = new WritePlan(call, flags.GetValue<bool>("--delete-newer"), flags.GetValue<bool>("--without-lease"))
         {
             KeepsCurrentValues = display is not null,
         };
-        var steps = await call.Progress.WhileAsync(command.PlanAsync(plan, then, prefixes, excluded), static () =>
-            "comparing with the cluster"
+        using var steps = new StepSorter(call.Environment.SortSpace) { MayStayInMemory = true };
+        await call.Progress.WhileAsync(command.PlanAsync(plan, then, prefixes, excluded, steps), () =>
+            $"keys compared with the cluster: {Rows.Number(Volatile.Read(ref command._comparedKeys))}"
         );
         // Refuse if the archive ends before the requested time. The revert could undo writes made between the archive's
         // end and that time, which exist only in the cluster.
-        if (isAfterEnd && steps.Exists(static step => step.Writes))
+        if (isAfterEnd && command._keysToWrite > 0)
         {
             throw new CtlException(
                 ExitCode.Error,
@@ -87,60 +92,66 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
                 )
             );
         var isDry = flags.GetValue<bool>("--dry-run");
-        foreach (var step in steps.Where(step => isDry || !step.Writes))
+        foreach (var step in steps.Read().Where(step => isDry || !step.Writes))
+        {
+            call.Stopping.ThrowIfCancellationRequested();
             command._report.Add(step);
-        var writes = steps.FindAll(static step => step.Writes);
+        }
+
         if (!isDry)
-            await command.WriteAsync(writes, at);
+            await command.WriteAsync(steps.Read().Where(static step => step.Writes), at);
         await call.Output.FlushAsync();
         command.Summarize(at, isDry);
-        command.ThrowIfKeysAreLeft(writes.Count, at);
+        command.ThrowIfKeysAreLeft(at);
     }
 
     /// <summary>
-    /// Returns a step for each differing key. Deletions come first, to make room under a prefix limit. The other keys
+    /// Collects a step for each differing key. Deletions come first, to make room under a prefix limit. The other keys
     /// follow in creation order, so a Kubernetes owner is back before its dependents can be garbage-collected.
     /// </summary>
-    private async Task<List<PlannedStep>> PlanAsync(
+    private async Task PlanAsync(
         WritePlan plan,
-        Dictionary<ByteString, KeyValue> then,
+        ArchivedKeys then,
         List<ByteString> prefixes,
-        List<ByteString> excluded
+        List<ByteString> excluded,
+        StepSorter steps
     )
     {
-        var steps = new List<PlannedStep>();
+        // The prefixes are sorted and do not overlap, so each one takes the next part of the sorted pairs.
+        using var pairs = then.Pairs.GetEnumerator();
+        var hasPair = pairs.MoveNext();
+        IEnumerable<KeyRecord> Under(ByteString prefix)
+        {
+            for (; hasPair && pairs.Current.Key.Span.StartsWith(prefix.Span); hasPair = pairs.MoveNext())
+                yield return new KeyRecord(pairs.Current);
+        }
+
         foreach (var prefix in prefixes)
         {
-            var wanted = then
-                .Values.Where(pair => pair.Key.Span.StartsWith(prefix.Span))
-                .OrderBy(static pair => pair.Key, ArchivedKeys.Order)
-                .Select(static pair => new KeyRecord(pair));
-            var hasKeys = false;
-            await foreach (var step in plan.CompareAsync(wanted, KeyRange.Prefix(prefix.ToByteArray())))
+            var comparedBefore = _comparedKeys;
+            await foreach (var step in plan.CompareAsync(Under(prefix), KeyRange.Prefix(prefix.ToByteArray())))
             {
-                hasKeys = true;
+                call.Stopping.ThrowIfCancellationRequested();
+                _comparedKeys++;
                 if (excluded.Find(left => step.Key.Span.StartsWith(left.Span)) is { } used)
                     _usedExclusions.Add(used);
                 else if (step.Action != PlannedAction.None)
-                    steps.Add(step);
+                    Add(step, steps);
             }
 
-            if (!hasKeys)
+            if (_comparedKeys == comparedBefore)
                 _emptyPrefixes.Add(prefix);
         }
-
-        then.Clear();
-        return
-        [
-            .. steps
-                .OrderBy(static step =>
-                    step.Action == PlannedAction.Delete ? 0 : step.Wanted?.CreateRevision ?? long.MaxValue
-                )
-                .ThenBy(static step => step.Key, ArchivedKeys.Order),
-        ];
     }
 
-    private async Task WriteAsync(List<PlannedStep> steps, ArchivePosition at)
+    private void Add(PlannedStep step, StepSorter steps)
+    {
+        steps.Add(step.Action == PlannedAction.Delete ? 0 : step.Wanted?.CreateRevision ?? long.MaxValue, step);
+        if (step.Writes)
+            _keysToWrite++;
+    }
+
+    private async Task WriteAsync(IEnumerable<PlannedStep> steps, ArchivePosition at)
     {
         var writer = new PlanWriter(
             call.Client,
@@ -152,24 +163,24 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         var goOn = $"to go on, run the command again with --to-index {at.Index}";
         try
         {
-            var writing = writer.WriteAsync(steps);
+            var writing = WriteInBatchesAsync(steps, writer);
             await (
                 call.Environment.PrintsToTerminal
                     ? writing
-                    : call.Progress.WhileAsync(writing, () => ProgressLine.Bar(_report.Total - before, steps.Count))
+                    : call.Progress.WhileAsync(writing, () => ProgressLine.Bar(_report.Total - before, _keysToWrite))
             );
         }
         catch (Exception ended)
             when (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
         {
-            call.Errors.Write($"interrupted; {HowFar(steps.Count)}; {goOn}\n");
+            call.Errors.Write($"interrupted; {HowFar()}; {goOn}\n");
             throw;
         }
         catch (GrpcException failed)
         {
             throw new CtlException(
                 ExitCode.Error,
-                $"{ErrorText.Of(failed)}, in the transaction from {PlanReport.Quote(writer.Current!)} on; {HowFar(steps.Count)}"
+                $"{ErrorText.Of(failed)}, in the transaction from {PlanReport.Quote(writer.Current!)} on; {HowFar()}"
                     + (
                         failed.IsTransient()
                             ? $"; {goOn}"
@@ -179,7 +190,25 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         }
     }
 
-    private void ThrowIfKeysAreLeft(int keys, ArchivePosition at)
+    private static async Task WriteInBatchesAsync(IEnumerable<PlannedStep> steps, PlanWriter writer)
+    {
+        var batch = new List<PlannedStep>();
+        var bytes = 0L;
+        foreach (var step in steps)
+        {
+            batch.Add(step);
+            bytes += step.Key.Length + (step.Wanted?.Value.Length ?? 0);
+            if (batch.Count < BatchKeysMax && bytes < BatchBytesMax)
+                continue;
+            await writer.WriteAsync(batch);
+            batch.Clear();
+            bytes = 0;
+        }
+
+        await writer.WriteAsync(batch);
+    }
+
+    private void ThrowIfKeysAreLeft(ArchivePosition at)
     {
         var causes = new List<string>();
         if (_report.Names(PlannedAction.Busy) is { } busy)
@@ -199,10 +228,10 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         }
 
         if (causes.Count > 0)
-            throw new CtlException(ExitCode.Error, $"{HowFar(keys)}; {string.Join("; ", causes)}");
+            throw new CtlException(ExitCode.Error, $"{HowFar()}; {string.Join("; ", causes)}");
     }
 
-    private string HowFar(int keys) => FormattableString.Invariant($"reverted {_report.Written} of {keys} keys");
+    private string HowFar() => FormattableString.Invariant($"reverted {_report.Written} of {_keysToWrite} keys");
 
     private void Summarize(ArchivePosition at, bool isDry)
     {

@@ -5,7 +5,6 @@ using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
-using KvStore.Protocol.Mvcc;
 using KvStore.StateMachine;
 
 namespace KvStore.Ctl;
@@ -13,9 +12,6 @@ namespace KvStore.Ctl;
 /// <summary>`kvctl export`: writes the keys of one revision, from a cluster, a snapshot or the archive.</summary>
 internal sealed class ExportCommand(Invocation call, ByteString prefix)
 {
-    /// <summary>Memory for one pass over a snapshot. It leaves kvctl room within 128 MiB.</summary>
-    private const long PassBytes = 24 << 20;
-
     private readonly ExportWriter _writer = new(call.Output, prefix);
 
     public static Command Definition { get; } =
@@ -72,11 +68,15 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
             var url = call.Line.GetRequiredValue<string>("--archive");
             revision = await OpenedArchive.WithAsync(call, url, FromArchive, showsProgress);
         }
+        else if (call.Line.IsGiven("--snapshot"))
+        {
+            revision = SnapshotRange.With(call, request, snapshot =>
+                showsProgress ? call.Progress.While(() => FromSnapshot(snapshot), Progress) : FromSnapshot(snapshot)
+            );
+        }
         else
         {
-            var work = Task.Run(async () =>
-                call.Line.IsGiven("--snapshot") ? FromSnapshot(request) : await FromClusterAsync(request)
-            );
+            var work = Task.Run(() => FromClusterAsync(request));
             revision = await (showsProgress ? call.Progress.WhileAsync(work, Progress) : work);
         }
 
@@ -108,33 +108,22 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
         return request.Revision;
     }
 
-    private long FromSnapshot(RangeRequest request) => SnapshotRange.With(call, request, snapshot =>
-        {
-            var leases = snapshot.Keys.LeaseSeconds();
-            foreach (var pair in snapshot.Pairs(PassBytes))
-                _writer.Add(pair, leases.GetValueOrDefault(pair.Lease));
-            return snapshot.At.Value;
-        });
+    private long FromSnapshot(SnapshotRange snapshot)
+    {
+        var leases = snapshot.Keys.LeaseSeconds();
+        foreach (var pair in snapshot.Pairs)
+            _writer.Add(pair, leases.GetValueOrDefault(pair.Lease));
+        return snapshot.At.Value;
+    }
 
-    /// <summary>
-    /// The archive has its versions in the order of their revisions, so they are sorted by key first.
-    /// </summary>
     private long FromArchive(OpenedArchive archive)
     {
         var replay = archive.Replay("--at", "--rev", indexFlag: null);
         var leases = new Dictionary<long, long>();
-        using var versions = new KeySorter();
-        replay.Run(
-            version =>
-            {
-                if (version.Key.StartsWith(prefix.Span))
-                    versions.Add(new KeyRecord(version.ToKeyValue()));
-            },
-            record => NoteLease(record, leases)
-        );
+        using var keys = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: false);
+        keys.Read(replay, key => key.StartsWith(prefix.Span), record => NoteLease(record, leases));
         archive.ShowProgress(Progress);
-        // The stored pair of a deletion has only a key, and so the version 0.
-        foreach (var pair in LastOfEachKey(versions).Where(static pair => pair.Version > 0))
+        foreach (var pair in keys.Pairs)
         {
             call.Stopping.ThrowIfCancellationRequested();
             _writer.Add(pair, leases.GetValueOrDefault(pair.Lease));
@@ -152,19 +141,5 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
             leases.Remove(lease);
         else
             leases[lease] = StateTables.SecondsLeftOf(record.Value.Span);
-    }
-
-    private static IEnumerable<KeyValue> LastOfEachKey(KeySorter versions)
-    {
-        KeyValue? last = null;
-        foreach (var version in versions.Read())
-        {
-            if (last is not null && last.Key != version.Key)
-                yield return last;
-            last = version.Pair;
-        }
-
-        if (last is not null)
-            yield return last;
     }
 }

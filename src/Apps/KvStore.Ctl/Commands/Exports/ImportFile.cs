@@ -12,7 +12,7 @@ internal sealed class ImportFile(Invocation call) : IDisposable
     private readonly ByteString? _destination = BytesOf(call, "--dest-prefix");
     private readonly int _sendBytesMax = GlobalFlags.SendBytesMax(call.Line);
 
-    public KeySorter Keys { get; } = new();
+    public KeySorter Keys { get; } = new(call.Environment.SortSpace);
 
     /// <summary>The number of the file's keys that lack --prefix.</summary>
     public long LeftOut { get; private set; }

@@ -67,7 +67,10 @@ internal static class MemberRecoverCommand
                 : replacement.WaitingChanges.ObserveReplay(scratch.Directories, () =>
                     call.Environment.Time.GetUtcNow().UtcDateTime
                 );
-            using var data = Open(files, own, changes);
+            using var data = call.Progress.While(
+                () => Open(files, own, changes),
+                static () => "reading the member's keys and log"
+            );
             call.Errors.Write(GoText.Of(Describe(data)));
             if (File.Exists(given.DiffersMarker))
                 call.Errors.Write(
@@ -81,7 +84,11 @@ internal static class MemberRecoverCommand
                 ReportLackOfSpace(call, lack);
             return replace(data.Plan, revision, store =>
             {
-                data.Fill(store, revision, call.Stopping.ThrowIfCancellationRequested);
+                var total = GoNumbers.Size((ulong)data.Store.Sizes.TotalBytes);
+                call.Progress.While(
+                    () => data.Fill(store, revision, call.Stopping.ThrowIfCancellationRequested),
+                    () => $"{GoNumbers.Size((ulong)store.Sizes.TotalBytes)} of about {total} copied"
+                );
                 replacement.WaitingChanges.MarkAsContinued(store, data);
             });
         });

@@ -13,17 +13,10 @@ public sealed record SnapshotHash(uint Hash, Revision HashRevision, long Compact
     private const int RevisionsAtOnce = 100_000;
 
     /// <summary>
-    /// Hashes a snapshot at a revision (zero: the current one), by reading it into an empty store that the caller must
-    /// remove.
+    /// Hashes a store at a revision (zero: the current one), without changing the store. It builds the key index in
+    /// memory. <paramref name="onHashed"/> gets the number of versions so far.
     /// </summary>
-    public static SnapshotHash Of(SnapshotSource source, IOrderedStore store, Revision at, ITraceSink trace)
-    {
-        SnapshotImport.Run(source, store, bump: 0);
-        return Of(store, at, trace);
-    }
-
-    /// <summary>Hashes a member's store at a revision (zero: the current one), without changing the store.</summary>
-    public static SnapshotHash Of(IOrderedStore store, Revision at, ITraceSink trace)
+    public static SnapshotHash Of(IOrderedStore store, Revision at, ITraceSink trace, Action<long>? onHashed = null)
     {
         using var view = MvccStore.Open(store, new MvccOptions(), trace).OpenView();
         if (at > view.Current)
@@ -31,7 +24,8 @@ public sealed record SnapshotHash(uint Hash, Revision HashRevision, long Compact
         if (at > Revision.Zero && at < view.Compacted)
             throw new StorageException(StorageFailure.NotFound, "mvcc: required revision has been compacted");
         var hash = view.BeginHash(at);
-        while (!hash.Next(RevisionsAtOnce)) { }
+        for (long hashed = RevisionsAtOnce; !hash.Next(RevisionsAtOnce); hashed += RevisionsAtOnce)
+            onHashed?.Invoke(hashed);
 
         return new SnapshotHash(hash.Value, hash.Revision, hash.CompactRevision);
     }

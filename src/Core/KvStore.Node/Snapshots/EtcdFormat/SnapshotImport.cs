@@ -17,11 +17,15 @@ internal sealed class SnapshotImport
     /// <summary>The size of one write: large enough to be cheap, and small compared to a memtable.</summary>
     private const int BatchBytes = 1 << 20;
 
+    /// <summary>The leases of keys that are held in memory, which take about a megabyte.</summary>
+    internal const int LeasesMax = 30_000;
+
     private readonly SnapshotSource _source;
     private readonly Action<StoreBatch> _write;
     private readonly StoreBatch _batch = new();
     private readonly ByteWriter _scratch = new();
     private readonly HashSet<LeaseId> _leasesOfKeys = [];
+    private bool _hasWrittenLeasesAsOrphans;
     private Revision _last = new(1);
     private Revision _scheduled;
     private Revision _finished;
@@ -109,11 +113,24 @@ internal sealed class SnapshotImport
             if (wrong is not null)
                 throw Malformed(EtcdFile.Keys, $"revision {revision}: {wrong}");
             if (!lease.IsNone)
-                _leasesOfKeys.Add(lease);
+                NoteLeaseOfKey(lease);
             if (revision.Main > _last)
                 _last = revision.Main;
             WriteWhenFull();
         }
+    }
+
+    /// <summary>
+    /// If the keys have too many leases for memory, they are all written as orphans for now. <see cref="NoteOrphans"/>
+    /// takes that back for the leases that exist.
+    /// </summary>
+    private void NoteLeaseOfKey(LeaseId lease)
+    {
+        _leasesOfKeys.Add(lease);
+        if (_leasesOfKeys.Count < LeasesMax)
+            return;
+        PutOrphans();
+        _hasWrittenLeasesAsOrphans = true;
     }
 
     private void Copy(string bucket, ReadOnlySpan<byte> prefix, RecordCheck isRecord)
@@ -167,9 +184,22 @@ internal sealed class SnapshotImport
     {
         var cursor = Scan(EtcdFile.Leases);
         while (cursor?.MoveNext() == true)
-            _leasesOfKeys.Remove(new LeaseId(BinaryPrimitives.ReadInt64BigEndian(cursor.Key)));
+        {
+            var lease = new LeaseId(BinaryPrimitives.ReadInt64BigEndian(cursor.Key));
+            _leasesOfKeys.Remove(lease);
+            if (_hasWrittenLeasesAsOrphans)
+                StateTables.DeleteOrphan(_batch, lease);
+            WriteWhenFull();
+        }
+
+        PutOrphans();
+    }
+
+    private void PutOrphans()
+    {
         foreach (var lease in _leasesOfKeys)
             StateTables.PutOrphan(_batch, lease);
+        _leasesOfKeys.Clear();
     }
 
     private void CopyAuthState()

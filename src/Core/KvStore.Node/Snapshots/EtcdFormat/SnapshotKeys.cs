@@ -6,9 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Reads a range of keys from a snapshot file, without a store. The file is sorted by revision, not by key, so it is
-/// scanned repeatedly. Each scan collects the next keys that fit into memory, and notes the pages of their values. Not
-/// thread-safe.
+/// Reads a range of keys from a snapshot file, without a store. The file is sorted by revision, not by key. A caller
+/// with a temporary file sorts <see cref="Versions"/> itself. <see cref="Find"/> needs no such file, but scans the
+/// snapshot once for each group of keys that fits into memory. Not thread-safe.
 /// </summary>
 public sealed class SnapshotKeys
 {
@@ -74,15 +74,54 @@ public sealed class SnapshotKeys
         } while (isCut);
     }
 
-    public byte[] ValueOf(SnapshotKey key)
+    /// <summary>All versions of the keys in a range up to a revision, oldest first. See <see cref="Find"/>.</summary>
+    public IEnumerable<SnapshotKey> Versions(byte[] first, byte[] end, Revision at)
     {
-        var cursor = _keys.Inline is null
-            ? new BoltCursor(_source.Pages, _ => (key.Page, null))
-            : _source.Pages.Scan(_keys);
+        var cursor = _source.Pages.Scan(_keys);
         while (cursor.MoveNext())
         {
-            if (RevisionOf(cursor.Key, out _) == key.Modified)
-                return Field(cursor.Value, 5, out _).ToArray();
+            var revision = RevisionOf(cursor.Key, out var isDeleted);
+            if (revision.Main > at)
+                yield break;
+
+            var key = KeyOf(cursor.Value);
+            if (IsInRange(key, first, end))
+            {
+                yield return new SnapshotKey(
+                    key.ToArray(),
+                    Number(cursor.Value, 2),
+                    revision,
+                    Number(cursor.Value, 4),
+                    Number(cursor.Value, 6)
+                )
+                {
+                    IsDeleted = isDeleted,
+                    RecordAt = cursor.KeyOffset,
+                    RecordBytes = cursor.Key.Length + cursor.Value.Length,
+                };
+            }
+        }
+    }
+
+    /// <summary>The value of a version that is not a deletion.</summary>
+    public byte[] ValueOf(SnapshotKey key)
+    {
+        if (_keys.Inline is null)
+        {
+            var record = new byte[key.RecordBytes].AsSpan();
+            if (
+                _source.Pages.TryReadAt(key.RecordAt, record)
+                && RevisionOf(record[..EtcdFile.RevisionBytes], out _) == key.Modified
+            )
+                return Field(record[EtcdFile.RevisionBytes..], 5, out _).ToArray();
+        }
+        else
+        {
+            for (var cursor = _source.Pages.Scan(_keys); cursor.MoveNext(); )
+            {
+                if (RevisionOf(cursor.Key, out _) == key.Modified)
+                    return Field(cursor.Value, 5, out _).ToArray();
+            }
         }
 
         throw Damaged("the file has changed while it was read");
@@ -140,33 +179,6 @@ public sealed class SnapshotKeys
         return excluded is not null;
     }
 
-    private IEnumerable<SnapshotKey> Versions(byte[] first, byte[] end, Revision at)
-    {
-        var cursor = _source.Pages.Scan(_keys);
-        while (cursor.MoveNext())
-        {
-            var revision = RevisionOf(cursor.Key, out var isDeleted);
-            if (revision.Main > at)
-                yield break;
-
-            var key = KeyOf(cursor.Value);
-            if (IsInRange(key, first, end))
-            {
-                yield return new SnapshotKey(
-                    key.ToArray(),
-                    Number(cursor.Value, 2),
-                    revision,
-                    Number(cursor.Value, 4),
-                    Number(cursor.Value, 6)
-                )
-                {
-                    IsDeleted = isDeleted,
-                    Page = cursor.Page,
-                };
-            }
-        }
-    }
-
     private static bool IsInRange(ReadOnlySpan<byte> key, byte[] first, byte[] end)
     {
         if (end is [])
@@ -213,7 +225,10 @@ public sealed record SnapshotKey(
     long Lease
 )
 {
-    internal bool IsDeleted { get; init; }
+    public bool IsDeleted { get; init; }
 
-    internal ulong Page { get; init; }
+    /// <summary>The offset of the version's record in the file.</summary>
+    public long RecordAt { get; init; }
+
+    public int RecordBytes { get; init; }
 }

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-using System.Security.Cryptography;
 using System.Text;
 using KvStore.Platform;
 using KvStore.Primitives;
@@ -14,12 +12,28 @@ namespace KvStore.Node;
 /// <param name="Version">The storage version. Empty if the file has none, such as a file from etcd 3.5.</param>
 public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys, long TotalBytes, string Version)
 {
-    public static SnapshotStatus Of(SnapshotSource source)
+    public static SnapshotStatus Of(SnapshotSource source) => Of(source, new KeyCountOptions());
+
+    public static SnapshotStatus Of(SnapshotSource source, KeyCountOptions options)
+    {
+        using var keys = new LiveKeyCounter(options);
+        var status = Read(source, keys);
+        return status with { TotalKeys = keys.Count(ChangesOf(source)) };
+    }
+
+    /// <summary>The hash and the revision alone, which need only one pass and no temporary file.</summary>
+    public static (uint Hash, Revision Revision) IdentityOf(SnapshotSource source)
+    {
+        var status = Read(source, keys: null);
+        return (status.Hash, status.Revision);
+    }
+
+    /// <summary>Reads all but the number of keys, and gives each change of a key to the counter.</summary>
+    private static SnapshotStatus Read(SnapshotSource source, LiveKeyCounter? keys)
     {
         var hash = 0u;
         var revision = Revision.Zero;
         var compacted = Revision.Zero;
-        var keys = new HashSet<UInt128>();
         var version = "";
         foreach (var bucket in source.Buckets)
         {
@@ -28,7 +42,7 @@ public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys
             {
                 hash = Crc32C.Append(Crc32C.Append(hash, cursor.Key), cursor.Value);
                 if (bucket.Name == EtcdFile.Keys)
-                    revision = Replay(cursor, keys);
+                    revision = AddChange(cursor, keys);
                 else if (bucket.Name == EtcdFile.Meta && cursor.Key.SequenceEqual(EtcdFile.StorageVersionKey))
                     version = Encoding.UTF8.GetString(cursor.Value);
                 else if (bucket.Name == EtcdFile.Meta && cursor.Key.SequenceEqual(EtcdFile.ScheduledKey))
@@ -43,30 +57,42 @@ public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys
         return new SnapshotStatus(
             hash,
             compacted > revision ? compacted : revision,
-            keys.Count,
+            TotalKeys: 0,
             source.TotalBytes,
             version
         );
     }
 
-    /// <summary>
-    /// Adds the record's key to the set of live keys, or removes it, and returns its revision. The set holds digests,
-    /// so that long keys need no more memory.
-    /// </summary>
-    private static Revision Replay(BoltCursor record, HashSet<UInt128> keys)
+    private static Revision AddChange(BoltCursor record, LiveKeyCounter? keys)
     {
-        if (!EtcdFile.TryReadRevision(record.Key, out var revision, out var isTombstone))
-            throw new StorageException(
+        var revision = RevisionOf(record, out _);
+        if (keys is not null && ChangeOf(record) is { } change)
+            keys.Add(change);
+        return revision;
+    }
+
+    private static IEnumerable<KeyChange> ChangesOf(SnapshotSource source)
+    {
+        var cursor = EtcdFile.Find(source.Buckets, EtcdFile.Keys) is { } bucket ? source.Pages.Scan(bucket) : null;
+        while (cursor?.MoveNext() == true)
+        {
+            if (ChangeOf(cursor) is { } change)
+                yield return change;
+        }
+    }
+
+    private static KeyChange? ChangeOf(BoltCursor record)
+    {
+        RevisionOf(record, out var isTombstone);
+        var key = SnapshotKeys.KeyOf(record.Value);
+        return key.IsEmpty ? null : new KeyChange(key, isTombstone);
+    }
+
+    private static Revision RevisionOf(BoltCursor record, out bool isTombstone) =>
+        EtcdFile.TryReadRevision(record.Key, out var revision, out isTombstone)
+            ? revision.Main
+            : throw new StorageException(
                 StorageFailure.Corrupt,
                 "a record in the bucket of keys has an invalid revision"
             );
-        var key = SnapshotKeys.KeyOf(record.Value);
-        Span<byte> digest = stackalloc byte[SHA256.HashSizeInBytes];
-        SHA256.HashData(key, digest);
-        if (isTombstone)
-            keys.Remove(BinaryPrimitives.ReadUInt128LittleEndian(digest));
-        else if (!key.IsEmpty)
-            keys.Add(BinaryPrimitives.ReadUInt128LittleEndian(digest));
-        return revision.Main;
-    }
 }

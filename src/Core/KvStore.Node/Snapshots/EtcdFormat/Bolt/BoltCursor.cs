@@ -42,10 +42,8 @@ internal sealed class BoltCursor
 
     public ReadOnlySpan<byte> Value => _path[_depth - 1].Buffer.AsSpan(_at.Value, _at.ValueBytes);
 
-    /// <summary>
-    /// The number of the leaf page with the current key. A cursor with this page as its root finds the key again.
-    /// </summary>
-    public ulong Page => _path[_depth - 1].Id;
+    /// <summary>The offset in the file of the current key, which its value follows. Not for an inline bucket.</summary>
+    public long KeyOffset => ((long)_path[_depth - 1].Id * _file.PageBytes) + _at.Key;
 
     public bool IsBucket { get; private set; }
 

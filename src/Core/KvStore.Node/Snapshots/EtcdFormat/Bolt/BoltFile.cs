@@ -114,6 +114,10 @@ internal sealed class BoltFile
         return (int)length;
     }
 
+    /// <summary>Reads bytes that a cursor has shown before. False if the file no longer has them.</summary>
+    internal bool TryReadAt(long offset, Span<byte> destination) =>
+        _file.ReadAt(offset, destination) == destination.Length;
+
     internal StorageException Corrupt(ulong page, string what) =>
         new(StorageFailure.Corrupt, $"{_name}: page {page}: {what}");
 
