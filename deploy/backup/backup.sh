@@ -3,6 +3,8 @@
 #
 #   backup.sh FOLDER KEEP
 #
+# A snapshot whose check could not run stays as FILE.unverified. At most two of those are kept.
+#
 # Set KVCTL_ENDPOINTS, KVCTL_CACERT, KVCTL_CERT and KVCTL_KEY first. With authentication, use the certificate of a user with the
 # role root, or also set KVCTL_USER and KVCTL_PASSWORD. The snapshot comes from the first endpoint that has the current data.
 set -euo pipefail
@@ -18,6 +20,8 @@ mkdir -p "$folder"
 # The names sort by time. Only verified files get their final name.
 file="$folder/kvstore-$(date -u +%Y%m%dT%H%M%S.%NZ).db"
 trap 'rm -f "$file.part" "$file.part.part"' EXIT
+mapfile -t unverified < <(find "$folder" -maxdepth 1 -name 'kvstore-*.db.unverified' | sort -r)
+for old in "${unverified[@]:1}"; do rm -f "$old"; done
 
 taken=""
 for endpoint in ${KVCTL_ENDPOINTS//,/ }; do
@@ -26,10 +30,22 @@ for endpoint in ${KVCTL_ENDPOINTS//,/ }; do
   if kvctl get health --keys-only >/dev/null && kvctl snapshot save "$file.part" >/dev/null; then taken=$endpoint; break; fi
 done
 [ -n "$taken" ] || { echo "backup.sh: no member gave a snapshot" >&2; exit 1; }
-status=$(kvctl snapshot status "$file.part" --verify -w json)
-mv "$file.part" "$file"
+# The file gets this name before its check, so that it also stays if this script is killed.
+mv "$file.part" "$file.unverified"
+if ! status=$(kvctl snapshot status "$file.unverified" --verify -w json 2>&1); then
+  echo "$status" >&2
+  # kvctl has the same exit code for damage as for a lack of memory, so only its message tells them apart.
+  case $status in
+    *" is damaged: "* | *": not a snapshot: "* | *": the file is truncated: "*) rm -f "$file.unverified" ;;
+    *) echo "backup.sh: could not verify the snapshot; it stays as $file.unverified" >&2 ;;
+  esac
+  exit 1
+fi
+mv "$file.unverified" "$file"
 sync "$folder"
 echo "$file from $taken: $status"
 
 mapfile -t all < <(find "$folder" -maxdepth 1 -name 'kvstore-*.db' | sort -r)
 for old in "${all[@]:keep}"; do rm -f "$old"; done
+# An unverified snapshot goes when all the kept ones are newer.
+for old in "${unverified[@]:0:1}"; do [[ ! $old < ${all[keep - 1]-} ]] || rm -f "$old"; done

@@ -113,7 +113,8 @@ topologySpreadConstraints: []
 
 # For the jobs that check, set up and back up the cluster.
 jobs:
-  deadlineSeconds: 1800
+  # If this is not set, a backup may take four hours, and the other jobs half an hour.
+  # deadlineSeconds: 1800
   # Added to podAnnotations, for example to keep a sidecar out.
   podAnnotations: {}
   # Empty: a limit of 256Mi.

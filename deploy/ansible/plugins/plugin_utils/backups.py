@@ -25,7 +25,7 @@ def backup(site: Site) -> dict[str, Any]:
     draft = file.with_name(file.name + ".part")
     try:
         _save(site, cluster, draft)
-        site.kvctl("snapshot", "status", draft, "--verify")
+        _verify(site, draft, file.with_name(file.name + ".unverified"))
         if earlier and filecmp.cmp(draft, earlier[-1], shallow=False):
             return {"note": f"Nothing was written since the backup {earlier[-1]}."}
         os.chmod(draft, 0o600)
@@ -37,6 +37,21 @@ def backup(site: Site) -> dict[str, Any]:
     for old in earlier[::-1][keep - 1:]:
         old.unlink()
     return {"note": f"The backup is {file}."}
+
+
+def _verify(site: Site, draft: Path, unverified: Path) -> None:
+    """A snapshot whose check could not run is probably sound, so it is kept, in place of an earlier one of that kind."""
+    try:
+        site.kvctl("snapshot", "status", draft, "--verify")
+    except Failure as failure:
+        # kvctl has the same exit code for damage as for a lack of memory, so only its message tells them apart.
+        if any(words in str(failure) for words in (" is damaged: ", ": not a snapshot: ", ": the file is truncated: ")):
+            raise
+        earlier = list(draft.parent.glob("kvstore-*.db.unverified"))
+        rename(draft, unverified)
+        for old in earlier:
+            old.unlink()
+        raise Failure(f"{failure}; the snapshot stays as {unverified}") from failure
 
 
 def _save(site: Site, cluster: Cluster, file: Path) -> None:

@@ -2,12 +2,16 @@
 # The chart's CronJob runs this in the server's image, which lacks the programs that deploy/backup/backup.sh uses.
 #
 #   backup.sh NAME KEEP    saves /backups/NAME/POD.db, verifies it, and keeps the newest ones. If it fails, it deletes no old backup.
+#                          A snapshot whose check could not run stays as POD.unverified, until a later one is verified.
 set -eu
 mkdir -p "/backups/$1"
 cd "/backups/$1"
 # Left by jobs that were killed.
 rm -f ./*.part
 trap 'rm -f ./*.part' EXIT
+left=1
+# shellcheck disable=SC2045 # as below
+for file in $(ls -t ./*.unverified 2>/dev/null); do [ $((left -= 1)) -ge 0 ] || rm "$file"; done
 
 others=$KVCTL_ENDPOINTS,
 # A linearizable read fails on a member that is cut off or corrupt.
@@ -15,8 +19,20 @@ until KVCTL_ENDPOINTS=${others%%,*} && kvctl get health --keys-only >/dev/null &
   others=${others#*,}
   [ -n "$others" ] || { echo "backup.sh: no member gave a snapshot" >&2; exit 1; }
 done
-status=$(kvctl snapshot status "$POD.part" --verify -w json)
-mv "$POD.part" "$POD.db"
+# The file gets this name before its check, so that it also stays if the pod is killed.
+mv "$POD.part" "$POD.unverified"
+# Only this volume is writable. With a temporary file, kvctl counts many keys faster.
+if ! status=$(TMPDIR=$PWD kvctl snapshot status "$POD.unverified" --verify -w json 2>&1); then
+  echo "$status" >&2
+  # kvctl has the same exit code for damage as for a lack of memory, so only its message tells them apart.
+  case $status in
+    *" is damaged: "* | *": not a snapshot: "* | *": the file is truncated: "*) rm "$POD.unverified" ;;
+    *) echo "backup.sh: could not verify the snapshot; it stays as $POD.unverified" >&2 ;;
+  esac
+  exit 1
+fi
+mv "$POD.unverified" "$POD.db"
+rm -f ./*.unverified
 echo "$POD.db from $KVCTL_ENDPOINTS: $status"
 
 left=$2

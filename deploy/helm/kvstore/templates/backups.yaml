@@ -14,7 +14,8 @@ spec:
       labels: {{ include "kvstore.labels" . }}
     spec:
       backoffLimit: 2
-      activeDeadlineSeconds: {{ (.Values.jobs).deadlineSeconds | default 1800 | int }}
+      {{- /* Four hours are enough to write and check 30 GB at 10 MB a second. */}}
+      activeDeadlineSeconds: {{ (.Values.jobs).deadlineSeconds | default 14400 | int }}
       template:
         metadata:
           {{- include "kvstore.jobMetadata" . | nindent 10 }}

@@ -1,0 +1,99 @@
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>What the package's and the chart's backup scripts leave when the check of their snapshot fails.</summary>
+[Trait("Tier", "e2e")]
+public sealed class BackupScriptTests(OneMember member) : IDisposable
+{
+    private const string OfPackage = "deploy/backup/backup.sh";
+    private const string OfChart = "deploy/helm/kvstore/files/backup.sh";
+
+    private readonly TestFolder _folder = new();
+    private int _runs;
+
+    public void Dispose() => _folder.Dispose();
+
+    [Theory]
+    [InlineData(OfPackage)]
+    [InlineData(OfChart)]
+    public async Task Check_ThatCannotRun_LeavesTheSnapshot_UntilABackupReplacesIt(string script)
+    {
+        (await RunAsync(script, check: "true")).Should().Be(0);
+        Files().Should().Equal("1.db");
+
+        (await RunAsync(script, check: "echo 'Error: not enough memory' >&2; exit 1")).Should().Be(1);
+        Files().Should().Equal("1.db", "2.unverified");
+        (await RunAsync(script, check: "kill -KILL $$")).Should().Be(1);
+        (await RunAsync(script, check: "exit 134")).Should().Be(1);
+        Files().Should().Equal("1.db", "3.unverified", "4.unverified");
+
+        (await RunAsync(script, check: "true")).Should().Be(0);
+        Files().Should().Equal("5.db");
+    }
+
+    /// <summary>The scripts know damage by kvctl's words, so this takes the real ones.</summary>
+    [Fact]
+    public async Task Check_ThatFindsDamage_DeletesTheSnapshot()
+    {
+        var path = _folder.Combine("saved.db");
+        (await new CtlRun().RunAtAsync(member.Endpoint, "snapshot", "save", path)).Should().Be(0);
+        var sound = await File.ReadAllBytesAsync(path);
+        byte[][] damaged =
+        [
+            [.. sound[..^1], (byte)~sound[^1]],
+            sound[..^5000],
+            new byte[sound.Length],
+        ];
+
+        foreach (var bytes in damaged)
+        {
+            await File.WriteAllBytesAsync(path, bytes);
+            var status = new CtlRun();
+            (await status.RunAsync("snapshot", "status", path, "--verify")).Should().NotBe(0);
+            await File.WriteAllTextAsync(_folder.Combine("error"), status.Errors);
+            foreach (var script in new[] { OfPackage, OfChart })
+            {
+                (await RunAsync(script, check: $"cat '{_folder.Combine("error")}' >&2; exit 1")).Should().Be(1);
+                Files().Should().BeEmpty(status.Errors);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Keeps one backup. The snapshot has the run's number as its content, and as its time in seconds.
+    /// </summary>
+    private async Task<int> RunAsync(string script, string check)
+    {
+        _runs++;
+        await File.WriteAllTextAsync(
+            _folder.Combine("kvctl"),
+            $"""
+            #!/bin/sh
+            case "$1 $2" in
+              "snapshot save") printf {_runs} > "$3"; touch -d @{_runs} "$3" ;;
+              "snapshot status") {check} ;;
+            esac
+
+            """
+        );
+        var text = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, script));
+        await File.WriteAllTextAsync(
+            _folder.Combine("backup.sh"),
+            text.Replace("\"/backups/", "\"./", StringComparison.Ordinal)
+        );
+        var shell = script == OfChart ? "sh" : "bash";
+        var line =
+            $"cd '{_folder.Path}' && chmod +x kvctl && PATH=$PWD:$PATH POD=pod{_runs} KVCTL_ENDPOINTS=member {shell} backup.sh backups 1";
+        return (await ChildProcess.RunAsync("sh", ["-c", line])).ExitCode;
+    }
+
+    /// <summary>The run and the suffix of each file.</summary>
+    private List<string> Files() =>
+        [
+            .. Directory
+                .GetFiles(_folder.Combine("backups"))
+                .Select(static file => File.ReadAllText(file) + Path.GetExtension(file))
+                .Order(StringComparer.Ordinal),
+        ];
+}
