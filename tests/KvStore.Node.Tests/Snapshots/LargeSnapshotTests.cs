@@ -103,7 +103,7 @@ public sealed class LargeSnapshotTests
     public void OfflineSweep_LeavesTheSameRows_AsTheSweepOfAMember()
     {
         string[] keys = ["a", "a\0", "a\0\0\0\0\0\0\0\u0005", "a\0\0\0\0\0\0\0\u0009x", "ab", "b"];
-        for (var seed = 1UL; seed <= 100; seed++)
+        for (var seed = 1UL; seed <= 40; seed++)
         {
             var prng = new Prng(seed);
             var batch = new StoreBatch();

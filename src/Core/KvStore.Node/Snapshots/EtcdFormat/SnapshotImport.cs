@@ -17,8 +17,8 @@ internal sealed class SnapshotImport
     /// <summary>The size of one write: large enough to be cheap, and small compared to a memtable.</summary>
     private const int BatchBytes = 1 << 20;
 
-    /// <summary>The leases of keys that are held in memory, which take about a megabyte.</summary>
-    internal const int LeasesMax = 30_000;
+    /// <summary>The leases of keys that are held in memory, which take less than a megabyte.</summary>
+    internal const int LeasesMax = 10_000;
 
     private readonly SnapshotSource _source;
     private readonly Action<StoreBatch> _write;
