@@ -71,11 +71,13 @@ internal sealed class StoreCatalog
     }
 
     /// <summary>
-    /// Removes stores that earlier processes left behind. While <see cref="LogBegins"/> is set, call this only after
-    /// the current store has been checked against the log.
+    /// Removes stores that earlier processes left behind. Does nothing while <see cref="LogBegins"/> is set: no start
+    /// has checked the current store against the log yet, so an older store may be the last valid one.
     /// </summary>
     public void RemoveLeftBehind()
     {
+        if (LogBegins is not null)
+            return;
         foreach (var name in _files.List(_directory))
         {
             if (IsUnfinishedCopy(name))

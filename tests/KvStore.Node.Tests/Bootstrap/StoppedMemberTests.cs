@@ -53,6 +53,39 @@ public sealed class StoppedMemberTests
         Hash().Should().Be(before);
     }
 
+    [Fact]
+    public void Rewrite_OfAStoreThatNoStartHasChecked_KeepsTheStoreBeforeIt()
+    {
+        var (_, member) = NewStoppedMember(8);
+        var catalog = StoreCatalog.Open(member.Disk, member.Stores, Options.StoreDirectory);
+        var before = catalog.Current;
+        var received = catalog.Begin();
+        WriteRow(before);
+        WriteRow(received);
+        catalog.Adopt(received, (new LogIndex(1000), new Term(9)));
+
+        StoppedMember.Rewrite(member.Disk, member.Stores, Options);
+
+        var rewritten = StoreCatalog.Open(member.Disk, member.Stores, Options.StoreDirectory);
+        rewritten.LogBegins.Should().Be(catalog.LogBegins);
+        (HasRow(before), HasRow(received), HasRow(rewritten.Current)).Should().Be((true, false, true));
+
+        void WriteRow(string path)
+        {
+            using var store = member.Stores.Open(path);
+            var batch = new StoreBatch();
+            batch.Put("row"u8, "value"u8);
+            store.Write(batch);
+            store.Flush();
+        }
+
+        bool HasRow(string path)
+        {
+            using var store = member.Stores.Open(path);
+            return store.TryGet("row"u8, new ByteWriter());
+        }
+    }
+
     /// <summary>D12: the member has the log's lock, wherever the tool begins.</summary>
     [Fact]
     public void MemberThatRuns_IsNeitherReadNorRewritten()

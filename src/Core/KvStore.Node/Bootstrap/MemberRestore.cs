@@ -67,10 +67,8 @@ internal sealed record MemberRestore
             if (!platform.Files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
                 openedLog();
             var catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
-            // Remove old stores now, because they may fill the disk and the log needs space. But keep them if the store
-            // that replaced them was never checked against the log: one of them may be the last valid store.
-            if (catalog.LogBegins is null)
-                catalog.RemoveLeftBehind();
+            // Remove old stores now, because they may fill the disk and the log needs space.
+            catalog.RemoveLeftBehind();
             if (catalog.WasEmpty && !IsBlank(openedLog().Recovered))
             {
                 throw new StorageException(

@@ -63,6 +63,7 @@ public static class StoppedMember
         }
 
         catalog.Adopt(path);
+        catalog.Discard(present);
         catalog.RemoveLeftBehind();
         return (before, after);
     }
