@@ -106,8 +106,6 @@ internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func
     /// <summary>Null if the archive has all that it can get of this cluster.</summary>
     private string? WhatIsMissing(TrueCluster cluster)
     {
-        if (cluster.MayStayWithoutHistory)
-            return null;
         if (cluster.HasMajority && LatestOffered(cluster)?.Revision != cluster.Leader?.Reached)
             return $"the archive does not offer the latest state of {cluster.Name}";
         if (cluster.HasMajority || cluster.History == 0)

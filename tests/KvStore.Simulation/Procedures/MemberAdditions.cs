@@ -16,7 +16,7 @@ internal sealed class MemberAdditions(ProcedureRun run)
 
     /// <summary>True if no cluster with a majority waits for an addition or a promotion.</summary>
     public bool IsDone =>
-        run.Clusters.All(cluster => !cluster.HasMajority || cluster.MayStayWithoutHistory || IsDoneIn(cluster));
+        run.Clusters.All(cluster => !cluster.HasMajority || cluster.AwaitedForHistory is not null || IsDoneIn(cluster));
 
     public static AddedRole RoleOf(InstalledMember member) =>
         member.Status switch

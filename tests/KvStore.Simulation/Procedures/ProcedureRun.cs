@@ -254,6 +254,7 @@ public sealed class ProcedureRun
         do
         {
             Must(() => _operator.IsDone, "a procedure does not end");
+            MustInWorkingClusters(HasHistoryOrRemovesLostMember, "a cluster with a majority gets no history ID");
             World.RunUntil(World.Now + _meetingTime);
         } while (World.Failure is null && !_operator.IsDone);
 
@@ -272,6 +273,19 @@ public sealed class ProcedureRun
             cluster.JudgeEnd(hasRivals: Members.Any(member => member.Cluster != cluster));
         if (World.Failure is null)
             Archive?.JudgeEnd();
+    }
+
+    /// <summary>Follows the advice in the archive's status of a cluster that has no history ID.</summary>
+    private bool HasHistoryOrRemovesLostMember(TrueCluster cluster)
+    {
+        if (cluster is { AwaitedForHistory: { } lost, Leader: { } leader })
+        {
+            World.Sometimes("procedure: a lost member is removed for a history ID");
+            var removal = new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = lost.Id };
+            leader.Ask(removal, reply => World.Note($"Remove {lost.Id} answered: {reply.Error}"));
+        }
+
+        return cluster.History != 0;
     }
 
     private void Must(Func<bool> condition, string otherwise) => Must(condition, () => otherwise, _lookInterval);

@@ -36,11 +36,11 @@ internal sealed class TrueCluster(SimulatedWorld world, string name, IEnumerable
     public ulong History { get; private set; }
 
     /// <summary>
-    /// True if the cluster may never get a history ID. A leader that has restarted before there was one proposes it
-    /// only after it has heard from all members (ADR 0039).
+    /// A lost member that may keep the cluster from getting a history ID, or null. A leader that has restarted before
+    /// there was an ID proposes one only after it has heard from all members (ADR 0039).
     /// </summary>
-    public bool MayStayWithoutHistory =>
-        History == 0 && Listed.Any(listed => Remaining.All(member => member.Id != listed.Id));
+    public Member? AwaitedForHistory =>
+        History == 0 ? Listed.FirstOrDefault(listed => Remaining.All(member => member.Id != listed.Id)) : null;
 
     public LogIndex Applied => _newest?.AppliedIndex ?? LogIndex.Zero;
 

@@ -70,7 +70,7 @@ public sealed class Archiver : IDisposable
                 End = state.End?.Header.Position,
                 Problem =
                     writer.History == 0
-                        ? "the cluster's history has no ID yet; it gets one when it has a leader and all members run this release"
+                        ? "the cluster's history has no ID yet; it gets one when it has a leader and all members run this release, so start or remove each member that is down"
                         : queue.Problem
                             ?? state.Problem
                             ?? upkeep.Problem
