@@ -69,6 +69,7 @@ internal sealed class Invocation : IDisposable
         {
             CallTimeout = Command.HasTimeout ? options.CallTimeout : null,
             IsObserver = Command.IsObserver,
+            LoggerFactory = Command.HoldsLock ? new BlockedLockLog(Errors) : null,
         };
     }
 
