@@ -1,20 +1,14 @@
-using Grpc.Core;
 using KvStore.Grpc;
-using KvStore.Protocol.Etcd;
-using KvStore.Protocol.Health;
 using KvStore.Protocol.Lock;
 using KvStore.Testing;
-using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Client.Tests;
 
 /// <summary>Calls to two scripted members, of which one or both have no leader.</summary>
 public sealed class LeaderlessTests : IAsyncLifetime
 {
-    private static readonly GrpcStatus _noLeader = new(StatusCode.Unavailable, "etcdserver: no leader");
-
-    private readonly Member _cutOff = new();
-    private readonly Member _sound = new() { HasLeader = true };
+    private readonly LeaderScript _cutOff = new();
+    private readonly LeaderScript _sound = new() { HasLeader = true };
     private ScriptedMember[] _running = [];
 
     public async ValueTask InitializeAsync() =>
@@ -138,7 +132,7 @@ public sealed class LeaderlessTests : IAsyncLifetime
         });
         (_sound.Served, _cutOff.Served).Should().Be((locks, 0));
 
-        _sound.Failure = _noLeader;
+        _sound.Failure = LeaderScript.NoLeader;
         await Awaiting(() => client.Lock.LockAsync(new LockRequest())).Should().ThrowExactlyAsync<GrpcException>();
         _sound.Served.Should().Be(locks + 1);
     }
@@ -151,54 +145,4 @@ public sealed class LeaderlessTests : IAsyncLifetime
                 Time = time ?? TimeProvider.System,
             }
         );
-
-    private sealed class Member
-    {
-        private int _served;
-        private int _refused;
-
-        public bool HasLeader { get; set; }
-
-        public GrpcStatus Refusal { get; set; } = _noLeader;
-
-        public bool HoldsReads { get; set; }
-
-        /// <summary>The error of a call that was admitted.</summary>
-        public GrpcStatus? Failure { get; set; }
-
-        public int Served => Volatile.Read(ref _served);
-
-        public int Refused => Volatile.Read(ref _refused);
-
-        public void Script(ServerServiceDefinition.Builder service) =>
-            service
-                .Unary(ScriptedMember.Put, (_, call) => Serve(call, new PutResponse { Header = new() }))
-                .Unary(ScriptedMember.Txn, (_, call) => Serve(call, new TxnResponse { Header = new() }))
-                .Unary(ScriptedMember.MemberLock, (_, call) => Serve(call, new LockResponse()))
-                .Unary(ScriptedMember.HealthCheck, (_, call) => Admit(call, new HealthCheckResponse()))
-                .AddMethod(ScriptedMember.Range, new UnaryServerMethod<RangeRequest, RangeResponse>(RangeAsync));
-
-        private Task<RangeResponse> RangeAsync(RangeRequest request, ServerCallContext call)
-        {
-            var answer = Serve(call, new RangeResponse { Header = new() });
-            return HoldsReads
-                ? new TaskCompletionSource<RangeResponse>().Task.WaitAsync(call.CancellationToken)
-                : Task.FromResult(answer);
-        }
-
-        private T Serve<T>(ServerCallContext call, T answer)
-        {
-            Admit(call, answer);
-            Interlocked.Increment(ref _served);
-            return Failure is { } failure ? throw ScriptedMember.Refusal(failure) : answer;
-        }
-
-        private T Admit<T>(ServerCallContext call, T answer)
-        {
-            if (HasLeader || call.RequestHeaders.GetValue("hasleader") != "true")
-                return answer;
-            Interlocked.Increment(ref _refused);
-            throw ScriptedMember.Refusal(Refusal);
-        }
-    }
 }

@@ -1,0 +1,61 @@
+using Grpc.Core;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Health;
+using KvStore.Protocol.Lock;
+using StatusCode = KvStore.Grpc.StatusCode;
+
+namespace KvStore.Client.Tests;
+
+/// <summary>The answers of a <see cref="ScriptedMember"/> that has a leader, or is cut off from its peers.</summary>
+internal sealed class LeaderScript
+{
+    public static readonly GrpcStatus NoLeader = new(StatusCode.Unavailable, "etcdserver: no leader");
+
+    private int _served;
+    private int _refused;
+
+    public bool HasLeader { get; set; }
+
+    public GrpcStatus Refusal { get; set; } = NoLeader;
+
+    public bool HoldsReads { get; set; }
+
+    /// <summary>The error of a call that was admitted.</summary>
+    public GrpcStatus? Failure { get; set; }
+
+    public int Served => Volatile.Read(ref _served);
+
+    public int Refused => Volatile.Read(ref _refused);
+
+    public void Script(ServerServiceDefinition.Builder service) =>
+        service
+            .Unary(ScriptedMember.Put, (_, call) => Serve(call, new PutResponse { Header = new() }))
+            .Unary(ScriptedMember.Txn, (_, call) => Serve(call, new TxnResponse { Header = new() }))
+            .Unary(ScriptedMember.MemberLock, (_, call) => Serve(call, new LockResponse()))
+            .Unary(ScriptedMember.HealthCheck, (_, call) => Admit(call, new HealthCheckResponse()))
+            .AddMethod(ScriptedMember.Range, new UnaryServerMethod<RangeRequest, RangeResponse>(RangeAsync));
+
+    private Task<RangeResponse> RangeAsync(RangeRequest request, ServerCallContext call)
+    {
+        var answer = Serve(call, new RangeResponse { Header = new() });
+        return HoldsReads
+            ? new TaskCompletionSource<RangeResponse>().Task.WaitAsync(call.CancellationToken)
+            : Task.FromResult(answer);
+    }
+
+    private T Serve<T>(ServerCallContext call, T answer)
+    {
+        Admit(call, answer);
+        Interlocked.Increment(ref _served);
+        return Failure is { } failure ? throw ScriptedMember.Refusal(failure) : answer;
+    }
+
+    private T Admit<T>(ServerCallContext call, T answer)
+    {
+        if (HasLeader || call.RequestHeaders.GetValue("hasleader") != "true")
+            return answer;
+        Interlocked.Increment(ref _refused);
+        throw ScriptedMember.Refusal(Refusal);
+    }
+}
