@@ -36,10 +36,7 @@ internal static class LeaderNeeds
     /// </summary>
     public static bool IsRefusal(GrpcException failure) =>
         failure.Code == StatusCode.Unavailable
-        && (
-            failure.Status.Message == EtcdErrors.NoLeader.Text
-            || failure.Status.Message.StartsWith(KvStoreErrors.SuspendedPrefix, StringComparison.Ordinal)
-        );
+        && (failure.Status.Message == EtcdErrors.NoLeader.Text || failure.RefusalReason() == RefusalReasons.Suspended);
 
     /// <summary>
     /// Whether the caller asked for serializable reads only. Servers also answer a transaction without operations from

@@ -16,7 +16,7 @@ public static class PassingErrors
         ArgumentNullException.ThrowIfNull(failure);
         // Canceled comes from the server here: a caller's own cancellation throws OperationCanceledException.
         return failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled
-            || IsBusy(failure.Status.Message);
+            || IsBusy(failure);
     }
 
     /// <summary>The earlier name of <see cref="IsTransient"/>. Both give the same result.</summary>
@@ -29,9 +29,12 @@ public static class PassingErrors
     public static bool MayResume(this GrpcException failure) =>
         failure.IsTransient() || failure.NeverSent || failure.Code == StatusCode.Internal;
 
-    private static bool IsBusy(string text) =>
-        text == EtcdErrors.TooManyRequests.Text
-        || text == EtcdErrors.ProposalDropped.Text
-        || text == KvStoreErrors.AuditLogBehind.Text
-        || KvStoreErrors.IsOfRate(text);
+    /// <summary>One of the <see cref="RefusalReasons"/>, a code of a later release, or null.</summary>
+    internal static string? RefusalReason(this GrpcException failure) =>
+        RefusalReasons.Of(failure.Trailers[RefusalReasons.Trailer], failure.Status.Message);
+
+    private static bool IsBusy(GrpcException failure) =>
+        failure.Status.Message == EtcdErrors.TooManyRequests.Text
+        || failure.Status.Message == EtcdErrors.ProposalDropped.Text
+        || failure.RefusalReason() is RefusalReasons.RateLimit or RefusalReasons.AuditLogBehind;
 }

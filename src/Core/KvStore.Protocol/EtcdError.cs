@@ -12,6 +12,9 @@ public sealed record EtcdError(GrpcCode Code, string Text)
     /// </summary>
     public string? OverloadCause { get; init; }
 
+    /// <summary>One of the <see cref="RefusalReasons"/>, or null. It does not count for equality.</summary>
+    public string? Reason { get; init; }
+
     public bool Equals(EtcdError? other) => other is not null && Code == other.Code && Text == other.Text;
 
     public override int GetHashCode() => HashCode.Combine(Code, Text);

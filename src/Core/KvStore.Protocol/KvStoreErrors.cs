@@ -49,7 +49,10 @@ public static class KvStoreErrors
     public static readonly EtcdError AuditLogBehind = new(
         GrpcCode.ResourceExhausted,
         "kvstore: this member cannot write its audit log, so the call had no effect: use another member or try again later"
-    );
+    )
+    {
+        Reason = RefusalReasons.AuditLogBehind,
+    };
 
     /// <summary>Has the code Unavailable, by which clients know that a write may have taken effect.</summary>
     public static readonly EtcdError AppliedWithoutResponse = new(
@@ -86,11 +89,11 @@ public static class KvStoreErrors
     public static readonly EtcdError MergeFailed = new(GrpcCode.Internal, "kvstore: defragmenting this member failed");
 
     /// <summary>
-    /// Clients search for these words to tell a prefix's rate limit, which is transient, from its size limit.
+    /// Released clients search for these words to tell a prefix's rate limit from its size limit, so do not change
+    /// them.
     /// </summary>
     public const string RateWords = "per second on each member";
 
-    public static bool IsOfRate(string text) =>
-        text.StartsWith("kvstore: ", StringComparison.Ordinal)
-        && text.Contains(RateWords + "; write ", StringComparison.Ordinal);
+    public static EtcdError Suspended(string why) =>
+        new(GrpcCode.Unavailable, SuspendedPrefix + why) { Reason = RefusalReasons.Suspended };
 }

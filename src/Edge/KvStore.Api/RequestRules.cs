@@ -19,7 +19,7 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
     {
         var status = node.Status;
         if (status.Suspension is { } suspension && !IsAboutTheMember(call.Method))
-            return new GrpcStatus(StatusCode.Unavailable, KvStoreErrors.SuspendedPrefix + suspension.Reason);
+            return call.Refuse(KvStoreErrors.Suspended(suspension.Reason));
         if (status.IsPlainLearner && !IsAllowedOnLearner(call.Method))
             return EtcdErrors.NotSupportedForLearner.ToStatus();
         if (call.Header(ClientVersionHeader) is { } version && !MetadataText.TryDecode(version, out _))

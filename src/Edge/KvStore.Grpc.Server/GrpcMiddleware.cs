@@ -187,7 +187,14 @@ public sealed class GrpcMiddleware
         Interlocked.Decrement(ref _callsInFlight);
         if (call.Entry.OutlivesServer)
             Interlocked.Decrement(ref _finiteStreams);
-        WriteStatus(call.StatusHeaders(), call.StatusForClient(status));
+        var statusHeaders = call.StatusHeaders();
+        WriteStatus(statusHeaders, call.StatusForClient(status));
+        if (call.Trailers is { } trailers)
+        {
+            foreach (var (name, value) in trailers)
+                statusHeaders.Append(name, value);
+        }
+
         CallSpans.End(call.Span, status);
         Options.OnFinished?.Invoke(call, status);
         call.ReleaseRequest();

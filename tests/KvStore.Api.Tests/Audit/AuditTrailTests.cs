@@ -227,7 +227,10 @@ public sealed class AuditTrailTests
         await CallAsync(host, "root", "KV/Put", Put("a").RequestPut);
         await Until.TrueAsync(() => audit.Queue.Counts.IsBehind);
         var refusal = KvStoreErrors.AuditLogBehind;
-        (await host.RefusalAsync("root", "KV/Put", Put("b").RequestPut)).Should().Be(refusal.ToString());
+        var refused = await host.Api.FailureAsync("KV/Put", Put("b").RequestPut, host.As("root"));
+        (refused.Status.ToString(), refused.Trailers["kv-reason"])
+            .Should()
+            .Be((refusal.ToString(), "audit-log-behind"));
         (await host.RefusalAsync("root", "KV/Range", new RangeRequest { Key = Key("k/9") }))
             .Should()
             .Be(refusal.ToString());

@@ -153,15 +153,21 @@ internal sealed class ApiHost : IAsyncDisposable
         IMessage request,
         Metadata? headers = null,
         TimeSpan? timeout = null
+    ) => (await FailureAsync(method, request, headers, timeout)).Status.ToString();
+
+    public async Task<GrpcException> FailureAsync(
+        string method,
+        IMessage request,
+        Metadata? headers = null,
+        TimeSpan? timeout = null
     )
     {
         var options = new CallOptions { Headers = headers ?? Metadata.Empty, Timeout = timeout };
-        var refused = (
+        return (
             await Awaiting(() => Channel.UnaryAsync(Path(method), request.ToByteArray(), options))
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).Which;
-        return refused.Status.ToString();
     }
 
     public static string Path(string method) => (method[0] == '/' ? "" : "/etcdserverpb.") + method;

@@ -10,6 +10,9 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class PassingRefusalTests
 {
+    private const string TooFast =
+        "kvstore: rate limit exceeded for prefix \"a/\": the limit is 4 writes per second on each member; write more slowly or raise the limit";
+
     private static readonly GrpcStatus Overtaken = new(
         StatusCode.InvalidArgument,
         "etcdserver: revision of auth store is old"
@@ -69,6 +72,24 @@ public sealed class PassingRefusalTests
         var failure = new GrpcException(code, text);
         failure.IsTransient().Should().Be(isTransient);
         failure.IsPassing().Should().Be(isTransient);
+    }
+
+    [Theory]
+    [InlineData("rate-limit", "in other words", true)]
+    [InlineData("audit-log-behind", "in other words", true)]
+    [InlineData("of-a-later-release", TooFast, false)]
+    [InlineData(null, TooFast, true)]
+    [InlineData(
+        null,
+        "kvstore: this member cannot write its audit log, so the call had no effect: use another member or try again later",
+        true
+    )]
+    [InlineData(null, "kvstore: key limit exceeded for prefix \"a/\": it would have 2 keys, the limit is 1", false)]
+    public void Refusal_IsJudgedByItsCode_AndByItsTextOnlyWithoutOne(string? code, string text, bool isTransient)
+    {
+        var trailers = code is null ? null : new Metadata { { "kv-reason", code } };
+        var refusal = new GrpcException(new GrpcStatus(StatusCode.ResourceExhausted, text), trailers);
+        refusal.IsTransient().Should().Be(isTransient);
     }
 
     /// <summary>Nobody can replace it, and it may be too old for good.</summary>

@@ -39,7 +39,10 @@ public static class LimitErrors
             Invariant(
                 $"{Heading(limit, LimitKind.Rate)}the limit is {limit.WritesPerSecond} writes {KvStoreErrors.RateWords}; write more slowly or raise the limit"
             )
-        );
+        )
+        {
+            Reason = RefusalReasons.RateLimit,
+        };
 
     public static EtcdError TooManyBytesPerSecond(PrefixLimit limit) =>
         new(
@@ -47,7 +50,10 @@ public static class LimitErrors
             Invariant(
                 $"{Heading(limit, LimitKind.ByteRate)}the limit is {limit.BytesPerSecond} bytes {KvStoreErrors.RateWords}; write less or raise the limit"
             )
-        );
+        )
+        {
+            Reason = RefusalReasons.RateLimit,
+        };
 
     /// <summary>
     /// Which kind of limit (keys, bytes or a rate) of this prefix caused an error; null if the error has another cause.

@@ -124,7 +124,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         if (!IsAudited(method.Rule, call.Request))
             return GrpcStatus.OK;
         if (!queue.TryAdmit(isLogin: method.Request == AuthenticateRequest.Parser))
-            return KvStoreErrors.AuditLogBehind.ToStatus();
+            return call.Refuse(KvStoreErrors.AuditLogBehind);
         EtcdCall.Of(call).Audited = Describe(call);
         return GrpcStatus.OK;
     }

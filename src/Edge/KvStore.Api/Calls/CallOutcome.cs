@@ -1,4 +1,5 @@
 using Grpc.Core;
+using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Protocol;
 using KvStore.StateMachine;
@@ -24,7 +25,21 @@ internal static class CallOutcome
     /// <summary>Ends the call with the error, without the cost of an exception. Use it for frequent errors.</summary>
     public static EncodedAnswer Refuse(this ServerCallContext context, EtcdError error)
     {
+        SendReason(GrpcCall.Of(context), error);
         context.Status = error.ToPackageStatus();
         return EncodedAnswer.None;
+    }
+
+    /// <summary>Returns the status that refuses a call before its handler runs.</summary>
+    public static GrpcStatus Refuse(this GrpcCall call, EtcdError error)
+    {
+        SendReason(call, error);
+        return error.ToStatus();
+    }
+
+    private static void SendReason(GrpcCall call, EtcdError error)
+    {
+        if (error.Reason is { } reason)
+            call.Trailers = new() { { RefusalReasons.Trailer, reason } };
     }
 }

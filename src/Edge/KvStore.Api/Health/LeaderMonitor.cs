@@ -92,9 +92,7 @@ public sealed class LeaderMonitor : IDisposable
 
     /// <summary>The error for a stream that this monitor has ended.</summary>
     internal EtcdError Cause =>
-        _node.Status.Suspension is { } suspension
-            ? new(GrpcCode.Unavailable, KvStoreErrors.SuspendedPrefix + suspension.Reason)
-            : EtcdErrors.NoLeader;
+        _node.Status.Suspension is { } suspension ? KvStoreErrors.Suspended(suspension.Reason) : EtcdErrors.NoLeader;
 
     /// <summary>
     /// Waits for the task. False if, checked once per tick, the member has been without a leader for two election

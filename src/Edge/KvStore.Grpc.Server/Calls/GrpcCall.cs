@@ -133,6 +133,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public bool MayHaveEffect { get; set; }
 
+    /// <summary>Metadata that is sent with the call's status; null if there is none.</summary>
+    public Metadata? Trailers { get; set; }
+
     /// <summary>
     /// The size of the largest answer to a Raft command that fits into memory now. Any thread may read it while the
     /// handler waits.

@@ -201,10 +201,18 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         var path = call.Method.Path;
         var entered = keys.Enter(path, request);
         call.MayHaveEffect = path != Paths.Range;
-        var answer = await upstream
-            .CallAsync(path, entered, CallerHeaders.Of(call), call.TimeUntilCutOff, cancellationToken)
-            .ConfigureAwait(false);
-        return keys.Leave(path, answer);
+        try
+        {
+            var answer = await upstream
+                .CallAsync(path, entered, CallerHeaders.Of(call), call.TimeUntilCutOff, cancellationToken)
+                .ConfigureAwait(false);
+            return keys.Leave(path, answer);
+        }
+        catch (GrpcException refused) when (refused.Trailers[RefusalReasons.Trailer] is { } reason)
+        {
+            call.Trailers = new() { { RefusalReasons.Trailer, reason } };
+            throw;
+        }
     }
 
     private static long RevisionOf(byte[] answer) => _headers.ParseFrom(answer).Header?.Revision ?? 0;

@@ -158,7 +158,8 @@ internal sealed class PlanWriter(
     /// <summary>
     /// Whether a prefix's write rate or byte rate limit refused the write, which then changed nothing.
     /// </summary>
-    private static bool IsTooFast(GrpcException refused) => KvStoreErrors.IsOfRate(refused.Status.Message);
+    private static bool IsTooFast(GrpcException refused) =>
+        RefusalReasons.Of(refused.Trailers[RefusalReasons.Trailer], refused.Status.Message) == RefusalReasons.RateLimit;
 
     private static TxnRequest TxnOf(List<PlannedStep> steps)
     {
