@@ -14,19 +14,44 @@ public sealed class SlowRequestsTests
     public void ThousandsOfSlowRequests_AreAllCounted_AndFiveAreLoggedPerInterval() =>
         Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(2 * 5);
 
-    [Fact]
-    public void LoweredLimit_LogsEveryRequest() =>
-        Apply(limit: TimeSpan.FromTicks(1), took: TimeSpan.FromMilliseconds(1)).Should().Be(1000);
+    [Theory]
+    [InlineData(1)]
+    [InlineData(1000)]
+    public void LoweredLimit_LogsEveryRequest(int tookMillis) =>
+        Apply(limit: TimeSpan.FromTicks(1), took: TimeSpan.FromMilliseconds(tookMillis)).Should().Be(1000);
 
+    /// <summary>A slow disk with few writers causes no refusal, so no other line reports its slow writes.</summary>
     [Fact]
-    public void MemberThatShedsLoad_LogsNoSlowRequest()
+    public void SlowMember_ThatRefusesNoWrite_LogsSlowRequests()
     {
-        _shedder.Begin(cost: 1);
-        _shedder.Tick(default);
-        _shedder.Tick(default(Instant) + LoadShedder.BurstTime);
+        StallWrites(inFlight: 1);
+        _shedder.Refuses(waited: TimeSpan.Zero, timeout: null).Should().BeFalse();
+        TickAt(seconds: 6);
 
-        Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(0);
+        Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(2 * 5);
     }
+
+    [Fact]
+    public void Member_LogsNoSlowRequest_OnlyWhileItRefusesWrites()
+    {
+        StallWrites(inFlight: LoadShedder.InFlightMin);
+        _shedder.Refuses(waited: TimeSpan.Zero, timeout: null).Should().BeTrue();
+        TickAt(seconds: 6);
+        Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(0);
+
+        TickAt(seconds: 9);
+        Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(2 * 5);
+    }
+
+    private void StallWrites(int inFlight)
+    {
+        _shedder.Begin(inFlight);
+        TickAt(seconds: 0);
+        TickAt(seconds: 5);
+        _shedder.IsShedding.Should().BeTrue();
+    }
+
+    private void TickAt(int seconds) => _shedder.Tick(default(Instant) + TimeSpan.FromSeconds(seconds));
 
     /// <summary>
     /// Reports a thousand slow writes to the store in two intervals, and returns the number of log lines.
