@@ -29,10 +29,11 @@ internal sealed class CallerServices(GrpcCall call)
 
     /// <summary>
     /// Runs a transaction that only undoes an authorized write of this call. If the caller has lost the permission for
-    /// it since, the transaction runs as root.
+    /// it since, the transaction runs as root. It must be the call's last write.
     /// </summary>
     public async Task UndoAsync(TxnRequest request)
     {
+        EtcdCall.Of(call).IsUndoing = true;
         try
         {
             await TxnAsync(request).ConfigureAwait(false);

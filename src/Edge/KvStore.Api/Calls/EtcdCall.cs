@@ -16,6 +16,9 @@ internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
     /// </summary>
     public string? NestedUser { get; set; }
 
+    /// <summary>True once this call undoes its own write, such as an entry in a lock's queue.</summary>
+    public bool IsUndoing { get; set; }
+
     /// <summary>
     /// Bit mask of the (nested) transactions whose comparisons failed; see
     /// <see cref="TxnBranches.Failed(ReadOnlySpan{byte})"/>.

@@ -6,7 +6,7 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Refuses a client's write before it is proposed, if its caller has gone or the member cannot do it in time
+/// Refuses a client's write before it is proposed, if its deadline has passed or the member cannot do it in time
 /// (<see cref="LoadShedder"/>). Thread-safe.
 /// </summary>
 internal sealed class WriteAdmission(IKvNode node, LoadShedder shedder)
@@ -28,6 +28,9 @@ internal sealed class WriteAdmission(IKvNode node, LoadShedder shedder)
     {
         if (call.RemainingTime == TimeSpan.Zero)
             return EtcdErrors.CallerDeadlineExceeded;
+        // Nobody retries the removal of a waiter that has left a lock's queue, and its key would block the lock.
+        if (call.Outer is EtcdCall { IsUndoing: true })
+            return null;
         // Without a leader, writes are slow although the member is not overloaded.
         var mayShed = shedder.IsShedding && node.Status.HasLeader && !PreparesCompaction(kind, request);
         return mayShed && shedder.Refuses(call.QueueTime + call.Elapsed, call.Timeout)
