@@ -54,11 +54,13 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     private volatile bool _hasRefused;
 
     private volatile bool _isShedding;
+    private volatile bool _isRefusing;
     private double _unitsPerSecond;
     private long _refusalsLeft;
     private Instant? _lastTick;
     private Instant _keptUpAt;
     private Instant _shedsUntil;
+    private Instant _refusesUntil;
 
     /// <summary>How long calls may be slow before any is refused: etcd's time for the work of a request.</summary>
     public static TimeSpan BurstTime { get; } = TimeSpan.FromSeconds(5);
@@ -69,7 +71,11 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     /// <summary>The longest predicted time of a call that is admitted while the member sheds load.</summary>
     public TimeSpan LatencyTarget => _scale * 6 / 10;
 
+    /// <summary>True while late calls would be refused. A slow member with few calls refuses none.</summary>
     public bool IsShedding => _isShedding;
+
+    /// <summary>True if a call was refused in the last few seconds.</summary>
+    public bool IsRefusing => _isRefusing;
 
     /// <summary>The work that a request causes; 1 for a small request.</summary>
     public static int CostOf(int requestBytes) => 1 + (requestBytes / BytesPerUnit);
@@ -117,8 +123,11 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
 
         if (_hasRefused || now - _keptUpAt >= BurstTime)
             _shedsUntil = now + _calmTime;
+        if (_hasRefused)
+            _refusesUntil = now + _calmTime;
         _hasRefused = false;
         _isShedding = now < _shedsUntil;
+        _isRefusing = now < _refusesUntil;
     }
 
     private bool IsLate(TimeSpan waited, TimeSpan? timeout)

@@ -12,7 +12,7 @@ namespace KvStore.Server;
 /// Logs slow requests and their keys with etcd's two messages. Thread-safe. The apply limit (--warning-apply-duration)
 /// covers reads, commands and store writes. The call limit (--warning-unary-request-duration) covers whole unary calls;
 /// zero turns it off. A stall makes thousands of requests slow at once, so only the first few are logged; none are
-/// while the member sheds load, because the log of refusals then names the cause.
+/// while the member refuses writes, because the log of refusals then names the cause.
 /// </summary>
 internal sealed class SlowRequests(
     TimeSpan applyLimit,
@@ -26,10 +26,10 @@ internal sealed class SlowRequests(
     private const int LinesMax = 5;
 
     /// <summary>
-    /// The default apply limit. Lines about faster requests are not throttled, because an operator has lowered a limit
-    /// to see them all.
+    /// The default apply limit. The lines of a lower limit are not throttled, because an operator sets such a limit to
+    /// see every request above it.
     /// </summary>
-    private static readonly TimeSpan _throttledAbove = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _throttledLimitMin = TimeSpan.FromMilliseconds(100);
 
     private readonly LogThrottle _applyLines = new(time, LinesMax);
     private readonly LogThrottle _callLines = new(time, LinesMax);
@@ -42,14 +42,14 @@ internal sealed class SlowRequests(
     {
         if (call.Method.Shape != RpcShape.Unary)
             return;
-        if (took > applyLimit && ReadPrefix(call) is { } prefix && CountSlowApply(took))
+        if (took > applyLimit && ReadPrefix(call) is { } prefix && CountSlowApply())
             WarnOfApply(
                 took,
                 prefix,
                 TextOf(call),
                 string.Create(CultureInfo.InvariantCulture, $"size:{call.AnswerBytes}")
             );
-        if (callLimit <= TimeSpan.Zero || took < callLimit || call.IsNested || !ShouldLog(_callLines, took))
+        if (callLimit <= TimeSpan.Zero || took < callLimit || call.IsNested || !ShouldLog(_callLines, callLimit))
             return;
         logger.Warn(
             "request stats",
@@ -66,7 +66,7 @@ internal sealed class SlowRequests(
 
     public void OnApplied(TimeSpan took, ReadOnlyMemory<byte> command)
     {
-        if (took > applyLimit && CountSlowApply(took))
+        if (took > applyLimit && CountSlowApply())
             WarnOfApply(took, "", RequestText.OfCommand(command.Span), "");
     }
 
@@ -74,14 +74,14 @@ internal sealed class SlowRequests(
     public void OnStoreWritten(TimeSpan took) => OnApplied(took, default);
 
     /// <summary>Returns true if the slow request should be logged.</summary>
-    private bool CountSlowApply(TimeSpan took)
+    private bool CountSlowApply()
     {
         Interlocked.Increment(ref _slowApplies);
-        return ShouldLog(_applyLines, took);
+        return ShouldLog(_applyLines, applyLimit);
     }
 
-    private bool ShouldLog(LogThrottle lines, TimeSpan took) =>
-        took <= _throttledAbove || (!shedder.IsShedding && lines.ShouldLog(out _));
+    private bool ShouldLog(LogThrottle lines, TimeSpan limit) =>
+        !shedder.IsRefusing && (limit < _throttledLimitMin || lines.ShouldLog(out _));
 
     private void WarnOfApply(TimeSpan took, string prefix, string request, string response) =>
         logger.Warn(
