@@ -228,7 +228,7 @@ test_console() {
   npm --prefix tests/console ci --engine-strict --no-audit --no-fund || die "the test packages could not be installed; they need Node.js 20.19, or 22.12 or later"
   npm --prefix tests/console run --silent check
   need_etcd
-  build src/Apps/Programs.slnf
+  build_for_tests src/Apps/Programs.slnf
   say "screenshots go to .cache/console-screenshots"
   local report="$CACHE/console.tap" status=0
   node --test --test-concurrency=1 --test-reporter=spec --test-reporter-destination=stdout \
@@ -242,7 +242,7 @@ test_net8() {
   local projects
   need_program openssl "for the certificates"
   mapfile -t projects < <(grep -l Net8.props src/*/*/*.csproj)
-  build src/Apps/KvStore.Server
+  build_for_tests src/Apps/KvStore.Server
   pack_projects "$CACHE/net8-packages" "${projects[@]}"
   tests/net8/run.sh "$CACHE/net8-packages" "$(version)" "src/Apps/KvStore.Server/bin/$CONFIGURATION/net10.0/kvstore"
 }

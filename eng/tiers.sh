@@ -45,7 +45,8 @@ run_tests() {
     build_for_tests
   else
     tier=all
-    [ -z "$has_e2e" ] || need_peers
+    # Node's tests of the tier e2e only run the simulator, and start no program.
+    [ -z "$has_e2e" ] || [ "${projects[*]}" = KvStore.Node.Tests ] || need_peers
     # One of its tests looks at the kvctl that is handed out, of whichever build.
     [[ " ${projects[*]} " != *" KvStore.Ctl.Tests "* ]] || [ -f "$CACHE/kvctl.made" ] || fast_ctl
   fi

@@ -102,7 +102,7 @@ internal sealed class MutationRun(string project, MutationOptions options)
             :
             [
                 own,
-                new("KvStore.Simulation", ["--seeds", "1..100"], _assembly, sound),
+                new("KvStore.Simulation", ["--seeds", "1..200"], _assembly, sound),
                 new("KvStore.Node.Tests", _firstTier, _assembly, sound),
             ];
     }
