@@ -268,7 +268,9 @@ public sealed class DoctorClusterTests : IDisposable
         await UntilAsync([], endpoint, Ignored);
 
         Set(LinkFault.Freezes);
-        await Task.WhenAll(Enumerable.Range(0, 1100).Select(n => client.Kv.PutAsync($"key{n}", "")));
+        // Send a hundred puts at a time, because a member on a busy machine may refuse a part of a larger burst.
+        foreach (var numbers in Enumerable.Range(0, 1100).Chunk(100))
+            await Task.WhenAll(numbers.Select(n => client.Kv.PutAsync($"key{n}", "")));
         var behind = await UntilAsync(["MemberBehind"], endpoint, Ignored, "--command-timeout=2s");
         behind
             .TextOf("MemberBehind")
