@@ -38,7 +38,8 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     private static readonly TimeSpan _calmTime = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// The rate is a moving average over this time, which evens out pauses of the store and the heap.
+    /// The rate is a moving average over this time, which evens out stalls of the store and pauses of the garbage
+    /// collector.
     /// </summary>
     private static readonly TimeSpan _rateTime = TimeSpan.FromSeconds(1);
 
@@ -47,7 +48,8 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
 
     private long _inFlight;
 
-    // The work that has ended since the last tick: all of it, the part that was done, and the part that was done fast.
+    // The cost of the calls that have ended since the last tick: of all, of those that got a result, and of those that
+    // got it within SlowLatency.
     private long _ended;
     private long _done;
     private long _doneFast;
@@ -62,7 +64,9 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     private Instant _shedsUntil;
     private Instant _refusesUntil;
 
-    /// <summary>How long calls may be slow before any is refused: etcd's time for the work of a request.</summary>
+    /// <summary>
+    /// How long calls may be slow before any is refused. etcd's request timeout allows as long for queues and disks.
+    /// </summary>
     public static TimeSpan BurstTime { get; } = TimeSpan.FromSeconds(5);
 
     /// <summary>A call that takes longer is slow.</summary>

@@ -71,7 +71,10 @@ internal sealed class OverloadPhase
             answeredPerSeed: 300
         );
 
-    /// <summary>A real member allows a backlog of about two seconds. Its batches take milliseconds.</summary>
+    /// <summary>
+    /// Scales the limits to the slow entries: as on a real member, the backlog lasts two seconds, and a batch
+    /// milliseconds.
+    /// </summary>
     public NodeOptions Scale(NodeOptions options) =>
         options with
         {

@@ -48,7 +48,9 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// <summary>Times the stages of calls for `kvctl top`. Null if recording is off.</summary>
     public StageClock? Stages { get; }
 
-    /// <summary>Measures the clients' writes that are in this table.</summary>
+    /// <summary>
+    /// Measures the clients' writes in this table, and decides which new ones an overloaded member refuses.
+    /// </summary>
     public LoadShedder Writes { get; }
 
     public int Count => _stripes.Sum(stripe => stripe.Count);
@@ -138,7 +140,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public void Dispose() => _sweep.Dispose();
 
     /// <summary>
-    /// Fails the timed-out calls, and gives <see cref="Writes"/> the time. Runs every
+    /// Fails the timed-out calls, and lets <see cref="Writes"/> start or stop shedding load. Runs every
     /// <see cref="ApiOptions.SweepInterval"/>, and when the owner calls it. Thread-safe.
     /// </summary>
     public void Expire()

@@ -5,7 +5,7 @@ namespace KvStore.Grpc.Server;
 /// in a queue that all connections share. Clients that open and reset calls as fast as possible (CVE-2023-44487) would
 /// fill this queue. In a test, thirty such connections delayed another client by 12 s and used 900 MiB. So nothing more
 /// is read from a connection while too many of its calls wait; TCP then slows the client down. Heartbeats of other
-/// members wait in the same queue. So while it is long, a connection adds only a few calls at a time.
+/// members wait in the same queue. So while that queue is long, a connection adds only a few calls at a time.
 /// </summary>
 /// <remarks>One reader counts opened calls and waits. Any thread reports started calls.</remarks>
 internal sealed class CallBacklog(int max, TimeProvider time)
@@ -36,7 +36,7 @@ internal sealed class CallBacklog(int max, TimeProvider time)
     /// </summary>
     public ConnectionMemory? Memory { get; init; }
 
-    /// <summary>When the connection's bytes arrived; null if that is not noted.</summary>
+    /// <summary>Tells when the connection's bytes arrived; null if the port does not record that.</summary>
     public TimedInput? Input { get; init; }
 
     /// <summary>Counts the work items that wait for a thread, of all connections.</summary>

@@ -12,7 +12,9 @@ namespace KvStore.Grpc.Server;
 /// </summary>
 internal sealed class TimedInput(IDuplexPipe transport, TimeProvider time) : PipeReader, IDuplexPipe
 {
-    /// <summary>While this many arrivals are unread, further bytes count as arriving when one has been read.</summary>
+    /// <summary>
+    /// The most arrival times that are kept. Further bytes get a later time, so their wait is underestimated.
+    /// </summary>
     private const int ArrivalsMax = 16;
 
     private readonly PipeReader _input = transport.Input;
