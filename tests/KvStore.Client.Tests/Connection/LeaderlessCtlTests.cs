@@ -6,28 +6,37 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class LeaderlessCtlTests
 {
-    /// <summary>kvctl begins at a random endpoint, so the member that is cut off is listed this many times.</summary>
-    private const int Repeats = 4;
+    /// <summary>
+    /// Longer than kvctl's start on a busy machine plus its own timeout, so a failure shows its error.
+    /// </summary>
+    private static readonly TimeSpan _runTimeMax = TimeSpan.FromMinutes(2);
 
     [Theory]
     [InlineData("put key value")]
     [InlineData("get key")]
     public async Task Command_LeavesTheMemberThatIsCutOff(string line)
     {
-        var cutOff = new LeaderScript();
-        var sound = new LeaderScript { HasLeader = true };
-        await using var first = await ScriptedMember.StartAsync(cutOff.Script);
-        await using var second = await ScriptedMember.StartAsync(sound.Script);
-        var endpoints = string.Join(',', Enumerable.Repeat(first.Endpoint, Repeats).Append(second.Endpoint));
-
-        var runs = 0;
-        while (cutOff.Refused + cutOff.Served == 0)
+        LeaderScript[] scripts = [new(), new()];
+        LeaderScript? cutOff = null;
+        // kvctl begins at a random endpoint, so the member that it calls first plays the one that is cut off.
+        foreach (var script in scripts)
         {
-            var result = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(endpoints), .. line.Split(' ')]);
-            result.ExitCode.Should().Be(0, result.ToString());
-            (++runs).Should().BeLessThan(50, "some run must begin at the member that is cut off");
+            script.OnCall = () =>
+            {
+                Interlocked.CompareExchange(ref cutOff, script, null);
+                script.HasLeader = script != cutOff;
+            };
         }
 
-        (sound.Served, cutOff.Served).Should().Be((runs, 0));
+        await using var first = await ScriptedMember.StartAsync(scripts[0].Script);
+        await using var second = await ScriptedMember.StartAsync(scripts[1].Script);
+        string[] words = [.. CtlWords.At($"{first.Endpoint},{second.Endpoint}"), .. line.Split(' ')];
+
+        var result = await ChildProcess.RunAsync(Checkout.Ctl, words, limit: _runTimeMax);
+
+        result.ExitCode.Should().Be(0, result.ToString());
+        var sound = scripts.Single(script => script != cutOff);
+        (sound.Served, cutOff!.Served).Should().Be((1, 0));
+        cutOff.Refused.Should().BePositive();
     }
 }

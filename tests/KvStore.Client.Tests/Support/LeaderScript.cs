@@ -24,6 +24,9 @@ internal sealed class LeaderScript
     /// <summary>The error of a call that was admitted.</summary>
     public GrpcStatus? Failure { get; set; }
 
+    /// <summary>Runs when a call arrives, before the member admits or refuses it.</summary>
+    public Action? OnCall { get; set; }
+
     public int Served => Volatile.Read(ref _served);
 
     public int Refused => Volatile.Read(ref _refused);
@@ -53,6 +56,7 @@ internal sealed class LeaderScript
 
     private T Admit<T>(ServerCallContext call, T answer)
     {
+        OnCall?.Invoke();
         if (HasLeader || call.RequestHeaders.GetValue("hasleader") != "true")
             return answer;
         Interlocked.Increment(ref _refused);
