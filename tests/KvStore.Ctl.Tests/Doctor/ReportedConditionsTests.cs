@@ -88,6 +88,22 @@ public sealed class ReportedConditionsTests
     }
 
     [Fact]
+    public void ReplacedStore_IsKnownByItsField_AndByTheSentenceOfAnOlderProxy()
+    {
+        var reworded = ReplacedStore.Cancellation(new ResponseHeader { Revision = 3 }, seen: 5);
+        reworded.CancelReason = "in other words";
+        var compacted = new WatchResponse { Canceled = true, CompactRevision = 3 };
+        var older = new WatchResponse(compacted)
+        {
+            CancelReason = "kvstore: the store was restored or emptied: its revision went back from 5 to 3",
+        };
+
+        ReplacedStore.IsCancellation(reworded).Should().BeTrue();
+        ReplacedStore.IsCancellation(older).Should().BeTrue();
+        ReplacedStore.IsCancellation(compacted).Should().BeFalse();
+    }
+
+    [Fact]
     public void Fields_Decide_WhateverTheSentencesSay()
     {
         var report = new CatchUpReport
