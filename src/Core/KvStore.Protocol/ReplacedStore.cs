@@ -8,6 +8,10 @@ namespace KvStore.Protocol;
 /// </summary>
 public static class ReplacedStore
 {
+    /// <summary>
+    /// Released clients recognize the response by these words, and released proxies send nothing else, so do not change
+    /// them.
+    /// </summary>
     private const string Heading = "kvstore: the store was restored or emptied: ";
 
     /// <summary>
@@ -19,6 +23,7 @@ public static class ReplacedStore
         {
             Header = current,
             Canceled = true,
+            IsStoreReplaced = true,
             CompactRevision = current.Revision,
             CancelReason = FormattableString.Invariant(
                 $"{Heading}its revision went back from {seen} to {current.Revision}"
@@ -26,5 +31,5 @@ public static class ReplacedStore
         };
 
     public static bool IsCancellation(WatchResponse answer) =>
-        answer.CancelReason.StartsWith(Heading, StringComparison.Ordinal);
+        answer.IsStoreReplaced || answer.CancelReason.StartsWith(Heading, StringComparison.Ordinal);
 }
