@@ -144,6 +144,20 @@ public sealed class ArchiveWriterTests
     }
 
     [Fact]
+    public void ClusterWithoutAHistoryId_ArchivesNothing_AndSaysWhatToDo()
+    {
+        var archive = new ArchivedCluster(1, history: 0);
+        archive.Put();
+        archive.Run(10);
+
+        archive.Store.Objects.Should().BeEmpty();
+        archive
+            .Health(archive.Leader)
+            .Problem.Should()
+            .Match("*has no ID yet*start or remove each member that is down");
+    }
+
+    [Fact]
     public void OutageLongerThanTheQueue_KeepsTheOldestChanges_ThenLeavesAGapAndWritesABase()
     {
         var archive = new ArchivedCluster(
