@@ -29,7 +29,10 @@ public static class PassingErrors
     public static bool MayResume(this GrpcException failure) =>
         failure.IsTransient() || failure.NeverSent || failure.Code == StatusCode.Internal;
 
-    /// <summary>One of the <see cref="RefusalReasons"/>, a code of a later release, or null.</summary>
+    /// <summary>
+    /// The error's code, or null if it has none. A newer server may send a code that <see cref="RefusalReasons"/>
+    /// lacks.
+    /// </summary>
     internal static string? RefusalReason(this GrpcException failure) =>
         RefusalReasons.Of(failure.Trailers[RefusalReasons.Trailer], failure.Status.Message);
 

@@ -12,7 +12,9 @@ public sealed record EtcdError(GrpcCode Code, string Text)
     /// </summary>
     public string? OverloadCause { get; init; }
 
-    /// <summary>One of the <see cref="RefusalReasons"/>, or null. It does not count for equality.</summary>
+    /// <summary>
+    /// The code from <see cref="RefusalReasons"/> that clients get with this error, or null. Equality ignores it.
+    /// </summary>
     public string? Reason { get; init; }
 
     public bool Equals(EtcdError? other) => other is not null && Code == other.Code && Text == other.Text;

@@ -1,8 +1,8 @@
 namespace KvStore.Protocol;
 
 /// <summary>
-/// Codes for those refusals of KvStore that a client acts on. A member sends the code in a trailer, beside the text for
-/// people. A released code never changes its meaning.
+/// Codes for the errors of KvStore that a client acts on, for example by retrying. A member sends the code in a gRPC
+/// trailer, in addition to the error's text. A released code never changes its meaning.
 /// </summary>
 public static class RefusalReasons
 {
@@ -14,15 +14,18 @@ public static class RefusalReasons
     /// <summary>The member cannot write its audit log, so the call had no effect.</summary>
     public const string AuditLogBehind = "audit-log-behind";
 
-    /// <summary>A member without a vote has stopped serving.</summary>
+    /// <summary>A read replica or learner has stopped serving, so the client should use another member.</summary>
     public const string Suspended = "suspended";
 
-    /// <summary>The code of a failed call, from the value of its <see cref="Trailer"/>; null if it has none.</summary>
+    /// <summary>
+    /// The code of a failed call: the value of its <see cref="Trailer"/>, or else the code that the error's text stands
+    /// for. Null if the error has no code.
+    /// </summary>
     public static string? Of(string? trailer, string text) => trailer ?? ReadWithoutTrailer(text);
 
     /// <summary>
-    /// Older members and proxies send only a text, and so do the Lock and Election services and streams that have
-    /// begun.
+    /// Derives the code from an error's text. Older members and proxies send no trailer. Current ones also omit it when
+    /// an error ends an open stream, or arises inside the Lock or Election service.
     /// </summary>
     private static string? ReadWithoutTrailer(string text)
     {

@@ -275,7 +275,10 @@ public sealed class ProcedureRun
             Archive?.JudgeEnd();
     }
 
-    /// <summary>Follows the advice in the archive's status of a cluster that has no history ID.</summary>
+    /// <summary>
+    /// True if the cluster has a history ID. Until then, asks the leader to remove a lost member, as the archive's
+    /// status advises an operator to do.
+    /// </summary>
     private bool HasHistoryOrRemovesLostMember(TrueCluster cluster)
     {
         if (cluster is { AwaitedForHistory: { } lost, Leader: { } leader })

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Prints the client's warning that a lock or an election waits for a key that is not one of its own. It drops the rest
-/// of the client's log.
+/// A logger for the client library that prints only one warning: a lock or an election is blocked by an unrelated key
+/// below its name.
 /// </summary>
 internal sealed class BlockedLockLog(TextWriter errors) : ILoggerFactory, ILogger
 {

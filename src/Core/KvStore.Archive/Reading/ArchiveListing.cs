@@ -11,9 +11,10 @@ namespace KvStore.Archive;
 /// Parts, merged objects and segments have rising numbers, and are deleted from the oldest on. So the listing of a
 /// folder begins shortly before the first object that a restore can need, and goes further back only while it finds
 /// objects there. Numbers that no listed object has are then searched for. So only a useless object can be missed, such
-/// as a segment that a very late upload has created again. Bases are listed in full, because nothing tells where the
-/// oldest one is. Without gaps there are at most 288 a day, one for each round of maintenance, and the bucket's
-/// lifecycle rule removes the marker of each within days after its lock has ended.
+/// as a segment that a very late upload has created again. Bases (full backups) are listed from the start of their
+/// folder, because the name of the oldest base is unknown. That listing passes few delete markers: without gaps, a
+/// cluster writes at most one base in five minutes, and the bucket's lifecycle rule removes a deleted base's marker
+/// within days after its Object Lock retention has ended.
 /// </remarks>
 internal sealed class ArchiveListing(IArchiveStore store, ulong history)
 {

@@ -63,6 +63,8 @@ public static class StoppedMember
         }
 
         catalog.Adopt(path);
+        // The copied store is removed explicitly, because RemoveLeftBehind does nothing until a start has checked the
+        // member's store against the log.
         catalog.Discard(present);
         catalog.RemoveLeftBehind();
         return (before, after);
