@@ -74,10 +74,13 @@ public sealed class OverloadTests
         var revision = cluster.AwaitOk(leader, leader.Put("k", "v")).Revision;
         var puts = Enumerable.Range(0, 100).Select(_ => leader.Put("k", new string('v', 1000))).ToList();
 
+        var claim = new TxnRequest { Compare = { new Compare { Key = ByteString.CopyFromUtf8("compact_rev_key") } } };
+        var txnOfKubernetes = leader.Propose(CommandKind.Txn, claim.ToByteArray());
         var request = new CompactionRequest { Revision = revision.Value };
         var compaction = leader.Propose(CommandKind.Compaction, request.ToByteArray());
 
         cluster.Await(leader, puts[^1]).Error.Should().Be(EtcdErrors.TooManyRequests);
+        cluster.Await(leader, txnOfKubernetes).Error.Should().BeNull();
         cluster.Await(leader, compaction).Error.Should().BeNull();
     }
 

@@ -154,7 +154,7 @@ internal sealed class Admission(
             return Closed;
         if (command.Length > _options.CommandBytesMax || !peers.CanTake(command.Length))
             return EtcdErrors.RequestTooLarge;
-        return Backlog() is { } backlog && !IsCompaction(command) ? backlog.Error : null;
+        return Backlog() is { } backlog && !CompactionCommands.Include(command) ? backlog.Error : null;
     }
 
     private Overload? Backlog()
@@ -166,12 +166,6 @@ internal sealed class Admission(
         return _raft.CommitIndex > _raft.AppliedIndex + _options.CommitApplyGapMax ? Overload.Apply : null;
     }
 
-    /// <summary>
-    /// A compaction is not refused for a backlog, because a flood of writes would then fill the store.
-    /// </summary>
-    private static bool IsCompaction(ReadOnlySpan<byte> command) =>
-        CommandFields.TryRead(command, out var fields) && fields.Kind == CommandKind.Compaction;
-
     private void Offer(in HeldProposal proposal)
     {
         switch (ToRaft(proposal))
@@ -179,7 +173,8 @@ internal sealed class Admission(
             case ProposeResult.Accepted or ProposeResult.Forwarded:
                 Accepted++;
                 break;
-            case ProposeResult.Overloaded when _txnWaitsAt is null && !IsCompaction(proposal.Command.Span):
+            case ProposeResult.Overloaded
+                when _txnWaitsAt is null && !CompactionCommands.Include(proposal.Command.Span):
                 Fail(proposal.Request, Overload.Log.Error);
                 break;
             case not null:

@@ -11,9 +11,6 @@ namespace KvStore.Api;
 /// </summary>
 internal sealed class WriteAdmission(IKvNode node, LoadShedder shedder)
 {
-    /// <summary>Kubernetes compacts only after its transaction on this key has succeeded.</summary>
-    private static ReadOnlySpan<byte> CompactorKey => "compact_rev_key"u8;
-
     /// <summary>
     /// The cost of a command for <see cref="LoadShedder"/>. Zero for the commands that are never shed: compactions,
     /// revocations of leases, and those of operators.
@@ -32,22 +29,9 @@ internal sealed class WriteAdmission(IKvNode node, LoadShedder shedder)
         if (call.Outer is EtcdCall { IsUndoing: true })
             return null;
         // Without a leader, writes are slow although the member is not overloaded.
-        var mayShed = shedder.IsShedding && node.Status.HasLeader && !PreparesCompaction(kind, request);
+        var mayShed = shedder.IsShedding && node.Status.HasLeader && !CompactionCommands.Include(kind, request);
         return mayShed && shedder.Refuses(call.QueueTime + call.Elapsed, call.Timeout)
             ? Overload.SlowWrites.Error
             : null;
-    }
-
-    private static bool PreparesCompaction(CommandKind kind, ReadOnlySpan<byte> request)
-    {
-        if (kind != CommandKind.Txn || !TxnFields.TryRead(request, out var txn))
-            return false;
-        foreach (var encoded in txn.Compares)
-        {
-            if (CompareFields.TryRead(encoded, out var compare) && compare.Key.SequenceEqual(CompactorKey))
-                return true;
-        }
-
-        return false;
     }
 }
