@@ -32,7 +32,17 @@ public sealed class BackupScriptTests(OneMember member) : IDisposable
         Files().Should().Equal("5.db");
     }
 
-    /// <summary>The scripts know damage by kvctl's words, so this takes the real ones.</summary>
+    [Fact]
+    public async Task Warning_OfASuccessfulCheck_StaysOutOfTheLineThatThePackagesScriptPrints()
+    {
+        var result = await ResultAsync(OfPackage, check: "echo 'unrecognized variable' >&2; echo '{}'");
+
+        result.Output.Should().MatchRegex(@"^backups/kvstore-\S+\.db from member: \{\}\n$");
+        result.Errors.Should().Be("unrecognized variable\n");
+        Files().Should().Equal("1.db");
+    }
+
+    /// <summary>The scripts recognize damage by kvctl's error messages, so this test uses the real messages.</summary>
     [Fact]
     public async Task Check_ThatFindsDamage_DeletesTheSnapshot()
     {
@@ -60,10 +70,13 @@ public sealed class BackupScriptTests(OneMember member) : IDisposable
         }
     }
 
+    private async Task<int> RunAsync(string script, string check) => (await ResultAsync(script, check)).ExitCode;
+
     /// <summary>
-    /// Keeps one backup. The snapshot has the run's number as its content, and as its time in seconds.
+    /// Runs a script that keeps one backup, with a fake kvctl whose `snapshot status` runs the shell command `check`.
+    /// The fake snapshot has the run's number as its content, and as its modification time in seconds.
     /// </summary>
-    private async Task<int> RunAsync(string script, string check)
+    private async Task<ProcessResult> ResultAsync(string script, string check)
     {
         _runs++;
         await File.WriteAllTextAsync(
@@ -85,10 +98,10 @@ public sealed class BackupScriptTests(OneMember member) : IDisposable
         var shell = script == OfChart ? "sh" : "bash";
         var line =
             $"cd '{_folder.Path}' && chmod +x kvctl && PATH=$PWD:$PATH POD=pod{_runs} KVCTL_ENDPOINTS=member {shell} backup.sh backups 1";
-        return (await ChildProcess.RunAsync("sh", ["-c", line])).ExitCode;
+        return await ChildProcess.RunAsync("sh", ["-c", line]);
     }
 
-    /// <summary>The run and the suffix of each file.</summary>
+    /// <summary>For each file in the backup folder: the number of the run that made it, and its suffix.</summary>
     private List<string> Files() =>
         [
             .. Directory

@@ -73,6 +73,25 @@ class PlanTests(unittest.TestCase):
         with self.assertRaisesRegex(Failure, reason):
             self.plan(step, *hosts, **state)
 
+    def test_unverified_backup_stays_until_all_kept_backups_are_newer(self):
+        def back_up(error=None):
+            site = StandIn(self.folder, [host(1)], kvstore_backup_keep=2)
+            with mock.patch.object(backups, "Cluster"), mock.patch.object(site, "kvctl", side_effect=error):
+                with mock.patch.object(backups, "_save", lambda site, cluster, file: file.write_text(file.name)):
+                    backups.backup(site)
+
+        def suffixes():
+            return [file.suffix for file in sorted(Path(self.folder).rglob("kvstore-*"))]
+
+        self.assertRaisesRegex(Failure, "is damaged", back_up, Failure("a.db is damaged: its SHA-256 does not match"))
+        self.assertEqual(suffixes(), [])
+        for _ in range(2):
+            self.assertRaisesRegex(Failure, "stays as", back_up, Failure("not enough memory"))
+        back_up()
+        self.assertEqual(suffixes(), [".unverified", ".db"])
+        back_up()
+        self.assertEqual(suffixes(), [".db", ".db"])
+
     def test_remove_says_that_a_machine_was_not_cleared(self):
         plan = self.plan(membership.plan_remove, host(1), host(2), Host("m3", "h3", None), down=[3], kvstore_old="m3")
         self.assertEqual(plan["retire"], [])

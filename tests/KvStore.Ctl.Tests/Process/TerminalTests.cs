@@ -49,7 +49,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
 
     /// <summary>Method: the member is stopped until the first word of progress is there.</summary>
     [Fact]
-    public async Task SnapshotSave_OfAMemberThatIsSlow_ShowsTheBytesSoFar()
+    public async Task SnapshotSave_OfAMemberThatIsSlow_ShowsThatItWaits()
     {
         using var folder = new TestFolder();
         member.Server.Process.Signal(ChildProcess.SignalStop);
@@ -63,7 +63,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
                 "save",
                 folder.Combine("saved.db")
             );
-            await UntilShownAsync(terminal, $"{Wiped}0 B");
+            await UntilShownAsync(terminal, $"{Wiped}waiting for the member");
             member.Server.Process.Signal(ChildProcess.SignalContinue);
             await terminal.WaitForExitAsync(Limit);
             terminal.ExitCode.Should().Be(0);
@@ -118,14 +118,14 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     /// first word of progress is there.
     /// </summary>
     [Fact]
-    public async Task SnapshotRestore_ThatTakesLong_ShowsTheBytesRead()
+    public async Task SnapshotRestore_ThatTakesLong_ShowsItsProgress()
     {
         using var folder = new TestFolder();
         var pipe = folder.Combine("saved.db");
         var made = folder.Combine("restored");
         (await ChildProcess.RunAsync("mkfifo", [pipe])).ExitCode.Should().Be(0);
         using var terminal = Start("snapshot", "restore", pipe, "--data-dir", made);
-        await UntilShownAsync(terminal, $"{Wiped}0 B read");
+        await UntilShownAsync(terminal, $"{Wiped}opening the snapshot");
         // Nothing is written: the command may have ended by then, and a write would meet a broken pipe. Nor is the pipe
         // locked, or the command might find it in use.
         await using (File.Open(pipe, FileMode.Open, FileAccess.Write, FileShare.ReadWrite)) { }

@@ -61,6 +61,29 @@ public sealed class BoltTests
     }
 
     /// <summary>
+    /// bbolt panics if a deletion shrinks a page that has no sibling. Each record here fills a leaf, and four keys fill
+    /// a branch page.
+    /// </summary>
+    [Fact]
+    public void BranchPages_WithAnyNumberOfLeaves_HaveAtLeastTwoChildren()
+    {
+        var records = new SortedDictionary<string, byte[]>(StringComparer.Ordinal);
+        while (records.Count < 25)
+        {
+            records[$"{records.Count:d2}".PadRight(1000)] = new byte[3000];
+
+            var bytes = Write(new(StringComparer.Ordinal) { ["key"] = records });
+
+            ChildrenOfBranches(bytes).Should().NotContain(1, $"the bucket has {records.Count} leaves");
+            var file = BoltFile.Open(new MemoryFile(bytes), "test", isInUse: false);
+            var read = new List<string>();
+            for (var cursor = file.Scan(file.Buckets()[0]); cursor.MoveNext(); )
+                read.Add(System.Text.Encoding.Latin1.GetString(cursor.Key));
+            read.Should().Equal(records.Keys);
+        }
+    }
+
+    /// <summary>
     /// Each transaction has the same records in other pages, so every page that a reader still expects is overwritten.
     /// </summary>
     [Theory]
@@ -107,6 +130,21 @@ public sealed class BoltTests
 
         ((ulong)bytes.Length).Should().Be(layout.Pages * 4096);
         return bytes;
+    }
+
+    private static List<int> ChildrenOfBranches(byte[] file)
+    {
+        var children = new List<int>();
+        for (var at = (int)BoltFormat.FirstPage * BoltFormat.PageBytes; at < file.Length; )
+        {
+            var header = file.AsSpan(at, BoltFormat.PageHeaderBytes);
+            if (BinaryPrimitives.ReadUInt16LittleEndian(header[8..]) == BoltFormat.BranchFlag)
+                children.Add(BinaryPrimitives.ReadUInt16LittleEndian(header[10..]));
+            var overflowPages = BinaryPrimitives.ReadInt32LittleEndian(header[12..]);
+            at += (1 + overflowPages) * BoltFormat.PageBytes;
+        }
+
+        return children;
     }
 
     private static SortedDictionary<string, byte[]> Records(Prng prng, int count, int keyBytesMax, int valueBytesMax)

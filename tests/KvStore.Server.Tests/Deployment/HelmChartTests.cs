@@ -171,6 +171,15 @@ public sealed class HelmChartTests
     }
 
     [Fact]
+    public async Task Deadline_ThatIsNotSet_IsFourHoursForABackup_AndHalfAnHourForOtherJobs()
+    {
+        var (objects, _) = await InstallAsync($"--set={NoKeys},backup.schedule=@daily,backup.claimName=backups");
+        var backup = objects["CronJob/kvstore-backup"]["spec"]["jobTemplate"]["spec"];
+        backup["activeDeadlineSeconds"].ToString().Should().Be("14400");
+        objects["Job/kvstore-start"]["spec"]["activeDeadlineSeconds"].ToString().Should().Be("1800");
+    }
+
+    [Fact]
     public async Task NetworkPolicy_AdmitsOnlyMembersToThePeerPort_AndTheJobsAsClients()
     {
         var (objects, _) = await InstallAsync(Everything);
