@@ -50,7 +50,7 @@ internal sealed class BoltWriter
         _previous.Clear();
         _previous.Write(key);
         if (!_levels[0].HasRoomFor(key.Length, value.Length))
-            Emit(0);
+            Emit(0, isLast: false);
         _levels[0].Add(key, value, elementFlags: 0, child: 0);
     }
 
@@ -61,7 +61,7 @@ internal sealed class BoltWriter
         // bucket has one empty leaf.
         ulong root;
         var level = 0;
-        do root = Emit(level);
+        do root = Emit(level, isLast: true);
         while (_levels[level++].Pages > 1);
 
         _levels = null;
@@ -81,14 +81,16 @@ internal sealed class BoltWriter
         return new BoltLayout(root, _next);
     }
 
-    private ulong Emit(int level)
+    private ulong Emit(int level, bool isLast)
     {
         var page = _levels![level];
         if (_levels.Count == level + 1)
             _levels.Add(new BoltPageBuilder(BoltFormat.BranchFlag));
         var above = _levels[level + 1];
-        if (!above.HasRoomFor(page.FirstKey.Length, 0))
-            Emit(level + 1);
+        // The last page of a level joins the current branch page even if that is full. It would be the only child of a
+        // new branch page, and bbolt panics if a deletion shrinks a page that has no sibling.
+        if (!isLast && !above.HasRoomFor(page.FirstKey.Length, 0))
+            Emit(level + 1, isLast: false);
         var id = _next;
         above.Add(page.FirstKey, default, elementFlags: 0, id);
         _next += (ulong)page.Emit(_output, id);
