@@ -19,7 +19,8 @@ umask 077
 mkdir -p "$folder"
 # The names sort by time. Only verified files get their final name.
 file="$folder/kvstore-$(date -u +%Y%m%dT%H%M%S.%NZ).db"
-trap 'rm -f "$file.part" "$file.part.part"' EXIT
+trap 'rm -f "$file.part" "$file.part.part" "$file.errors.part"' EXIT
+# Of the unverified snapshots from earlier runs, only the newest stays.
 mapfile -t unverified < <(find "$folder" -maxdepth 1 -name 'kvstore-*.db.unverified' | sort -r)
 for old in "${unverified[@]:1}"; do rm -f "$old"; done
 
@@ -30,12 +31,15 @@ for endpoint in ${KVCTL_ENDPOINTS//,/ }; do
   if kvctl get health --keys-only >/dev/null && kvctl snapshot save "$file.part" >/dev/null; then taken=$endpoint; break; fi
 done
 [ -n "$taken" ] || { echo "backup.sh: no member gave a snapshot" >&2; exit 1; }
-# The file gets this name before its check, so that it also stays if this script is killed.
+# Rename the snapshot before its check, so that the trap does not delete it if the script is stopped during the check.
 mv "$file.part" "$file.unverified"
-if ! status=$(kvctl snapshot status "$file.unverified" --verify -w json 2>&1); then
-  echo "$status" >&2
+code=0
+status=$(kvctl snapshot status "$file.unverified" --verify -w json 2>"$file.errors.part") || code=$?
+errors=$(<"$file.errors.part")
+[ -z "$errors" ] || echo "$errors" >&2
+if [ "$code" != 0 ]; then
   # kvctl has the same exit code for damage as for a lack of memory, so only its message tells them apart.
-  case $status in
+  case $errors in
     *" is damaged: "* | *": not a snapshot: "* | *": the file is truncated: "*) rm -f "$file.unverified" ;;
     *) echo "backup.sh: could not verify the snapshot; it stays as $file.unverified" >&2 ;;
   esac
@@ -47,5 +51,5 @@ echo "$file from $taken: $status"
 
 mapfile -t all < <(find "$folder" -maxdepth 1 -name 'kvstore-*.db' | sort -r)
 for old in "${all[@]:keep}"; do rm -f "$old"; done
-# An unverified snapshot goes when all the kept ones are newer.
+# Delete the remaining unverified snapshot once KEEP verified ones are newer.
 for old in "${unverified[@]:0:1}"; do [[ ! $old < ${all[keep - 1]-} ]] || rm -f "$old"; done

@@ -36,11 +36,14 @@ def backup(site: Site) -> dict[str, Any]:
     site.has_changed = True
     for old in earlier[::-1][keep - 1:]:
         old.unlink()
+    for unverified in list(folder.glob("kvstore-*.db.unverified")):
+        if sum(verified.name > unverified.name for verified in folder.glob("kvstore-*.db")) >= keep:
+            unverified.unlink()
     return {"note": f"The backup is {file}."}
 
 
 def _verify(site: Site, draft: Path, unverified: Path) -> None:
-    """A snapshot whose check could not run is probably sound, so it is kept, in place of an earlier one of that kind."""
+    """A snapshot whose check could not run is probably sound, so it is kept. It replaces any earlier unverified snapshot."""
     try:
         site.kvctl("snapshot", "status", draft, "--verify")
     except Failure as failure:

@@ -9,8 +9,9 @@ cd "/backups/$1"
 # Left by jobs that were killed.
 rm -f ./*.part
 trap 'rm -f ./*.part' EXIT
+# Of the unverified snapshots from earlier jobs, only the newest stays.
 left=1
-# shellcheck disable=SC2045 # as below
+# shellcheck disable=SC2045 # the names are those of pods, and the image has no other way to sort by time
 for file in $(ls -t ./*.unverified 2>/dev/null); do [ $((left -= 1)) -ge 0 ] || rm "$file"; done
 
 others=$KVCTL_ENDPOINTS,
@@ -19,9 +20,9 @@ until KVCTL_ENDPOINTS=${others%%,*} && kvctl get health --keys-only >/dev/null &
   others=${others#*,}
   [ -n "$others" ] || { echo "backup.sh: no member gave a snapshot" >&2; exit 1; }
 done
-# The file gets this name before its check, so that it also stays if the pod is killed.
+# Rename the snapshot before its check, so that it is not deleted as a partial file if the pod is killed during the check.
 mv "$POD.part" "$POD.unverified"
-# Only this volume is writable. With a temporary file, kvctl counts many keys faster.
+# kvctl counts many keys faster with a temporary file, and the backup volume is the only writable place in the pod.
 if ! status=$(TMPDIR=$PWD kvctl snapshot status "$POD.unverified" --verify -w json 2>&1); then
   echo "$status" >&2
   # kvctl has the same exit code for damage as for a lack of memory, so only its message tells them apart.
