@@ -54,7 +54,8 @@ public sealed class OfflineSweep
     }
 
     /// <summary>
-    /// Each row of a key begins with that key. So a key that does not begin this row has no more rows.
+    /// Returns the state of this row's key, and forgets the keys that have no more rows. The rows are sorted, and each
+    /// begins with its key. So a key that is not a prefix of this row has no more rows.
     /// </summary>
     private OpenKey Find(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
     {
@@ -102,7 +103,7 @@ public sealed class OfflineSweep
         /// <summary>The key's last version so far, if that is a put.</summary>
         public ItemRevision? LastPut { get; set; }
 
-        /// <summary>True after a tombstone at exactly the compacted revision, which stays with all after it.</summary>
+        /// <summary>True after a tombstone at exactly the compacted revision. It and all later versions stay.</summary>
         public bool KeepsRest { get; set; }
     }
 }

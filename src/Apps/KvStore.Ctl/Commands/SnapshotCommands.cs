@@ -161,7 +161,9 @@ internal static class SnapshotCommands
         return Task.CompletedTask;
     }
 
-    /// <summary>The keys may take a quarter of the heap's limit, which .NET derives from a container's.</summary>
+    /// <summary>
+    /// Lets the counted keys take at most a quarter of the heap, which a container's limit may shrink.
+    /// </summary>
     private static KeyCountOptions CountOptions(SortSpace space)
     {
         var options = new KeyCountOptions { CreateFile = () => new TemporaryFile(space) };

@@ -15,8 +15,8 @@ namespace KvStore.Ctl;
 internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request, SortSpace space) : IDisposable
 {
     /// <summary>
-    /// Without a temporary file, one pass over the snapshot has the memory of this many runs of a sort: by default,
-    /// about 100,000 Kubernetes keys.
+    /// Without a temporary file, one pass over the snapshot may use this many times <see cref="SortSpace.RunBytes"/>.
+    /// By default, that holds about 100,000 Kubernetes keys.
     /// </summary>
     private const int RunsInPass = 3;
 

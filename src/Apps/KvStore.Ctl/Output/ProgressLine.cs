@@ -34,7 +34,7 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
         return await work;
     }
 
-    /// <summary>For work that blocks its thread.</summary>
+    /// <summary>Runs synchronous work, and shows its progress until it returns.</summary>
     public T While<T>(Func<T> work, Func<string> text) =>
         hasTerminal ? WhileAsync(Task.Run(work), text).GetAwaiter().GetResult() : work();
 

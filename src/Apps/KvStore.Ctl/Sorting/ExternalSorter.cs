@@ -4,8 +4,8 @@ namespace KvStore.Ctl;
 
 /// <summary>
 /// Sorts any number of records by an external merge sort. Records with the same sort key keep the order in which they
-/// were added. Whenever the memory of a run is full, they go as a sorted run into a temporary file. Add all records
-/// before reading.
+/// were added. Whenever the records in memory reach <see cref="SortSpace.RunBytes"/>, they are sorted and appended to a
+/// temporary file as one run. Add all records before reading.
 /// </summary>
 internal abstract class ExternalSorter<T>(SortSpace space) : IDisposable
 {

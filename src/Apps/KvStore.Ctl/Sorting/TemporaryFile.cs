@@ -2,7 +2,7 @@ using KvStore.Platform;
 
 namespace KvStore.Ctl;
 
-/// <summary>A file of <see cref="SortSpace"/> for the core, which expects a failure as a StorageException.</summary>
+/// <summary>Adapts a temporary stream to <see cref="IFile"/>. A failed write throws a StorageException.</summary>
 internal sealed class TemporaryFile : IFile
 {
     private readonly Stream _stream;

@@ -11,7 +11,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? display)
 {
-    /// <summary>The steps that wait in memory to be written: enough for some transactions.</summary>
+    /// <summary>The limits of one batch of steps in memory. A batch fills several transactions.</summary>
     private const int BatchKeysMax = 1024;
     private const int BatchBytesMax = 8 << 20;
 

@@ -165,7 +165,7 @@ internal readonly struct KeyChange
 /// <summary>The memory and the disk with which the keys of a snapshot are counted.</summary>
 public sealed record KeyCountOptions
 {
-    /// <summary>The memory for each of <see cref="KeysMax"/>.</summary>
+    /// <summary>The memory that one key takes while it is counted.</summary>
     public const int KeyBytes = 32;
 
     /// <summary>
@@ -175,7 +175,9 @@ public sealed record KeyCountOptions
     public Func<IFile> CreateFile { get; init; } =
         static () => throw new StorageException(StorageFailure.NotSupported, "there is no temporary folder");
 
-    /// <summary>Without a temporary file, the snapshot is read once more for about this many keys.</summary>
+    /// <summary>
+    /// The most keys in memory. Without a temporary file, each pass over the snapshot counts this many.
+    /// </summary>
     public int KeysMax { get; init; } = 2_000_000;
 
     /// <summary>

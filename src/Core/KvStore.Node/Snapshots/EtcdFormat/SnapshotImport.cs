@@ -17,7 +17,9 @@ internal sealed class SnapshotImport
     /// <summary>The size of one write: large enough to be cheap, and small compared to a memtable.</summary>
     private const int BatchBytes = 1 << 20;
 
-    /// <summary>The leases of keys that are held in memory, which take less than a megabyte.</summary>
+    /// <summary>
+    /// The maximum number of lease IDs that an import holds in memory. They take less than a megabyte.
+    /// </summary>
     internal const int LeasesMax = 10_000;
 
     private readonly SnapshotSource _source;
@@ -121,8 +123,8 @@ internal sealed class SnapshotImport
     }
 
     /// <summary>
-    /// If the keys have too many leases for memory, they are all written as orphans for now. <see cref="NoteOrphans"/>
-    /// takes that back for the leases that exist.
+    /// An orphan is a lease that a key names, but that the snapshot lacks. If the keys name too many leases to hold in
+    /// memory, all these leases are recorded as orphans. <see cref="NoteOrphans"/> later deletes the wrong records.
     /// </summary>
     private void NoteLeaseOfKey(LeaseId lease)
     {

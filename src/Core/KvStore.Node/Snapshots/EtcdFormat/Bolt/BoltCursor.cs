@@ -42,7 +42,7 @@ internal sealed class BoltCursor
 
     public ReadOnlySpan<byte> Value => _path[_depth - 1].Buffer.AsSpan(_at.Value, _at.ValueBytes);
 
-    /// <summary>The offset in the file of the current key, which its value follows. Not for an inline bucket.</summary>
+    /// <summary>The file offset of the current key. The value follows the key. Invalid in an inline bucket.</summary>
     public long KeyOffset => ((long)_path[_depth - 1].Id * _file.PageBytes) + _at.Key;
 
     public bool IsBucket { get; private set; }

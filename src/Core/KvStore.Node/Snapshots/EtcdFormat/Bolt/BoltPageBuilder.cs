@@ -8,10 +8,12 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class BoltPageBuilder(ushort flags)
 {
-    /// <summary>A leaf takes further overflow pages while its padding is more than one part in this many.</summary>
+    /// <summary>
+    /// A leaf takes further overflow pages while its padding exceeds its size divided by this number.
+    /// </summary>
     private const int PaddingParts = 16;
 
-    /// <summary>At this size, less than a page of padding is small enough, so a leaf need not grow beyond it.</summary>
+    /// <summary>A leaf grows only up to this size, at which its padding is always small enough.</summary>
     private const int GrownLeafBytesMax = PaddingParts * BoltFormat.PageBytes;
 
     // A branch page takes at least two children, so that each level halves the number of pages. Otherwise keys that
