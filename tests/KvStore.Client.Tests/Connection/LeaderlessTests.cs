@@ -44,6 +44,36 @@ public sealed class LeaderlessTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Renewals_LeaveTheMember()
+    {
+        using var client = Connect();
+        await Until.TrueAsync(async () =>
+        {
+            await client.Lease.KeepAliveOnceAsync(1);
+            return _cutOff.Renewals > 0;
+        });
+        _cutOff.Served.Should().Be(0);
+    }
+
+    [Fact]
+    public async Task Logins_LeaveTheMember()
+    {
+        var options = new KvClientOptions
+        {
+            Endpoints = [.. _running.Select(static member => member.Endpoint)],
+            User = "ada",
+            Password = "secret",
+        };
+        await Until.TrueAsync(async () =>
+        {
+            using var client = new KvClient(options);
+            await client.Kv.PutAsync("key", "value");
+            return _cutOff.Logins > 0;
+        });
+        _cutOff.Served.Should().Be(0);
+    }
+
+    [Fact]
     public async Task Member_ThatRefused_GetsNoCallForASecond()
     {
         using var client = Connect(new SkippedPauses());
@@ -145,4 +175,77 @@ public sealed class LeaderlessTests : IAsyncLifetime
                 Time = time ?? TimeProvider.System,
             }
         );
+
+    private sealed class Member
+    {
+        private int _served;
+        private int _refused;
+        private int _renewals;
+        private int _logins;
+
+        public bool HasLeader { get; set; }
+
+        public GrpcStatus Refusal { get; set; } = _noLeader;
+
+        public bool HoldsReads { get; set; }
+
+        /// <summary>The error of a call that was admitted.</summary>
+        public GrpcStatus? Failure { get; set; }
+
+        public int Served => Volatile.Read(ref _served);
+
+        public int Refused => Volatile.Read(ref _refused);
+
+        /// <summary>The renewal streams that have arrived, whether admitted or not.</summary>
+        public int Renewals => Volatile.Read(ref _renewals);
+
+        /// <summary>The logins that have arrived, whether admitted or not.</summary>
+        public int Logins => Volatile.Read(ref _logins);
+
+        public void Script(ServerServiceDefinition.Builder service) =>
+            service
+                .Unary(ScriptedMember.Put, (_, call) => Serve(call, new PutResponse { Header = new() }))
+                .Unary(ScriptedMember.Txn, (_, call) => Serve(call, new TxnResponse { Header = new() }))
+                .Unary(ScriptedMember.MemberLock, (_, call) => Serve(call, new LockResponse()))
+                .Unary(ScriptedMember.HealthCheck, (_, call) => Admit(call, new HealthCheckResponse()))
+                .Unary(ScriptedMember.Authenticate, (_, call) => LogIn(call))
+                .Duplex(ScriptedMember.KeepAlive, (_, answers, call) => RenewAsync(answers, call))
+                .AddMethod(ScriptedMember.Range, new UnaryServerMethod<RangeRequest, RangeResponse>(RangeAsync));
+
+        private AuthenticateResponse LogIn(ServerCallContext call)
+        {
+            Interlocked.Increment(ref _logins);
+            return Serve(call, new AuthenticateResponse { Token = "token" });
+        }
+
+        private Task RenewAsync(IServerStreamWriter<LeaseKeepAliveResponse> answers, ServerCallContext call)
+        {
+            Interlocked.Increment(ref _renewals);
+            var answer = Serve(call, new LeaseKeepAliveResponse { ID = 1, TTL = 60 });
+            return answers.WriteAsync(answer, call.CancellationToken);
+        }
+
+        private Task<RangeResponse> RangeAsync(RangeRequest request, ServerCallContext call)
+        {
+            var answer = Serve(call, new RangeResponse { Header = new() });
+            return HoldsReads
+                ? new TaskCompletionSource<RangeResponse>().Task.WaitAsync(call.CancellationToken)
+                : Task.FromResult(answer);
+        }
+
+        private T Serve<T>(ServerCallContext call, T answer)
+        {
+            Admit(call, answer);
+            Interlocked.Increment(ref _served);
+            return Failure is { } failure ? throw ScriptedMember.Refusal(failure) : answer;
+        }
+
+        private T Admit<T>(ServerCallContext call, T answer)
+        {
+            if (HasLeader || call.RequestHeaders.GetValue("hasleader") != "true")
+                return answer;
+            Interlocked.Increment(ref _refused);
+            throw ScriptedMember.Refusal(Refusal);
+        }
+    }
 }

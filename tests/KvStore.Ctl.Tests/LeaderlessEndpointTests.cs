@@ -1,0 +1,92 @@
+using Google.Protobuf;
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>
+/// Commands with two endpoints, of which one has no leader. A command begins at a random endpoint, so each runs eight
+/// times.
+/// </summary>
+[Trait("Tier", "e2e")]
+public sealed class LeaderlessEndpointTests(OneMember sound)
+{
+    private const int Runs = 8;
+
+    [Fact]
+    public async Task PutsWatchesAndMirrors_LeaveTheMemberWithoutALeader()
+    {
+        using var folder = new TestFolder();
+        var pair = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
+        using var leaderless = pair[0];
+        using var lost = pair[1];
+        Array.ForEach(pair, static member => member.Start());
+        await Task.WhenAll(pair.Select(static member => member.UntilReadyAsync()));
+        await lost.KillAsync();
+        await Until.TrueAsync(() => RefusesCallsAsync(leaderless));
+
+        using var client = Consultation.ClientOf(sound.Server);
+        using var stopping = new CancellationTokenSource();
+        var name = Guid.NewGuid().ToString("N");
+        var revision = (await client.Kv.PutAsync($"{name}/source/key", "value")).Revision.Value;
+        var since = FormattableString.Invariant($"--rev={revision}");
+        string[] both = CtlWords.At($"{leaderless.Endpoint},{sound.Endpoint}");
+        List<Task<ExitCode>> following = [];
+        void Follow(CtlRun run, params string[] words) =>
+            following.Add(Ctl.Program.RunAsync([.. both, .. words], run.Environment, stopping.Token));
+
+        try
+        {
+            for (var i = 0; i < Runs; i++)
+            {
+                var put = new CtlRun();
+                (await put.RunAsync([.. both, "put", $"{name}/put", "value"])).Should().Be(0, put.Errors);
+
+                var watch = new CtlRun();
+                Follow(watch, "watch", $"{name}/source/key", since);
+                await Until.TrueAsync(
+                    () => watch.OutputWriter.GetStringBuilder().Length > 0,
+                    what: "the watch shows the key"
+                );
+
+                var copy = FormattableString.Invariant($"{name}/copy-{i}/");
+                string[] prefixes = ["--prefix", $"{name}/source/", "--dest-prefix", copy];
+                Follow(new CtlRun(), ["make-mirror", sound.Endpoint, since, .. prefixes]);
+                await Until.TrueAsync("the mirror copies the key", async () =>
+                    await client.Kv.CountAsync(KeyRange.Prefix(copy)) == 1
+                );
+            }
+        }
+        finally
+        {
+            await stopping.CancelAsync();
+            await Task.WhenAll(following);
+        }
+    }
+
+    /// <summary>A member that has just lost its leader still takes calls, because it expects an election.</summary>
+    private static async Task<bool> RefusesCallsAsync(ServerProcess member)
+    {
+        using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions());
+        var read = new RangeRequest { Key = ByteString.CopyFromUtf8("key"), Serializable = true };
+        var call = new CallOptions { Headers = new Metadata { { "hasleader", "true" } } };
+        try
+        {
+            await channel.UnaryAsync(
+                "/etcdserverpb.KV/Range",
+                read,
+                RangeResponse.Parser,
+                call,
+                CancellationToken.None
+            );
+            return false;
+        }
+        catch (GrpcException failure)
+        {
+            return failure.Status.Message == "etcdserver: no leader";
+        }
+    }
+}
