@@ -3,7 +3,9 @@ using KvStore.Protocol.Memberships;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`member replace` after the cluster has removed the old member, and so has forgotten its name.</summary>
+/// <summary>
+/// How `member replace` finds the old member, also after the cluster has removed it and so has forgotten its name.
+/// </summary>
 public sealed class ReplacementStateTests
 {
     private const ulong OldId = 0x8e9e05c52164694d;
@@ -22,6 +24,23 @@ public sealed class ReplacementStateTests
         var reading = static () => StateOf("91bc3c398fb3c146");
 
         reading.Should().Throw<CtlException>().WithMessage("no member has the ID or name*");
+    }
+
+    [Fact]
+    public void ReadReplica_IsRefused_WithARemedyThatKeepsItsRole()
+    {
+        var replica = new Member
+        {
+            ID = OldId,
+            Name = "m1",
+            IsLearner = true,
+            IsReadReplica = true,
+        };
+        var seen = new ProgressResponse { Members = { new MemberProgress { Member = replica } } };
+
+        var reading = () => ReplacementState.Of(seen, "m1", [NewUrl]);
+
+        reading.Should().Throw<CtlException>().WithMessage("*add a new one with --read-replica");
     }
 
     private static ReplacementState StateOf(string oldMember)

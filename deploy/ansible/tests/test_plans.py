@@ -124,6 +124,12 @@ class PlanTests(unittest.TestCase):
         plan = self.plan(rolling.plan_configure, host(1), host(2), host(3), host(4), replicas=[4], down=[4])
         self.assertEqual(len(plan["due"]), 4)
 
+    def test_read_replica_is_not_awaited_as_a_voter(self):
+        plan = {"endpoints": ["https://h1:2379"]}
+        site = StandIn(self.folder, [host(2), host(1)], replicas=[2], kvstore_plan=plan, kvstore_timeout=1)
+        membership.wait_for_member(site)
+        self.assertEqual(site.calls[-1][0], "endpoint")
+
     def test_removed_leader_hands_over_to_the_highest_priority(self):
         for placements, heir in (({2: {"zone": "third"}}, "3"), ({4: {"leaderPriority": 2}}, "4")):
             plan = {"old": "m1", "endpoints": ["https://h2:2379"]}

@@ -357,6 +357,7 @@ public sealed class DoctorClusterTests : IDisposable
             .TextOf("ForeignMember")
             .Should()
             .Be($"m3: a server of another cluster answers at http://{members[2].Endpoint}.");
+        found.AdviceOf("ForeignMember").Should().Contain("keep a copy of its data");
 
         await _members[^1].KillAsync();
         await found.FollowAsync("ForeignMember", members[0].Endpoint, "member");

@@ -89,6 +89,7 @@ public sealed class SnapshotRestoreTests
                 }
                 else
                 {
+                    member.EndedBecause.Should().NotContain("delete", "the directory may hold the only copy");
                     refused++;
                 }
             }

@@ -163,7 +163,7 @@ public sealed class TakeoverTests
         }
 
         member.Start();
-        member.EndedBecause.Should().Contain(expected);
+        member.EndedBecause.Should().Contain(expected).And.NotContain("delete data/");
     }
 
     [Fact]

@@ -213,6 +213,23 @@ public sealed class RecoveryTests : IDisposable
     }
 
     [Fact]
+    public async Task Recover_OfTheReplicaOfASingleVoter_WarnsOfASecondCluster()
+    {
+        var cluster = $"m1={PeerUrlOf(_members[0])}";
+        var voter = _members[0].With("--initial-cluster", cluster);
+        var replicaUrl = PeerUrlOf(_members[1]);
+        var replica = _members[1]
+            .With("--initial-cluster", $"{cluster},m2={replicaUrl}", "--initial-cluster-state", "existing");
+        await StartAsync(voter);
+        await UntilSucceedsAsync(voter, "member", "add", "m2", "--peer-urls", replicaUrl, "--read-replica");
+        await StartAsync(replica);
+        await replica.TerminateAsync();
+        await voter.TerminateAsync();
+
+        (await RecoverAsync(replica, "--dry-run")).Errors.Should().Contain("they form a second cluster");
+    }
+
+    [Fact]
     public async Task Recover_AsksWithTheMembersTlsSettings_AndWarnsIfTlsFails()
     {
         var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "https", _ =>
@@ -341,6 +358,9 @@ public sealed class RecoveryTests : IDisposable
     private static Task<ProcessResult> RecoverAsync(ServerProcess member, params string[] flags) =>
         CtlAsync(["member", "recover", "--data-dir", DirectoryOf(member), .. flags]);
 
+    private static string PeerUrlOf(ServerProcess member) =>
+        FormattableString.Invariant($"http://127.0.0.1:{member.PeerPort}");
+
     private static string DirectoryOf(ServerProcess member) =>
         member.Arguments.SkipWhile(static word => word != "--data-dir").ElementAt(1);
 
@@ -358,16 +378,14 @@ public sealed class RecoveryTests : IDisposable
     /// <summary>The second and the third member join the first, with empty directories.</summary>
     private async Task<ServerProcess[]> AddOthersAsync(ServerProcess first)
     {
-        static string Url(ServerProcess member) => FormattableString.Invariant($"http://127.0.0.1:{member.PeerPort}");
-
         var joined = new List<ServerProcess>();
         foreach (var member in _members[1..])
         {
             Directory.Delete(DirectoryOf(member), recursive: true);
-            await UntilSucceedsAsync(first, "member", "add", member.Name, "--peer-urls", Url(member));
+            await UntilSucceedsAsync(first, "member", "add", member.Name, "--peer-urls", PeerUrlOf(member));
             var cluster = string.Join(
                 ',',
-                _members.Take(joined.Count + 2).Select(static one => $"{one.Name}={Url(one)}")
+                _members.Take(joined.Count + 2).Select(static one => $"{one.Name}={PeerUrlOf(one)}")
             );
             joined.AddRange(
                 await StartAsync(member.With("--initial-cluster", cluster, "--initial-cluster-state", "existing"))

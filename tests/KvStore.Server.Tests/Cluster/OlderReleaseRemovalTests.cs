@@ -1,0 +1,63 @@
+using System.Net;
+using System.Net.Sockets;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>
+/// A member of an older release tells a peer that it was removed, also if that member has only been recovered. The peer
+/// may then have the only copy of later writes.
+/// </summary>
+[Trait("Tier", "e2e")]
+public sealed class OlderReleaseRemovalTests
+{
+    private static readonly byte[] _refusal =
+    [
+        .. "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\ngrpc-status: 7\r\n"u8,
+        .. "grpc-message: the member has been permanently removed from the cluster\r\n\r\n"u8,
+    ];
+
+    [Fact]
+    public async Task Member_WhoseOnlyPeerSaysRemoved_Stops_AndAdvisesKeepingItsData()
+    {
+        using var folder = new TestFolder();
+        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
+        using var member = members[0];
+        using var peer = members[1];
+        Array.ForEach(members, static each => each.Start());
+        await Task.WhenAll(members.Select(static each => each.UntilReadyAsync()));
+        await peer.KillAsync();
+        using var olderRelease = new TcpListener(IPAddress.Loopback, peer.PeerPort);
+        olderRelease.Start();
+        using var ending = new CancellationTokenSource();
+        var refusing = RefuseAllAsync(olderRelease, ending.Token);
+
+        await member.Process.WaitForExitAsync(TimeSpan.FromMinutes(1));
+        await ending.CancelAsync();
+        await refusing.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+        );
+
+        member.Process.Errors.Should().Contain("keep its data directory").And.NotContain("you can delete");
+        member.Process.Errors.Should().Contain("or was recovered or forced into a new cluster");
+    }
+
+    private static async Task RefuseAllAsync(TcpListener listener, CancellationToken ending)
+    {
+        while (true)
+            _ = RefuseAsync(await listener.AcceptSocketAsync(ending), ending);
+    }
+
+    private static async Task RefuseAsync(Socket accepted, CancellationToken ending)
+    {
+        await using var stream = new NetworkStream(accepted, ownsSocket: true);
+        using var request = new StreamReader(stream);
+        string? header;
+        do
+        {
+            header = await request.ReadLineAsync(ending);
+        } while (header is { Length: > 0 });
+
+        await stream.WriteAsync(_refusal, ending);
+    }
+}
