@@ -1,3 +1,4 @@
+using KvStore.Client;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -12,6 +13,11 @@ internal static class CompactionCommand
             Run = RunAsync,
         };
 
+    public static Task CompactPhysicallyAsync(Invocation call, KvClient client, CompactionRequest request) =>
+        new LongCall(client) { NeedsLeader = true }.RunAsync(call, "removing old revisions", (sender, ending) =>
+            sender.Kv.CompactAsync(request, ending)
+        );
+
     private static async Task RunAsync(Invocation call)
     {
         if (call.Arguments.Count != 1)
@@ -19,7 +25,10 @@ internal static class CompactionCommand
         if (!GoNumbers.TryParseInt64(call.Arguments[0], 10, out var revision, out var error))
             throw new CtlException(ExitCode.Error, error);
         var request = new CompactionRequest { Revision = revision, Physical = call.Line.GetValue<bool>("--physical") };
-        await call.Client.Kv.CompactAsync(request, call.Stopping);
+        if (request.Physical)
+            await CompactPhysicallyAsync(call, call.Client, request);
+        else
+            await call.Client.Kv.CompactAsync(request, call.Stopping);
         call.Output.Write($"compacted revision {revision}\n");
     }
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Node;
 using KvStore.Platform;
@@ -17,6 +18,11 @@ internal static class DefragCommand
             Run = RunAsync,
         };
 
+    public static Task DefragmentAsync(Invocation call, KvClient member, string endpoint) =>
+        new LongCall(member).RunAsync(call, $"defragmenting {endpoint}", static (sender, ending) =>
+            sender.Maintenance.DefragmentAsync(ending)
+        );
+
     private static async Task RunAsync(Invocation call)
     {
         if (call.Line.IsGiven(DataDirectory.Flag.Name))
@@ -32,7 +38,7 @@ internal static class DefragCommand
             var started = Stopwatch.GetTimestamp();
             try
             {
-                await client.Maintenance.DefragmentAsync(call.Stopping);
+                await DefragmentAsync(call, client, endpoint);
                 call.Output.Write(
                     $"Finished defragmenting etcd member[{endpoint}]. took {GoNumbers.Duration(Stopwatch.GetElapsedTime(started))}\n"
                 );

@@ -59,7 +59,10 @@ internal static class EndpointCommands
         var failure = await EachAsync(call, "hash", async endpoint =>
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
-            found.Add(new EndpointHash(endpoint, await client.Maintenance.HashKvAsync(request, call.Stopping)));
+            var hash = await new LongCall(client).RunAsync(call, $"hashing {endpoint}", (sender, ending) =>
+                sender.Maintenance.HashKvAsync(request, ending)
+            );
+            found.Add(new EndpointHash(endpoint, hash));
         });
         call.Printer.EndpointHash(found);
         if (failure is not null)

@@ -61,6 +61,15 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
         );
     }
 
+    /// <summary>
+    /// The text for work whose share is unknown, such as "hashing: 12 s". The seconds count from now.
+    /// </summary>
+    public static Func<string> Elapsed(string activity)
+    {
+        var started = TimeProvider.System.GetTimestamp();
+        return () => $"{activity}: {(long)TimeProvider.System.GetElapsedTime(started).TotalSeconds} s";
+    }
+
     private async Task<bool> EndsWithinAsync(Task work, TimeSpan limit) =>
         await Task.WhenAny(work, Task.Delay(limit, time)) == work;
 

@@ -133,7 +133,7 @@ internal static class CrossExamination
         foreach (var visit in visits)
             await visit.HashAsync(
                 new HashKVRequest { Revision = revision },
-                hasLongTimeout: hashing == Hashing.Always,
+                mayTakeLong: hashing == Hashing.Always,
                 stopping
             );
         var hashes = visits.Select(static visit => visit.Reading.Hash).OfType<HashKVResponse>().ToList();

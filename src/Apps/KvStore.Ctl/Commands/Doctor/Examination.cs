@@ -70,7 +70,12 @@ internal sealed class Examination(Invocation call) : IDisposable
 
         await CrossExamination.ReadOneByOneAsync(Compared(), stopping);
         await CrossExamination.PassTokenAsync(Compared(), stopping);
-        await CrossExamination.HashAsync(Compared(), hashing, stopping);
+        var hashes = CrossExamination.HashAsync(Compared(), hashing, stopping);
+        await (
+            hashing == Hashing.Always
+                ? call.Progress.WhileAsync(hashes, ProgressLine.Elapsed("hashing the keys"))
+                : hashes
+        );
         stopping.ThrowIfCancellationRequested();
         return Facts() with { OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)] };
 

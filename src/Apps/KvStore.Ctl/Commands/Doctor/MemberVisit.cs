@@ -18,9 +18,6 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     /// <summary>Added to the timeout, so that a call's own timeout fires first: its error names the cause.</summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
-    /// <summary>The timeout of a HashKV call: enough to hash the largest store on a slow disk.</summary>
-    private static readonly TimeSpan _hashTimeout = TimeSpan.FromHours(1);
-
     private static readonly RangeRequest _anyRead = new() { Key = ByteString.CopyFromUtf8("health"), CountOnly = true };
 
     private readonly KvClient _client = new(options with { Endpoints = [endpoint], FailsFast = true });
@@ -176,13 +173,17 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         };
     }
 
-    public async Task HashAsync(HashKVRequest request, bool hasLongTimeout, CancellationToken stopping)
+    public async Task HashAsync(HashKVRequest request, bool mayTakeLong, CancellationToken stopping)
     {
-        using var slowClient = hasLongTimeout
-            ? new KvClient(options with { Endpoints = [endpoint], FailsFast = true, CallTimeout = _hashTimeout })
-            : null;
-        using var limit = Limited(hasLongTimeout ? _hashTimeout : TimeSpan.Zero, stopping);
-        var (hash, failure) = await TryAsync((slowClient ?? _client).Maintenance.HashKvAsync(request, limit.Token));
+        using var limit = Limited(TimeSpan.Zero, stopping);
+        var (hash, failure) = await TryAsync(
+            mayTakeLong
+                ? new LongCall(_client).RunAsync(
+                    (sender, ending) => sender.Maintenance.HashKvAsync(request, ending),
+                    stopping
+                )
+                : _client.Maintenance.HashKvAsync(request, limit.Token)
+        );
         // Before 3.6, etcd does not say which revision it has hashed.
         if (hash is { HashRevision: 0 })
             hash.HashRevision = request.Revision > 0 ? request.Revision : hash.Header?.Revision ?? 0;

@@ -8,11 +8,6 @@ namespace KvStore.Ctl;
 /// <summary>The console's maintenance operations. <see cref="ConsoleApi"/> creates this only with `--write`.</summary>
 internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor)
 {
-    /// <summary>
-    /// The timeout of a defragmentation. etcd rewrites its whole file, which takes far longer than `--command-timeout`.
-    /// </summary>
-    private static readonly TimeSpan _defragmentTimeout = TimeSpan.FromMinutes(10);
-
     /// <summary>Disarms only the alarm that the operator was asked about, not one that was raised since.</summary>
     public async Task<JsonObject> DisarmAsync(ulong member, string name, CancellationToken cancellation)
     {
@@ -37,20 +32,19 @@ internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor
         var members = await monitor.MembersAsync(cancellation);
         var endpoint = members.FirstOrDefault(state => state.Member.ID == member && state.Status is not null)?.Endpoint
             ?? throw new ConsoleException(HttpStatusCode.Conflict, $"member {member:x} is unknown or does not answer");
-        using var direct = new KvClient(
-            client.Options with
-            {
-                Endpoints = [endpoint],
-                CallTimeout = _defragmentTimeout,
-            }
-        );
-        // Behind a load balancer, a new connection may lead to another member.
-        if ((await direct.Maintenance.StatusAsync(cancellation)).Header.MemberId != member)
-            throw new ConsoleException(
-                HttpStatusCode.Conflict,
-                $"another member answers at {endpoint}; give the members' own addresses in --endpoints"
-            );
-        await direct.Maintenance.DefragmentAsync(cancellation);
+        using var direct = new KvClient(client.Options with { Endpoints = [endpoint] });
+        await new LongCall(direct).RunAsync(DefragmentMemberAsync, cancellation);
         return [];
+
+        async Task<DefragmentResponse> DefragmentMemberAsync(KvClient sender, CancellationToken ending)
+        {
+            // Behind a load balancer, a new connection may lead to another member.
+            if ((await sender.Maintenance.StatusAsync(ending)).Header.MemberId != member)
+                throw new ConsoleException(
+                    HttpStatusCode.Conflict,
+                    $"another member answers at {endpoint}; give the members' own addresses in --endpoints"
+                );
+            return await sender.Maintenance.DefragmentAsync(ending);
+        }
     }
 }
