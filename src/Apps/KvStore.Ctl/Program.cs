@@ -160,7 +160,7 @@ internal static class Program
         catch (OutOfMemoryException)
         {
             errors.Write(
-                "Error: not enough memory for this input or answer; a change may have been made. Read large ranges with --limit or --stream\n"
+                "Error: not enough memory for this input or answer; a change may have been made. Read large ranges with --limit, or without sorting\n"
             );
             return ExitCode.Error;
         }

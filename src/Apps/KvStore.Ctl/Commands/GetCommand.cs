@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
@@ -100,8 +102,20 @@ internal static class GetCommand
 
         if (call.Line.GetValue<bool>("--skip-hash-check"))
             throw new CtlException(ExitCode.BadArguments, "--skip-hash-check needs --snapshot");
-        var answer = call.Line.GetValue<bool>("--stream")
-            ? await JoinedAsync(call, request)
+        var isStreamed = call.Line.GetValue<bool>("--stream");
+        var isInKeyOrder =
+            request is { SortTarget: RangeRequest.Types.SortTarget.Key, SortOrder: RangeRequest.Types.SortOrder.None };
+        var hasManyPairs = !request.RangeEnd.IsEmpty && !request.CountOnly;
+        if (isInKeyOrder && hasManyPairs)
+        {
+            var parts = isStreamed ? Stream(call, request) : Pages(call, request);
+            await new RangePrinting(call, request, () => PrinterFor(call, request)).PrintAsync(parts);
+            return;
+        }
+
+        var answer =
+            isStreamed ? await JoinedAsync(call, request)
+            : hasManyPairs ? await SortedAsync(call, request)
             : await call.Client.Kv.RangeAsync(request, call.Stopping);
         PrinterFor(call, request).Get(answer);
     }
@@ -111,28 +125,79 @@ internal static class GetCommand
             ? throw new CtlException(ExitCode.BadArguments, "--count-only is only for `--write-out=fields`")
             : DecodingPrinter.ForGet(call, request.KeysOnly);
 
+    private static IAsyncEnumerable<RangeResponse> Pages(Invocation call, RangeRequest request)
+    {
+        var pages = KeyPages.ReadAsync(call, request.Clone(), pinsRevision: true, PageSizes.Large);
+        return StepTimeout.ApplyAsync(call, pages, Timeout.InfiniteTimeSpan);
+    }
+
+    private static IAsyncEnumerable<RangeResponse> Stream(Invocation call, RangeRequest request) =>
+        StepTimeout.ApplyAsync(
+            call,
+            CountAndChunksAsync(call.Client, request.Clone()),
+            GlobalFlags.CommandTimeout(call.Line)
+        );
+
     /// <summary>
-    /// Collects the whole answer before showing it, because a part would look like the complete result.
+    /// A stream has its header in the last chunk, but the output begins with the header. So a count comes first, and
+    /// the stream then reads at the revision of that count.
     /// </summary>
+    private static async IAsyncEnumerable<RangeResponse> CountAndChunksAsync(
+        KvClient client,
+        RangeRequest request,
+        [EnumeratorCancellation] CancellationToken stopping = default
+    )
+    {
+        var count = new RangeRequest
+        {
+            Key = request.Key,
+            RangeEnd = request.RangeEnd,
+            Revision = request.Revision,
+            Serializable = request.Serializable,
+            CountOnly = true,
+        };
+        var counted = await client.Kv.RangeAsync(count, stopping);
+        if (request.Revision <= 0)
+            request.Revision = counted.Header.Revision;
+        yield return counted;
+        while (true)
+        {
+            await using var chunks = client.Kv.RangeStreamAsync(request, stopping).GetAsyncEnumerator(stopping);
+            bool hasChunk;
+            try
+            {
+                hasChunk = await chunks.MoveNextAsync();
+            }
+            catch (GrpcException refused) when (KeyPages.IsMemberBehind(request, refused))
+            {
+                request.Serializable = false;
+                continue;
+            }
+
+            for (; hasChunk; hasChunk = await chunks.MoveNextAsync())
+            {
+                // The header of the stream may have a later revision than the pairs.
+                chunks.Current.Header = null;
+                yield return chunks.Current;
+            }
+
+            yield break;
+        }
+    }
+
+    /// <summary>Only the server can sort a range, and it answers in one message.</summary>
+    private static Task<RangeResponse> SortedAsync(Invocation call, RangeRequest request) =>
+        new LongCall(call.Client) { NeedsLeader = !request.Serializable }.RunAsync(call, "sorting", (sender, ending) =>
+            sender.Kv.RangeAsync(request, ending)
+        );
+
     private static async Task<RangeResponse> JoinedAsync(Invocation call, RangeRequest request)
     {
-        using var limit = call.Limited(GlobalFlags.CommandTimeout(call.Line));
         var whole = new RangeResponse();
-        try
-        {
-            await foreach (var piece in call.Client.Kv.RangeStreamAsync(request, limit.Token))
-                whole.MergeFrom(piece);
-            Sort(whole, request);
-            return whole;
-        }
-        catch (Exception ended)
-            when (limit.IsCancellationRequested
-                && !call.Stopping.IsCancellationRequested
-                && ended is OperationCanceledException or GrpcException { Code: StatusCode.Canceled }
-            )
-        {
-            throw new CtlException(ExitCode.Error, "context deadline exceeded");
-        }
+        await foreach (var part in Stream(call, request))
+            whole.MergeFrom(part);
+        Sort(whole, request);
+        return whole;
     }
 
     /// <summary>

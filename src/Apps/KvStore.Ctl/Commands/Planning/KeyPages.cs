@@ -1,5 +1,7 @@
+using System.Runtime.CompilerServices;
 using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -10,43 +12,38 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class KeyPages
 {
-    private const long WantedBytes = 2 << 20;
-    private const int BytesMax = 8 << 20;
-
-    /// <summary>
-    /// etcd counts the whole rest of the range for each page, so small pages make a large range slow.
-    /// </summary>
-    private const int KeysMax = 4096;
-    private const int FirstKeys = 64;
-
     /// <summary>A page has at most this many times more, or fewer, keys than the page before.</summary>
     private const int Factor = 8;
 
+    public static IAsyncEnumerable<RangeResponse> ReadAsync(Invocation call, RangeRequest request, bool pinsRevision) =>
+        ReadAsync(call, request, pinsRevision, PageSizes.Small, call.Stopping);
+
     /// <summary>
-    /// Changes the request for each page. With `pinsRevision`, a request without a revision gets that of the first
-    /// page.
+    /// Changes the request for each page. Its limit counts for all pages together. With `pinsRevision`, a request
+    /// without a revision gets that of the first page.
     /// </summary>
     public static async IAsyncEnumerable<RangeResponse> ReadAsync(
         Invocation call,
         RangeRequest request,
-        bool pinsRevision
+        bool pinsRevision,
+        PageSizes sizes,
+        [EnumeratorCancellation] CancellationToken stopping = default
     )
     {
         var options = call.ClientOptions;
-        using var bounded = new KvClient(
-            options with
-            {
-                ReceiveBytesMax = Math.Min(options.ReceiveBytesMax, BytesMax),
-            }
-        );
-        request.Limit = FirstKeys;
+        var bytesMax = Math.Min(options.ReceiveBytesMax, sizes.BytesMax);
+        var wantedBytes = Math.Min(sizes.WantedBytes, bytesMax / 2);
+        using var bounded = new KvClient(options with { ReceiveBytesMax = bytesMax });
+        var left = request.Limit > 0 ? request.Limit : long.MaxValue;
+        var isPinned = false;
+        request.Limit = Math.Min(sizes.FirstKeys, left);
         while (true)
         {
             RangeResponse page;
             try
             {
                 // A single value may be larger than any page, if the cluster's limit was raised.
-                page = await (request.Limit == 1 ? call.Client : bounded).Kv.RangeAsync(request, call.Stopping);
+                page = await (request.Limit == 1 ? call.Client : bounded).Kv.RangeAsync(request, stopping);
             }
             catch (GrpcException refused) when (request.Limit > 1 && refused.Code == StatusCode.ResourceExhausted)
             {
@@ -55,15 +52,45 @@ internal static class KeyPages
                 request.Limit = Math.Max(1, request.Limit / Factor);
                 continue;
             }
+            catch (GrpcException refused) when (isPinned && IsMemberBehind(request, refused))
+            {
+                request.Serializable = false;
+                continue;
+            }
 
-            if (pinsRevision && request.Revision == 0)
+            if (pinsRevision && request.Revision <= 0)
                 request.Revision = page.Header.Revision;
+            isPinned = pinsRevision;
             yield return page;
-            if (!page.More || page.Kvs.Count == 0)
+            left -= page.Kvs.Count;
+            if (!page.More || page.Kvs.Count == 0 || left <= 0)
                 yield break;
             request.Key = KeyRanges.Behind(page.Kvs[^1].Key);
-            var fitting = WantedBytes * page.Kvs.Count / page.CalculateSize();
-            request.Limit = Math.Clamp(fitting, 1, Math.Min(request.Limit * Factor, KeysMax));
+            var fitting = wantedBytes * page.Kvs.Count / page.CalculateSize();
+            var keysMax = Math.Min(Math.Min(request.Limit * Factor, sizes.KeysMax), left);
+            request.Limit = Math.Clamp(fitting, 1, keysMax);
         }
     }
+
+    /// <summary>
+    /// Whether a serializable read went to a member that lacks the revision which another member has answered with.
+    /// A linearizable read makes that member catch up.
+    /// </summary>
+    public static bool IsMemberBehind(RangeRequest request, GrpcException refused) =>
+        request.Serializable && refused.Status.Message == EtcdErrors.FutureRevision.Text;
+}
+
+/// <summary>
+/// The sizes of pages. etcd counts the whole rest of the range for each page, so small pages make a large range slow.
+/// </summary>
+internal sealed record PageSizes(int FirstKeys, int KeysMax, long WantedBytes, int BytesMax)
+{
+    /// <summary>For commands that need most of their memory for other things.</summary>
+    public static PageSizes Small { get; } = new(FirstKeys: 64, KeysMax: 4096, WantedBytes: 2 << 20, BytesMax: 8 << 20);
+
+    /// <summary>
+    /// Most ranges fit into the first page, so they take one call, which no compaction can interrupt.
+    /// </summary>
+    public static PageSizes Large { get; } =
+        new(FirstKeys: 10_000, KeysMax: 100_000, WantedBytes: 8 << 20, BytesMax: 16 << 20);
 }

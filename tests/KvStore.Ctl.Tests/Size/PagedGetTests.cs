@@ -1,0 +1,168 @@
+using Google.Protobuf;
+using Grpc.Core;
+using KvStore.Client;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>`get` of a range that takes many answers. A low `--max-recv-bytes` makes the pages small.</summary>
+[Trait("Tier", "e2e")]
+public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, IDisposable
+{
+    private const string SmallPages = "--max-recv-bytes=3000";
+
+    private readonly KvClient _client = new(
+        new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = TimeSpan.FromMinutes(1) }
+    );
+
+    public void Dispose() => _client.Dispose();
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("--keys-only")]
+    [InlineData("--limit 70")]
+    [InlineData("--limit 120")]
+    [InlineData("--rev 2")]
+    [InlineData("--rev -1 --consistency s")]
+    [InlineData("--min-mod-rev 3 --limit 50")]
+    [InlineData("--max-mod-rev 1")]
+    [InlineData("--stream --limit 70")]
+    public async Task Output_InEveryFormat_IsThatOfOneAnswer(string flags)
+    {
+        await FillAsync("first");
+        await FillAsync("second");
+        string[] words = ["get", "--prefix", "paged/", .. flags.Split(' ', StringSplitOptions.RemoveEmptyEntries)];
+        using var call = new CtlRun().Parse(words);
+        var whole = await _client.Kv.RangeAsync(GetCommand.Request(call.Arguments, call.Line));
+        string[] sizes = words.Contains("--stream") ? [] : [SmallPages];
+
+        foreach (var format in new[] { "simple", "fields", "json", "protobuf" })
+        {
+            var run = new CtlRun();
+            (await run.RunAtAsync(member.Endpoint, [.. words, .. sizes, "-w", format])).Should().Be(0, run.Errors);
+            using var expected = new StringWriter();
+            if (format == "json")
+                await expected.WriteAsync(GoJson.Of(whole) + "\n");
+            else
+                Printer.Create(format, hex: false, expected).Get(whole);
+            run.Output.Should().Be(expected.ToString());
+        }
+    }
+
+    [Fact]
+    public async Task Keys_ThatChangeMeanwhile_ArePrintedAtOneRevision()
+    {
+        await FillAsync("before");
+        var run = new CtlRun { OutputWriter = new FirstWrite(() => FillAsync("after")) };
+
+        (await run.RunAtAsync(member.Endpoint, "get", "--prefix", "paged/", "--print-value-only", SmallPages))
+            .Should()
+            .Be(0);
+
+        run.Output.Should().Be(string.Concat(Enumerable.Repeat("before\n", 120)));
+    }
+
+    [Theory]
+    [InlineData("compacted", "so the output is incomplete")]
+    [InlineData("slow", "Error: context deadline exceeded")]
+    public async Task LaterPage_ThatFails_FailsTheCommand_AndLeavesTheJsonOpen(string fault, string error)
+    {
+        await using var stub = await StubMember.StartAsync(
+            (_, request, ended) =>
+                RangeRequest.Parser.ParseFrom(request).Revision == 0 ? Task.FromResult<IMessage>(Page("a", more: true))
+                : fault == "slow" ? StubMember.HangAsync(ended)
+                : throw new RpcException(new Status(StatusCode.OutOfRange, EtcdErrors.Compacted.Text))
+        );
+        var run = new CtlRun();
+        var timeout = fault == "slow" ? "--command-timeout=2s" : "--command-timeout=1m";
+
+        (await run.RunAsync("--endpoints", stub.Endpoint, timeout, "get", "--prefix", "a", "-w", "json"))
+            .Should()
+            .Be(1);
+
+        run.Errors.Should().Contain(error);
+        run.Output.Should().NotEndWith("\n");
+    }
+
+    [Fact]
+    public async Task SerializablePage_AtAMemberThatIsBehind_IsReadLinearizably()
+    {
+        await using var stub = await StubMember.StartAsync(
+            static (_, request, _) =>
+                Task.FromResult<IMessage>(
+                    RangeRequest.Parser.ParseFrom(request) switch
+                    {
+                        { Revision: 0 } => Page("a1", more: true),
+                        { Serializable: false } => Page("a2", more: false),
+                        _ => throw new RpcException(new Status(StatusCode.OutOfRange, EtcdErrors.FutureRevision.Text)),
+                    }
+                )
+        );
+        var run = new CtlRun();
+
+        (await run.RunAtAsync(stub.Endpoint, "get", "--prefix", "a", "--consistency=s")).Should().Be(0);
+
+        run.Output.Should().Be("a1\n\na2\n\n");
+    }
+
+    [Fact]
+    public async Task Stream_AtAServerWithoutIt_PrintsNothing()
+    {
+        await using var stub = await StubMember.StartAsync(
+            static (_, _, _) =>
+                Task.FromResult<IMessage>(
+                    new RangeResponse
+                    {
+                        Header = new ResponseHeader { Revision = 7 },
+                        Count = 1,
+                    }
+                )
+        );
+        var run = new CtlRun();
+
+        (await run.RunAtAsync(stub.Endpoint, "get", "--prefix", "a", "--stream", "-w", "json")).Should().Be(1);
+
+        run.Output.Should().BeEmpty();
+        run.Errors.Should().Contain("Unimplemented");
+    }
+
+    private static RangeResponse Page(string key, bool more) =>
+        new()
+        {
+            Header = new ResponseHeader { Revision = 7 },
+            Kvs = { new KeyValue { Key = ByteString.CopyFromUtf8(key) } },
+            More = more,
+        };
+
+    private async Task FillAsync(string value)
+    {
+        var puts = Enumerable
+            .Range(0, 120)
+            .Select(number => new RequestOp
+            {
+                RequestPut = new PutRequest
+                {
+                    Key = ByteString.CopyFromUtf8($"paged/{number:d40}"),
+                    Value = ByteString.CopyFromUtf8(value),
+                },
+            });
+        await _client.Kv.TxnAsync(new TxnRequest { Success = { puts } });
+    }
+
+    /// <summary>Runs an action before the first text is written.</summary>
+    private sealed class FirstWrite(Func<Task> action) : StringWriter
+    {
+        private bool _hasRun;
+
+        public override void Write(string? value)
+        {
+            if (!_hasRun)
+                action().GetAwaiter().GetResult();
+            _hasRun = true;
+            base.Write(value);
+        }
+    }
+}
