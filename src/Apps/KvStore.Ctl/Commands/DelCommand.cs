@@ -1,9 +1,12 @@
+using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
 internal static class DelCommand
 {
+    public const string BatchSize = "--batch-size";
+
     public static Command Definition { get; } =
         new CtlCommand(
             "del",
@@ -13,6 +16,11 @@ internal static class DelCommand
         {
             Flags = () =>
                 [
+                    Flag.Integer(
+                        BatchSize,
+                        "0",
+                        "delete a large range in batches of this many keys, which is not atomic (0: all at once)"
+                    ),
                     Flag.Boolean(
                         "--from-key",
                         "delete keys that are greater than or equal to the given key using byte compare"
@@ -46,10 +54,68 @@ internal static class DelCommand
         };
     }
 
-    private static async Task RunAsync(Invocation call) =>
-        call.Printer.Del(
-            await call.Client.Kv.DeleteRangeAsync(Request(call, call.Arguments, call.Line), call.Stopping)
+    private static async Task RunAsync(Invocation call)
+    {
+        var batchKeys = call.Line.GetValue<long>(BatchSize);
+        if (batchKeys < 0)
+            throw new CtlException(ExitCode.BadArguments, $"{BatchSize} must be 0 or more, not {batchKeys}");
+        if (batchKeys > 0 && call.Line.GetValue<bool>("--prev-kv"))
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"`{BatchSize}` and `--prev-kv` cannot be set at the same time, choose one"
+            );
+        var printer = call.Printer;
+        var request = Request(call, call.Arguments, call.Line);
+        printer.Del(
+            await (batchKeys == 0 ? DeleteAtOnceAsync(call, request) : DeleteInBatchesAsync(call, request, batchKeys))
         );
+    }
+
+    private static async Task<DeleteRangeResponse> DeleteAtOnceAsync(Invocation call, DeleteRangeRequest request)
+    {
+        var advice = $"add {BatchSize} {BatchDeletion.UsualBatchKeys}, which is not atomic";
+        try
+        {
+            return await call.Client.Kv.DeleteRangeAsync(request, call.Stopping);
+        }
+        catch (GrpcException refused) when (BatchDeletion.IsTooLarge(refused))
+        {
+            throw new CtlException(ExitCode.Error, $"{ErrorText.Of(refused)}, or {advice}");
+        }
+        catch (GrpcException late) when (!request.RangeEnd.IsEmpty && IsUnanswered(late))
+        {
+            call.Errors.Write($"Warning: the keys may still be deleted. If the range is very large, {advice}\n");
+            throw;
+        }
+    }
+
+    private static bool IsUnanswered(GrpcException failure) =>
+        failure is { NeverSent: false, IsOfLogIn: false }
+        && (failure.Code == StatusCode.DeadlineExceeded || failure.Status.Message == Protocol.EtcdErrors.Timeout.Text);
+
+    private static async Task<DeleteRangeResponse> DeleteInBatchesAsync(
+        Invocation call,
+        DeleteRangeRequest request,
+        long batchKeys
+    )
+    {
+        var deletion = new BatchDeletion(call.Client, request.Key, request.RangeEnd, batchKeys);
+        var batches = StepTimeout.ApplyAsync(call, deletion.RunAsync(), Timeout.InfiniteTimeSpan);
+        try
+        {
+            var header = await call.Progress.WhileAsync(batches.LastAsync().AsTask(), () =>
+                ProgressLine.Bar(deletion.Deleted, deletion.Expected)
+            );
+            return new DeleteRangeResponse { Header = header, Deleted = deletion.Deleted };
+        }
+        catch (Exception) when (deletion.Deleted > 0)
+        {
+            call.Errors.Write(
+                $"at least {deletion.Deleted} keys were deleted; run the command again to delete the rest\n"
+            );
+            throw;
+        }
+    }
 
     private static void WaitForSecondThoughts(Invocation call, List<string> arguments)
     {

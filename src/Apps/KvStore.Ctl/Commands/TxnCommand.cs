@@ -86,6 +86,8 @@ internal static class TxnCommand
 
         if (parsed.CommandResult.Command == GetCommand.Definition && GetCommand.OwnFlags.Any(parsed.IsGiven))
             throw new CtlException(ExitCode.InvalidInput, $"invalid txn request: {line}");
+        if (parsed.CommandResult.Command == DelCommand.Definition && parsed.IsGiven(DelCommand.BatchSize))
+            throw new CtlException(ExitCode.InvalidInput, $"invalid txn request: {line}");
         var arguments = parsed.GetRequiredValue(CtlCommand.Words);
         if (parsed.CommandResult.Command == PutCommand.Definition)
             return new RequestOp { RequestPut = PutCommand.Request(arguments, parsed, static () => ByteString.Empty) };

@@ -6,7 +6,7 @@ namespace KvStore.Ctl;
 
 internal sealed class CheckedCluster : IDisposable
 {
-    /// <summary>The time limit for cleaning up, as in etcdctl.</summary>
+    /// <summary>The time limit of a call that cleans up, as in etcdctl.</summary>
     private static readonly TimeSpan _cleanUpTimeout = TimeSpan.FromSeconds(30);
 
     private readonly Invocation _call;
@@ -43,21 +43,25 @@ internal sealed class CheckedCluster : IDisposable
             );
     }
 
-    /// <summary>Deletes the keys of the check, even after a signal. Returns the revision of the deletion.</summary>
+    /// <summary>
+    /// Deletes the keys of the check, even after a signal. Returns the revision of the last deletion.
+    /// </summary>
     public async Task<long> DeleteAsync(CheckKeys keys)
     {
         var range = KeyRange.Prefix(keys.Prefix.ToByteArray());
-        var answer = await _cleaner.Kv.DeleteRangeAsync(
-            new DeleteRangeRequest { Key = range.Key, RangeEnd = range.End },
-            CancellationToken.None
+        var deletion = new BatchDeletion(_cleaner, range.Key, range.End, BatchDeletion.UsualBatchKeys);
+        var last = deletion.RunAsync(CancellationToken.None).LastAsync(CancellationToken.None).AsTask();
+        var header = await _call.Progress.WhileAsync(last, () =>
+            $"deleting: {ProgressLine.Bar(deletion.Deleted, deletion.Expected)}"
         );
-        return answer.Header.Revision;
+        return header.Revision;
     }
 
     public async Task CompactAsync(long revision)
     {
         _call.Output.Write($"Compacting with revision {revision}\n");
-        await _cleaner.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, _call.Stopping);
+        var request = new CompactionRequest { Revision = revision, Physical = true };
+        await CompactionCommand.CompactPhysicallyAsync(_call, _cleaner, request);
         _call.Output.Write($"Compacted with revision {revision}\n");
     }
 
@@ -67,7 +71,7 @@ internal sealed class CheckedCluster : IDisposable
         {
             _call.Output.Write($"Defragmenting {GoText.Quote(endpoint)}\n");
             using var member = _call.ClientOf(GoText.ToUnicode(endpoint));
-            await member.Maintenance.DefragmentAsync(_call.Stopping);
+            await DefragCommand.DefragmentAsync(_call, member, endpoint);
             _call.Output.Write($"Defragmented {GoText.Quote(endpoint)}\n");
         }
     }
