@@ -28,6 +28,7 @@ kube-hour     Server   KubernetesHourTests KVSTORE_KUBERNETES_NODES=1000 KVSTORE
 memory        Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
 sites         Server   SiteTests KVSTORE_FLAP_MINUTES=10 KVSTORE_KUBERNETES=1
 large-heap    Server   LargeHeapTests KVSTORE_HEAP_MB=4096
+size          Ctl      StoreSizeTests KVSTORE_STORE_GB=${KVSTORE_STORE_GB:-3}
 client        Client   FaultyLinkTests KVSTORE_CLIENT_MINUTES=10
 partitions    Client   PartitionTests KVSTORE_PARTITION_SECONDS=60
 lost-cluster  Archive  LostClusterTests KVSTORE_ARCHIVE_ROUNDS=10
@@ -69,7 +70,7 @@ soak() {
   # The run under wine builds what it needs itself.
   if [ "$*" = wine ]; then need_dotnet; else build_for_tests; fi
   [[ "${runs[*]}" != *\ wine* ]] || need_wine
-  if [[ "${runs[*]}" =~ \ (Server|Load|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
+  if [[ "${runs[*]}" =~ \ (Server|Ctl|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
   [[ "${runs[*]}" != *\ Faults\ * ]] || need_fault_tools
   [[ "${runs[*]}" != *KVSTORE_KUBERNETES=* ]] || need_kubernetes
   export KVSTORE_SEED=$seed

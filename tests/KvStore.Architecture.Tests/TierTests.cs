@@ -14,6 +14,7 @@ public sealed partial class TierTests
         "KVSTORE_REWRITE",
         "KVSTORE_TWIN",
         "KVSTORE_SUITES",
+        "KVSTORE_STORE_PARTS",
         "KVSTORE_FAULT_SERVER",
         "KVSTORE_FAULT_FLAGS",
         "KVSTORE_FAULT_KINDS",
