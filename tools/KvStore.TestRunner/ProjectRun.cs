@@ -17,6 +17,7 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
     private readonly List<TestTime> _times = [];
     private readonly List<string> _failures = [];
     private readonly StringBuilder _otherOutput = new();
+    private string? _lastWriter;
     private long _lastReport = Stopwatch.GetTimestamp();
     private bool _isWhole;
 
@@ -171,6 +172,11 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
             case "test-starting":
                 _running.Add(id, new RunningTest(TextOf(report, "TestDisplayName"), Stopwatch.GetTimestamp()));
                 break;
+            case "test-output" when selection.ShowsOutput:
+                var heading = id != _lastWriter && _running.TryGetValue(id, out var writer) ? writer.Name + "\n" : "";
+                tell(heading + TextOf(report, "Output").TrimEnd());
+                _lastWriter = id;
+                break;
             case "test-passed":
                 Passed++;
                 break;
@@ -180,8 +186,6 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
             case "test-finished":
                 _running.Remove(id, out var test);
                 _times.Add(new TestTime(test!.Name, Stopwatch.GetElapsedTime(test.Began)));
-                if (selection.ShowsOutput && TextOf(report, "Output") is { Length: > 0 } written)
-                    tell($"{test.Name}\n{written.TrimEnd()}");
                 break;
             case "test-assembly-finished":
                 _isWhole = true;

@@ -7,7 +7,7 @@ namespace KvStore.TestRunner;
 /// <param name="Filter">The words for xunit, without any <c>-trait</c>.</param>
 /// <param name="TestLimit">A test that takes longer hangs, on a busy machine too, and ends its project.</param>
 /// <param name="RunLimit">For all projects together.</param>
-/// <param name="ShowsOutput">What a test writes, such as its seed and its figures, is printed when it ends.</param>
+/// <param name="ShowsOutput">What a test writes, such as its seed and its figures, is printed at once.</param>
 internal sealed record Selection(string[] Filter, TimeSpan TestLimit, TimeSpan RunLimit, bool ShowsOutput)
 {
     /// <summary>The longest tier takes a third of the run's limit on two cores.</summary>
