@@ -49,12 +49,57 @@ public sealed class RevisionReadsTests : IDisposable
     }
 
     [Fact]
-    public void ListThatWasAnnounced_IsReadByOneScanAndNoSearch()
+    public void BatchOfWhatWasWrittenInOrder_IsReadByOneScanAfterItsFirstPairs()
     {
         Fill(keys: 500, perTxn: 20);
         _rows.Reset();
-        Values(isAnnounced: true).Should().Equal(Enumerable.Range(0, 500).Select(i => $"value{i}"));
+        using (var view = _store.OpenView())
+            BatchedValues(view).Should().Equal(Enumerable.Range(0, 500).Select(i => $"value{i}"));
         (_rows.Scans, _rows.OpenScans, _rows.Gets).Should().Be((1, 0, 0));
+        _rows.Batches.Should().Equal(9);
+    }
+
+    [Theory]
+    [InlineData(1, 1, new int[0])]
+    [InlineData(2, 0, new[] { 2 })]
+    [InlineData(PairBatch.PairsMax, 0, new[] { PairBatch.PairsMax })]
+    [InlineData(PairBatch.PairsMax + 1, 1, new[] { PairBatch.PairsMax })]
+    [InlineData(PairBatch.PairsMax + 50, 0, new[] { PairBatch.PairsMax, 50 })]
+    public void BatchOfScatteredPairs_IsReadTogether_AndKeepsTheKeyOrder(int keys, int gets, int[] batches)
+    {
+        FillBackwards(keys);
+        _rows.Reset();
+        using var view = _store.OpenView();
+        BatchedValues(view).Should().Equal(Enumerable.Range(0, keys).Select(i => $"value{i}"));
+        (_rows.Scans, _rows.Gets).Should().Be((0, gets));
+        _rows.Batches.Should().Equal(batches);
+    }
+
+    [Fact]
+    public void BatchesOfOneKeyEach_InTheOrderOfWriting_ShareOneScan()
+    {
+        Fill(keys: 100, perTxn: 20);
+        _rows.Reset();
+        using var view = _store.OpenView();
+        for (var cursor = view.Seek([0], [0], Revision.Zero); cursor.MoveNext(); )
+        {
+            var batch = new PairBatch(view, new ByteWriter());
+            batch.Append(cursor.Version);
+            batch.Finish();
+        }
+
+        (_rows.Scans, _rows.Gets).Should().Be((1, 9));
+    }
+
+    [Fact]
+    public void BatchOfAViewThatStaysInMemory_ReadsEachPairFromMemory()
+    {
+        FillBackwards(keys: 3);
+        _rows.Reset();
+        using var view = _store.OpenView();
+        view.StayInMemory();
+        BatchedValues(view).Should().Equal("value0", "value1", "value2");
+        _rows.Batches.Should().BeEmpty();
     }
 
     [Fact]
@@ -158,8 +203,6 @@ public sealed class RevisionReadsTests : IDisposable
                 : new ItemRevision(at.Main.Next, 0);
             if (at.Main > view.Current)
                 at = new ItemRevision(new Revision(2), 0);
-            if (prng.Below(50) == 0)
-                view.ExpectList();
             var expected = new ByteWriter();
             var actual = new ByteWriter();
             var key = new byte[17];
@@ -186,12 +229,10 @@ public sealed class RevisionReadsTests : IDisposable
         return Protocol(pair.ToArray());
     }
 
-    private List<string> Values(bool isAnnounced = false)
+    private List<string> Values()
     {
         var values = new List<string>();
         using var view = _store.OpenView();
-        if (isAnnounced)
-            view.ExpectList();
         var cursor = view.Seek([0], [0], Revision.Zero);
         while (cursor.MoveNext())
         {
@@ -201,6 +242,23 @@ public sealed class RevisionReadsTests : IDisposable
         }
 
         return values;
+    }
+
+    private static List<string> BatchedValues(MvccView view)
+    {
+        var body = new ByteWriter();
+        var batch = new PairBatch(view, body);
+        var places = new List<Range>();
+        var cursor = view.Seek([0], [0], Revision.Zero);
+        while (cursor.MoveNext())
+        {
+            var start = body.WrittenCount;
+            batch.Append(cursor.Version);
+            places.Add(start..body.WrittenCount);
+        }
+
+        batch.Finish();
+        return places.ConvertAll(place => Protocol(body.WrittenSpan[place]));
     }
 
     /// <summary>The value is the last but the numbers before it: field 5.</summary>
@@ -245,6 +303,12 @@ public sealed class RevisionReadsTests : IDisposable
         }
     }
 
+    private void FillBackwards(int keys)
+    {
+        foreach (var number in Enumerable.Range(0, keys).Reverse())
+            InTxn(writer => writer.Put(Key(number), Encoding.ASCII.GetBytes($"value{number}"), LeaseId.None));
+    }
+
     private void InTxn(Action<MvccWriter> write)
     {
         _store.Writer.BeginTxn();
@@ -261,12 +325,16 @@ public sealed class RevisionReadsTests : IDisposable
 
         public int Gets { get; private set; }
 
+        /// <summary>The number of keys in each call of <see cref="TryGetMany"/>.</summary>
+        public List<int> Batches { get; } = [];
+
         public StoreSizes Sizes => inner.Sizes;
 
         public void Reset()
         {
             Scans = 0;
             Gets = 0;
+            Batches.Clear();
         }
 
         public void Write(StoreBatch batch) => inner.Write(batch);
@@ -275,6 +343,12 @@ public sealed class RevisionReadsTests : IDisposable
         {
             Gets++;
             return inner.TryGet(key, destination);
+        }
+
+        public bool TryGetMany(ReadOnlySpan<byte> keys, ReadOnlySpan<ValuePlace> places, Span<byte> destination)
+        {
+            Batches.Add(places.Length);
+            return inner.TryGetMany(keys, places, destination);
         }
 
         public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive)

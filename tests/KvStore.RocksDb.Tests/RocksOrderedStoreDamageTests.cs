@@ -43,6 +43,28 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
         detected.Should().BeInRange(40, 48);
     }
 
+    [Fact]
+    public void TryGetMany_DamagedBlock_IsCorruptAndReported()
+    {
+        var table = Directory.GetFiles(_directory, "*.sst").Should().ContainSingle().Which;
+        var content = File.ReadAllBytes(table);
+        content[content.Length / 2] ^= 1;
+        File.WriteAllBytes(table, content);
+        var reported = new List<StorageFailure>();
+        using var store = RocksOrderedStore.Open(
+            _directory,
+            new RocksStoreOptions { ReadFailed = failed => reported.Add(failed.Failure) }
+        );
+        var keys = Enumerable.Range(0, Records).SelectMany(Key).ToArray();
+        var places = Enumerable.Range(0, Records).Select(static number => new ValuePlace(number * 100, 100)).ToArray();
+
+        Invoking(() => store.TryGetMany(keys, places, new byte[Records * 100]))
+            .Should()
+            .ThrowExactly<StorageException>();
+
+        reported.Should().Equal(StorageFailure.Corrupt);
+    }
+
     /// <summary>
     /// RocksDB takes a record of its manifest whose length has grown for an unfinished one. The store is then as before
     /// that flush, and a member applies its log again or says that entries are missing.

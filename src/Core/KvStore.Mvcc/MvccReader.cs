@@ -100,12 +100,6 @@ public abstract class MvccReader
     /// </summary>
     public abstract bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
 
-    /// <summary>
-    /// Call this before reading many keys. Pairs with adjacent revisions are then read with a store scan instead of
-    /// point lookups, starting with the very first pair.
-    /// </summary>
-    public virtual void ExpectList() { }
-
     internal static KeyVersion MetaOf(in VersionRecord record) =>
         new(
             new ItemRevision(new Revision(record.Main), record.Sub),

@@ -38,6 +38,9 @@ public sealed class MvccView : MvccReader, IDisposable
     /// <summary>The number of open views of the same state, including this one; for metrics.</summary>
     public int OpenViews => Version.Readers;
 
+    /// <summary>False after <see cref="StayInMemory"/>.</summary>
+    internal bool MayUseDisk => !_reads.StaysInMemory;
+
     private protected override IndexRoot Root => Version.Root;
 
     private IndexVersion Version
@@ -72,8 +75,6 @@ public sealed class MvccView : MvccReader, IDisposable
         return _reads.TryCopy(revision, destination);
     }
 
-    public override void ExpectList() => _reads.ExpectList();
-
     /// <summary>
     /// Releases the store scan, so the view pins no buffers, memtables or files. Call this before waiting for a slow
     /// client.
@@ -84,7 +85,7 @@ public sealed class MvccView : MvccReader, IDisposable
     /// From now on, reading a pair that is only on disk fails with <see cref="StorageFailure.NotInMemory"/> instead of
     /// blocking.
     /// </summary>
-    public void StayInMemory() => _reads.StayInMemory();
+    public void StayInMemory() => _reads.StaysInMemory = true;
 
     /// <summary>
     /// Appends the events of some keys in [from, to] in revision order to <paramref name="events"/>, until one of the
@@ -131,5 +132,33 @@ public sealed class MvccView : MvccReader, IDisposable
             return;
         _reads.Dispose();
         version.Release();
+    }
+
+    /// <summary>Appends the pair if a scan can step to it from the last read. Otherwise appends nothing.</summary>
+    internal bool TryCopyAdjacent(in KeyVersion version, ByteWriter destination)
+    {
+        Check.That(version.Modified.Main <= Current, "a view reads only revisions up to its own");
+        var start = destination.WrittenCount;
+        if (!_reads.TryCopyAdjacent(version.Modified, destination))
+            return false;
+        Check.That(
+            destination.WrittenCount - start == version.StoredBytes,
+            "the index has the correct length of the stored pair"
+        );
+        return true;
+    }
+
+    /// <summary>Copies the pairs of ascending revisions, which this view returned, to their places.</summary>
+    internal void CopyMany(
+        ReadOnlySpan<ItemRevision> revisions,
+        ReadOnlySpan<ValuePlace> places,
+        Span<byte> destination
+    )
+    {
+        Span<byte> keys = stackalloc byte[revisions.Length * StoreKeys.RevisionKeyBytes];
+        for (var i = 0; i < revisions.Length; i++)
+            StoreKeys.WriteRevisionKey(keys[(i * StoreKeys.RevisionKeyBytes)..], revisions[i]);
+        var found = _store.TryGetMany(keys, places, destination);
+        Check.That(found, "every version that a reader can reach is stored, with the length that the index has");
     }
 }

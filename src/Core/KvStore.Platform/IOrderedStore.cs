@@ -26,6 +26,28 @@ public interface IOrderedStore : IDisposable
     bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) => TryGet(key, destination);
 
     /// <summary>
+    /// Copies the values of many keys, whose lengths the caller knows. The store may assume that they are not read
+    /// again soon. False if a key does not exist or its value has another length; the places then hold any bytes.
+    /// </summary>
+    /// <param name="keys">One key for each place, all of the same length, back to back, in ascending order.</param>
+    /// <param name="places">The part of <paramref name="destination"/> for the value of each key.</param>
+    /// <param name="destination">The buffer. Its bytes outside of the places do not change.</param>
+    bool TryGetMany(ReadOnlySpan<byte> keys, ReadOnlySpan<ValuePlace> places, Span<byte> destination)
+    {
+        var value = new ArrayBufferWriter<byte>();
+        for (var i = 0; i < places.Length; i++)
+        {
+            var keyBytes = keys.Length / places.Length;
+            value.ResetWrittenCount();
+            if (!TryGet(keys.Slice(i * keyBytes, keyBytes), value) || value.WrittenCount != places[i].Length)
+                return false;
+            value.WrittenSpan.CopyTo(destination[places[i].Start..]);
+        }
+
+        return true;
+    }
+
+    /// <summary>
     /// A cursor over [from, to) in ascending order, on the state of the store at this call. An empty
     /// <paramref name="toExclusive"/> means no upper bound.
     /// </summary>
@@ -86,6 +108,9 @@ public interface IStoreScan : IDisposable
 
     ReadOnlySpan<byte> Value { get; }
 }
+
+/// <summary>The part of a buffer that receives one value, in bytes.</summary>
+public readonly record struct ValuePlace(int Start, int Length);
 
 /// <summary>
 /// An estimate in bytes: all files of the store, including overwritten and deleted data that is not merged yet.

@@ -38,6 +38,7 @@ public sealed class RocksOrderedStore : IOrderedStore
     private readonly ReadOptionsHandle _cachedRead = ReadOptionsHandle.WithoutDisk();
     private readonly FlushOptionsHandle _flushOptions = new();
     private readonly CompactOptionsHandle _mergeOptions = new();
+    private readonly BatchReads _batches;
     private readonly Lock _merge = new();
     private TableSizes _tables;
     private WaitingTables _waiting;
@@ -56,6 +57,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         _database = database;
         _directory = directory;
         _options = options;
+        _batches = new BatchReads(database, options);
         Compression = compression;
     }
 
@@ -130,6 +132,19 @@ public sealed class RocksOrderedStore : IOrderedStore
     public bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) =>
         _database.TryGetCached(_cachedRead, key, destination);
 
+    public bool TryGetMany(ReadOnlySpan<byte> keys, ReadOnlySpan<ValuePlace> places, Span<byte> destination)
+    {
+        try
+        {
+            return _batches.TryRead(keys, places, destination);
+        }
+        catch (StorageException failed)
+        {
+            _options.ReadFailed?.Invoke(failed);
+            throw;
+        }
+    }
+
     public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
         Scan(fromInclusive, toExclusive, _options.BuffersScans ? ScanReadBytes : GrowingReadBytes);
 
@@ -194,6 +209,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         _writeOptions.Dispose();
         _pointRead.Dispose();
         _cachedRead.Dispose();
+        _batches.Dispose();
         _flushOptions.Dispose();
     }
 

@@ -46,6 +46,26 @@ public sealed class SimulatedStore : IOrderedStore
         return true;
     }
 
+    /// <summary>Refuses keys that are not in order, because RocksDB's MultiGet relies on their order.</summary>
+    public bool TryGetMany(ReadOnlySpan<byte> keys, ReadOnlySpan<ValuePlace> places, Span<byte> destination)
+    {
+        var picture = Current();
+        ReadOnlySpan<byte> previous = [];
+        for (var i = 0; i < places.Length; i++)
+        {
+            var keyBytes = keys.Length / places.Length;
+            var key = keys.Slice(i * keyBytes, keyBytes);
+            if (key.SequenceCompareTo(previous) <= 0)
+                throw new ArgumentException("the keys are not in ascending order", nameof(keys));
+            previous = key;
+            if (SortedBytes.Find(picture, key) is not { } value || value.Length != places[i].Length)
+                return false;
+            value.CopyTo(destination[places[i].Start..]);
+        }
+
+        return true;
+    }
+
     public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
         new SimulatedScan(Current(), fromInclusive, toExclusive);
 

@@ -58,6 +58,68 @@ public abstract class OrderedStoreContract
         destination.WrittenSpan.SequenceEqual(value).Should().BeTrue();
     }
 
+    /// <summary>
+    /// The values are in two files and in memory, and their places are in the opposite order of the keys.
+    /// </summary>
+    [Fact]
+    public void TryGetMany_ValuesOfAllSizes_FillTheirPlacesAndNothingElse()
+    {
+        const int Keys = 150;
+        using var store = Provider.Open(NewDirectory());
+        var prng = new Prng(2);
+        var expected = new byte[1 << 20];
+        var places = new ValuePlace[Keys];
+        var end = expected.Length;
+        for (var key = 0; key < Keys; key++)
+        {
+            var length = key == 70 ? 300 << 10 : key % 10 * prng.Below(1000);
+            end -= length + 1;
+            places[key] = new ValuePlace(end, length);
+            prng.Fill(expected.AsSpan(end, length));
+        }
+
+        for (var round = 0; round < 3; round++)
+        {
+            store.Flush();
+            var batch = new StoreBatch();
+            for (var key = round; key < Keys; key += 3)
+                batch.Put([1, (byte)key], expected.AsSpan(places[key].Start, places[key].Length));
+            store.Write(batch);
+        }
+
+        var keys = Enumerable.Range(0, Keys).SelectMany(static key => new byte[] { 1, (byte)key }).ToArray();
+        var destination = new byte[expected.Length];
+        store.TryGetMany(keys, places, destination).Should().BeTrue();
+        destination.AsSpan().SequenceEqual(expected).Should().BeTrue();
+    }
+
+    [Theory]
+    [InlineData("ad", 2, true)]
+    [InlineData("ad", 1, false)]
+    [InlineData("ad", 3, false)]
+    [InlineData("ab", 2, false)]
+    [InlineData("ac", 0, false)]
+    public void TryGetMany_SucceedsOnlyIfEachKeyHasAValueOfThatLength(string keys, int secondLength, bool succeeds)
+    {
+        using var store = Provider.Open(NewDirectory());
+        Put(store, "a", "1");
+        Put(store, "b", "22");
+        Put(store, "d", "44");
+        store.Flush();
+        var deletion = new StoreBatch();
+        deletion.Delete("b"u8);
+        store.Write(deletion);
+        ValuePlace[] places = [new(0, 1), new(1, secondLength)];
+        store.TryGetMany(Encoding.UTF8.GetBytes(keys), places, new byte[8]).Should().Be(succeeds);
+    }
+
+    [Fact]
+    public void TryGetMany_NoKeys_Succeeds()
+    {
+        using var store = Provider.Open(NewDirectory());
+        store.TryGetMany([], [], []).Should().BeTrue();
+    }
+
     [Fact]
     public void Write_SeveralRecordsOfOneKey_TheLastCounts()
     {

@@ -28,44 +28,40 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
 
     private ItemRevision _last;
     private int _near;
-    private bool _isListNext;
-    private bool _staysInMemory;
     private IStoreScan? _scan;
 
-    /// <summary>
-    /// Call this before reading many pairs. The next read opens a scan at once, and the scan does not evict the blocks
-    /// of single reads from the store's cache.
-    /// </summary>
-    public void ExpectList() => _isListNext = true;
-
-    public void StayInMemory() => _staysInMemory = true;
+    public bool StaysInMemory { get; set; }
 
     /// <summary>Appends the pair. If it does not exist, returns false and appends nothing.</summary>
     public bool TryCopy(ItemRevision revision, ByteWriter destination)
     {
         Span<byte> key = stackalloc byte[StoreKeys.RevisionKeyBytes];
         StoreKeys.WriteRevisionKey(key, revision);
-        if (_staysInMemory)
-        {
-            if (!store.TryGetFromMemory(key, destination))
-                throw new StorageException(StorageFailure.NotInMemory, "the pair is on disk");
-            return true;
-        }
+        if (!StaysInMemory)
+            return TryCopyAdjacent(revision, destination) || store.TryGet(key, destination);
+        if (!store.TryGetFromMemory(key, destination))
+            throw new StorageException(StorageFailure.NotInMemory, "the pair is on disk");
+        return true;
+    }
+
+    /// <summary>
+    /// Appends the pair if it continues a run of adjacent revisions. Otherwise returns false and appends nothing, and
+    /// the caller has to look the pair up.
+    /// </summary>
+    public bool TryCopyAdjacent(ItemRevision revision, ByteWriter destination)
+    {
+        // The lookup of a pair that was just refused here does not end the run.
+        if (revision == _last)
+            return false;
         var isNear = revision > _last && revision.Main.Value - _last.Main.Value <= 1;
         _last = revision;
-        if (_isListNext)
-        {
-            isNear = true;
-            _near = NearBeforeScan;
-            _isListNext = false;
-        }
         if (!isNear)
             EndScan();
         else if (_near < NearBeforeScan)
             _near++;
-        else if (TryStep(key, destination))
-            return true;
-        return store.TryGet(key, destination);
+        else
+            return TryStep(revision, destination);
+        return false;
     }
 
     /// <summary>
@@ -79,8 +75,10 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
 
     public void Dispose() => EndScan();
 
-    private bool TryStep(ReadOnlySpan<byte> key, ByteWriter destination)
+    private bool TryStep(ItemRevision revision, ByteWriter destination)
     {
+        Span<byte> key = stackalloc byte[StoreKeys.RevisionKeyBytes];
+        StoreKeys.WriteRevisionKey(key, revision);
         _scan ??= store.Scan(key, _afterRevisions);
         for (var steps = 0; steps < StepsMax && _scan.MoveNext(); steps++)
         {

@@ -107,10 +107,10 @@ public static class RangeEvaluator
 
     /// <summary>
     /// Writes one pair. For keys_only, it is built from the index and includes the lease, as in etcd 3.6 (etcd 3.7.1
-    /// omits the lease, which is a regression).
+    /// omits the lease, which is a regression). Otherwise its bytes may be missing until the batch is finished.
     /// </summary>
     internal static void WritePair(
-        MvccReader reader,
+        ref PairBatch batch,
         in RangeFields range,
         ReadOnlySpan<byte> key,
         in KeyVersion version,
@@ -127,7 +127,7 @@ public static class RangeEvaluator
 
         body.WriteTag(PairField, Wire.WireType.LengthDelimited);
         body.WriteVarint((ulong)version.StoredBytes);
-        reader.CopyKeyValue(version, body);
+        batch.Append(version);
     }
 
     /// <summary>
@@ -149,15 +149,17 @@ public static class RangeEvaluator
         if (length.Bytes > Math.Max(bytesMax, 0))
             return EtcdErrors.ResponseTooLarge;
         body.Reserve(length.Bytes + (2 * FieldBytesMax));
+        var batch = new PairBatch(reader, body);
         for (var left = length.Pairs; left > 0; cursor.MoveNext())
         {
             var version = cursor.Version;
             if (!Passes(range, version))
                 continue;
-            WritePair(reader, range, cursor.Key, version, body);
+            WritePair(ref batch, range, cursor.Key, version, body);
             left--;
         }
 
+        batch.Finish();
         WriteMore(body, length.HasMore);
         return null;
     }

@@ -82,6 +82,7 @@ public sealed class RangePieces
         var range = Fields(_request);
         var start = body.WrittenCount;
         var cursor = reader.Seek(_next, range.End, Revision);
+        var batch = new PairBatch(reader, body);
         while (_pairsLeft > 0)
         {
             if (!cursor.MoveNext())
@@ -98,10 +99,11 @@ public sealed class RangePieces
                 break;
             }
 
-            RangeEvaluator.WritePair(reader, range, cursor.Key, version, body);
+            RangeEvaluator.WritePair(ref batch, range, cursor.Key, version, body);
             _pairsLeft--;
         }
 
+        batch.Finish();
         return true;
     }
 

@@ -28,15 +28,17 @@ internal static class RangeSort
         var limited = range.Limit > 0 && pairs.Count > range.Limit;
         var count = limited ? (int)range.Limit : pairs.Count;
         var start = body.WrittenCount;
+        var batch = new PairBatch(reader, body);
         for (var i = 0; i < count; i++)
         {
             var pair = pairs[i];
             var key = bytes.WrittenSpan.Slice(pair.KeyStart, pair.KeyLength);
             if (body.WrittenCount - start > bytesMax - RangeLength.OfPair(range, key, pair.Version))
                 return EtcdErrors.ResponseTooLarge;
-            RangeEvaluator.WritePair(reader, range, key, pair.Version, body);
+            RangeEvaluator.WritePair(ref batch, range, key, pair.Version, body);
         }
 
+        batch.Finish();
         RangeEvaluator.WriteMore(body, limited);
         return null;
     }

@@ -20,11 +20,6 @@ public sealed class RangeStream
 {
     private const long FirstChunkKeys = 10;
 
-    /// <summary>
-    /// A chunk with at least this many keys opens a store scan at its first read, which costs about ten lookups.
-    /// </summary>
-    private const long KeysOfAList = 64;
-
     private readonly byte[] _end;
     private readonly bool _keysOnly;
     private readonly bool _countOnly;
@@ -126,8 +121,7 @@ public sealed class RangeStream
         var written = 0L;
         var more = false;
         ReadOnlySpan<byte> last = default;
-        if (keys >= KeysOfAList)
-            reader.ExpectList();
+        var batch = new PairBatch(reader, body);
         var cursor = reader.Seek(_next, _end, At(reader));
         while (cursor.MoveNext())
         {
@@ -135,11 +129,12 @@ public sealed class RangeStream
             if (more)
                 break;
             var version = cursor.Version;
-            RangeEvaluator.WritePair(reader, range, cursor.Key, version, body);
+            RangeEvaluator.WritePair(ref batch, range, cursor.Key, version, body);
             last = cursor.Key;
             written++;
         }
 
+        batch.Finish();
         _served += written;
         _left -= written;
         if (more)

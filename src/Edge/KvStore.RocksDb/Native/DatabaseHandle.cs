@@ -9,22 +9,53 @@ namespace KvStore.RocksDb;
 /// </summary>
 internal sealed unsafe class DatabaseHandle : RocksHandle
 {
-    private DatabaseHandle(nint pointer) => Own(pointer);
+    /// <summary>The rocksdb_column_family_handle_t of the only column family, which MultiGet needs.</summary>
+    private readonly nint _family;
+
+    private DatabaseHandle(nint pointer, nint family)
+    {
+        _family = family;
+        Own(pointer);
+    }
 
     public static DatabaseHandle Open(OptionsHandle options, string directory, bool isReadOnly = false)
     {
         nint error = 0;
         nint pointer;
-        fixed (byte* name = ZeroTerminated(directory))
+        nint family = 0;
+        var familyOptions = options.DangerousGetHandle();
+        // The default column family is opened by its name, because RocksDB 7.8 has no other way to get its handle.
+        fixed (
+            byte* name = ZeroTerminated(directory),
+                familyName = "default\0"u8
+        )
         {
+            var familyNames = stackalloc byte*[] { familyName };
             pointer = isReadOnly
-                ? RocksDbNative.rocksdb_open_for_read_only(options, name, errorIfWalFileExists: 0, ref error)
-                : RocksDbNative.rocksdb_open(options, name, ref error);
+                ? RocksDbNative.rocksdb_open_for_read_only_column_families(
+                    options,
+                    name,
+                    num_column_families: 1,
+                    familyNames,
+                    &familyOptions,
+                    &family,
+                    error_if_wal_file_exists: 0,
+                    ref error
+                )
+                : RocksDbNative.rocksdb_open_column_families(
+                    options,
+                    name,
+                    num_column_families: 1,
+                    familyNames,
+                    &familyOptions,
+                    &family,
+                    ref error
+                );
         }
 
         // The directory exists and may be empty. So if RocksDB misses a file, the store is damaged.
         ErrorString.ThrowIfSet(error, notFoundMeans: StorageFailure.Corrupt);
-        return new DatabaseHandle(pointer);
+        return new DatabaseHandle(pointer, family);
     }
 
     public static void Destroy(OptionsHandle options, string directory)
@@ -69,6 +100,64 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
             slice = RocksDbNative.rocksdb_get_pinned(this, options, bytes, (nuint)key.Length, ref error);
         ErrorString.Discard(error);
         return slice != 0 && CopyAndFree(slice, destination) > 0;
+    }
+
+    /// <summary>
+    /// Like <see cref="IOrderedStore.TryGetMany"/>, for one group of keys. RocksDB holds all of its values at once.
+    /// </summary>
+    public bool TryGetMany(
+        ReadOptionsHandle options,
+        ReadOnlySpan<byte> keys,
+        ReadOnlySpan<ValuePlace> places,
+        Span<byte> destination
+    )
+    {
+        var count = places.Length;
+        var keyBytes = keys.Length / count;
+        var starts = stackalloc byte*[count];
+        var lengths = stackalloc nuint[count];
+        var slices = stackalloc nint[count];
+        var errors = stackalloc nint[count];
+        fixed (byte* first = keys)
+        {
+            for (var i = 0; i < count; i++)
+            {
+                starts[i] = first + (i * keyBytes);
+                lengths[i] = (nuint)keyBytes;
+            }
+
+            RocksDbNative.rocksdb_batched_multi_get_cf(
+                this,
+                options,
+                _family,
+                (nuint)count,
+                starts,
+                lengths,
+                slices,
+                errors,
+                sorted_input: 1
+            );
+        }
+
+        try
+        {
+            ErrorString.ThrowIfAnySet(new ReadOnlySpan<nint>(errors, count));
+            for (var i = 0; i < count; i++)
+            {
+                if (slices[i] == 0 || !TryCopy(slices[i], destination.Slice(places[i].Start, places[i].Length)))
+                    return false;
+            }
+
+            return true;
+        }
+        finally
+        {
+            for (var i = 0; i < count; i++)
+            {
+                if (slices[i] != 0)
+                    RocksDbNative.rocksdb_pinnableslice_destroy(slices[i]);
+            }
+        }
     }
 
     public void Flush(FlushOptionsHandle options)
@@ -126,7 +215,20 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
             return RocksDbNative.rocksdb_property_int(this, name, out var value) == 0 ? checked((long)value) : 0;
     }
 
-    protected override void Destroy(nint pointer) => RocksDbNative.rocksdb_close(pointer);
+    protected override void Destroy(nint pointer)
+    {
+        RocksDbNative.rocksdb_column_family_handle_destroy(_family);
+        RocksDbNative.rocksdb_close(pointer);
+    }
+
+    private static bool TryCopy(nint slice, Span<byte> place)
+    {
+        var value = RocksDbNative.rocksdb_pinnableslice_value(slice, out var length);
+        if (length != (nuint)place.Length)
+            return false;
+        new ReadOnlySpan<byte>(value, place.Length).CopyTo(place);
+        return true;
+    }
 
     private static nuint CopyAndFree(nint slice, IBufferWriter<byte> destination)
     {

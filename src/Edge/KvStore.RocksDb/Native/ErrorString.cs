@@ -13,6 +13,17 @@ internal static class ErrorString
             Throw(error, notFoundMeans);
     }
 
+    /// <summary>Throws the first error of a call that has one for each key, and frees all of them.</summary>
+    public static void ThrowIfAnySet(ReadOnlySpan<nint> errors)
+    {
+        var first = errors.IndexOfAnyExcept(0);
+        if (first < 0)
+            return;
+        foreach (var later in errors[(first + 1)..])
+            Discard(later);
+        ThrowIfSet(errors[first]);
+    }
+
     public static void Discard(nint error) => RocksDbNative.rocksdb_free(error);
 
     [DoesNotReturn]

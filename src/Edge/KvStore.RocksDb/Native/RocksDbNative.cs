@@ -20,17 +20,6 @@ internal static unsafe partial class RocksDbNative
     /* DB operations */
 
     [LibraryImport(Library)]
-    internal static partial nint rocksdb_open(OptionsHandle options, byte* name, ref nint errptr);
-
-    [LibraryImport(Library)]
-    internal static partial nint rocksdb_open_for_read_only(
-        OptionsHandle options,
-        byte* name,
-        byte errorIfWalFileExists,
-        ref nint errptr
-    );
-
-    [LibraryImport(Library)]
     internal static partial nint rocksdb_checkpoint_object_create(DatabaseHandle db, ref nint errptr);
 
     [LibraryImport(Library)]
@@ -45,6 +34,32 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_checkpoint_object_destroy(nint checkpoint);
 
     [LibraryImport(Library)]
+    internal static partial nint rocksdb_open_column_families(
+        OptionsHandle options,
+        byte* name,
+        int num_column_families,
+        byte** column_family_names,
+        nint* column_family_options,
+        nint* column_family_handles,
+        ref nint errptr
+    );
+
+    [LibraryImport(Library)]
+    internal static partial nint rocksdb_open_for_read_only_column_families(
+        OptionsHandle options,
+        byte* name,
+        int num_column_families,
+        byte** column_family_names,
+        nint* column_family_options,
+        nint* column_family_handles,
+        byte error_if_wal_file_exists,
+        ref nint errptr
+    );
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_column_family_handle_destroy(nint column_family);
+
+    [LibraryImport(Library)]
     internal static partial void rocksdb_close(nint db);
 
     [LibraryImport(Library)]
@@ -53,6 +68,19 @@ internal static unsafe partial class RocksDbNative
         WriteOptionsHandle options,
         WriteBatchHandle batch,
         ref nint errptr
+    );
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_batched_multi_get_cf(
+        DatabaseHandle db,
+        ReadOptionsHandle options,
+        nint column_family,
+        nuint num_keys,
+        byte** keys_list,
+        nuint* keys_list_sizes,
+        nint* values,
+        nint* errs,
+        byte sorted_input
     );
 
     [LibraryImport(Library)]
