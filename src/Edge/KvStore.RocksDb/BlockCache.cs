@@ -2,7 +2,7 @@ namespace KvStore.RocksDb;
 
 /// <summary>
 /// One block cache for all stores of a process, so that a snapshot's store needs no second cache. It grows with the
-/// largest store. Any thread. The finalizer of its handle frees it.
+/// largest store, and shrinks while few blocks are added. Any thread. The finalizer of its handle frees it.
 /// </summary>
 public sealed class BlockCache(long bytesMax)
 {
@@ -14,21 +14,50 @@ public sealed class BlockCache(long bytesMax)
     /// </summary>
     private const int BytesPerFileByte = 4;
 
+    /// <summary>
+    /// <see cref="Decay"/> leaves one byte for this many bytes of the store's files. That is several times the size of
+    /// their indexes and filters, which every read needs.
+    /// </summary>
+    private const int FileBytesPerKeptByte = 8;
+
+    /// <summary><see cref="Decay"/> evicts one of this many bytes.</summary>
+    private const int BytesPerEvictedByte = 16;
+
     private readonly Lock _lock = new();
     private readonly Lazy<CacheHandle> _handle = new(() => new CacheHandle(bytesMax));
     private long _capacity;
+    private long _fileBytes;
+
+    /// <summary>
+    /// <see cref="Decay"/> leaves at least this many bytes. RocksDB divides the cache into 64 shards, and each must
+    /// have room for the index of a file.
+    /// </summary>
+    public long KeptBytesMin { get; init; } = 64L << 20;
+
+    public long UsedBytes => (long)RocksDbNative.rocksdb_cache_get_usage(Handle);
 
     internal CacheHandle Handle => _handle.Value;
-
-    internal long UsedBytes => (long)RocksDbNative.rocksdb_cache_get_usage(Handle);
 
     /// <summary>Frees all blocks that are not in use.</summary>
     public void Clear()
     {
         lock (_lock)
+            EvictTo(0);
+    }
+
+    /// <summary>
+    /// Evicts a sixteenth of the blocks, beginning with those that were never read again. If this is called regularly,
+    /// the cache holds about what sixteen intervals add. Otherwise even rare reads would fill it in the end.
+    /// </summary>
+    public void Decay()
+    {
+        lock (_lock)
         {
-            RocksDbNative.rocksdb_cache_set_capacity(Handle, 0);
-            RocksDbNative.rocksdb_cache_set_capacity(Handle, (nuint)_capacity);
+            var used = UsedBytes;
+            var kept = Math.Max(KeptBytesMin, _fileBytes / FileBytesPerKeptByte);
+            var wanted = used - (used / BytesPerEvictedByte);
+            if (wanted >= kept && wanted < _capacity)
+                EvictTo(wanted);
         }
     }
 
@@ -36,8 +65,15 @@ public sealed class BlockCache(long bytesMax)
     {
         lock (_lock)
         {
+            _fileBytes = Math.Max(_fileBytes, fileBytes);
             _capacity = Math.Min(Math.Max(Math.Max(_capacity, BytesMin), BytesPerFileByte * fileBytes), bytesMax);
             RocksDbNative.rocksdb_cache_set_capacity(Handle, (nuint)_capacity);
         }
+    }
+
+    private void EvictTo(long bytes)
+    {
+        RocksDbNative.rocksdb_cache_set_capacity(Handle, (nuint)bytes);
+        RocksDbNative.rocksdb_cache_set_capacity(Handle, (nuint)_capacity);
     }
 }

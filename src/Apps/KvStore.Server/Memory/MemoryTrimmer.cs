@@ -18,6 +18,9 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
     /// </summary>
     private const int ClosedConnectionsMin = 1000;
 
+    /// <summary>When the block cache has shrunk by this much, the C library's free pages are given back.</summary>
+    private const long ShrunkCacheBytesMin = 64L << 20;
+
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>The minimum time between two collections after disconnects, because each pauses the member.</summary>
@@ -25,6 +28,7 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
 
     private readonly ManagedHeap _heap = new();
     private readonly QuietTime _quiet = new(_pollInterval);
+    private long _peakCacheBytes;
     private int _peakOpen;
     private int _lastOpen;
     private long? _lastTrimAfterDisconnects;
@@ -36,6 +40,7 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
             using var timer = new PeriodicTimer(_pollInterval);
             while (await timer.WaitForNextTickAsync(stopping))
             {
+                ShrinkCache();
                 if (_quiet.HasBegun(GC.GetTotalAllocatedBytes()))
                 {
                     memory.Cache.Clear();
@@ -51,6 +56,16 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
         {
             // The member is stopping.
         }
+    }
+
+    private void ShrinkCache()
+    {
+        _peakCacheBytes = Math.Max(_peakCacheBytes, memory.Cache.UsedBytes);
+        memory.Cache.Decay();
+        if (_peakCacheBytes - memory.Cache.UsedBytes < ShrunkCacheBytesMin)
+            return;
+        _peakCacheBytes = 0;
+        NativeHeap.Trim();
     }
 
     /// <summary>
