@@ -1,3 +1,5 @@
+using KvStore.Platform;
+
 namespace KvStore.RocksDb.Tests;
 
 public sealed class RocksOrderedStoreTests : IDisposable
@@ -14,6 +16,25 @@ public sealed class RocksOrderedStoreTests : IDisposable
     {
         using var store = RocksOrderedStore.Open(_scratch.NewPath(), new RocksStoreOptions { Compression = wanted });
         store.Compression.Should().BeOneOf(wanted, RocksCompression.None);
+    }
+
+    [Fact]
+    public void OpenForReading_ReadsWhatWasFlushed()
+    {
+        var directory = _scratch.NewPath();
+        using (var written = RocksOrderedStore.Open(directory, new RocksStoreOptions()))
+        {
+            var batch = new StoreBatch();
+            batch.Put("a"u8, [1]);
+            batch.Put("b"u8, [2]);
+            written.Write(batch);
+            written.Flush();
+        }
+
+        using var store = RocksOrderedStore.OpenForReading(directory)!;
+        var values = new byte[2];
+        store.TryGetMany("ab"u8, [new(0, 1), new(1, 1)], values).Should().BeTrue();
+        values.Should().Equal(1, 2);
     }
 
     /// <summary>Method: 6 is XPRESS, which exists on Windows only.</summary>
