@@ -41,6 +41,23 @@ public sealed class ReadMemoryTests : IDisposable
     }
 
     [Fact]
+    public void RepeatedListOfTwoGroups_CachesTheBlocksOfBoth()
+    {
+        using var store = Filled(new BlockCache(8 << 20));
+        ValuePlace[] places = [new(0, ValueBytes)];
+        var destination = new byte[ValueBytes];
+
+        for (var list = 0; list < 50; list++)
+        {
+            store.TryGetMany([1, 10], places, destination).Should().BeTrue();
+            store.TryGetMany([1, 20], places, destination).Should().BeTrue();
+        }
+
+        store.TryGetFromMemory([1, 10], new ArrayBufferWriter<byte>()).Should().BeTrue();
+        store.TryGetFromMemory([1, 20], new ArrayBufferWriter<byte>()).Should().BeTrue();
+    }
+
+    [Fact]
     public void Decay_EvictsBlocksThatWereReadOnce_AndKeepsTheMinimumAndTheCapacity()
     {
         // RocksDB does not divide a cache below 1 MiB into shards, so all blocks are in one order of use.
