@@ -17,10 +17,11 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
     private const int GroupBytesMax = 192 << 10;
 
     /// <summary>
-    /// One of this many groups fills the cache. A read that does not fill it also caches no index or filter, so
-    /// otherwise each group could read a file's whole index again. Lists that are repeated often get cached, too.
+    /// One of this many groups adds its blocks to the block cache. The other groups do not even cache a file's index
+    /// or filter, and read them again until such a group comes. The number is prime, so that the turn does not always
+    /// fall on the same part of a list.
     /// </summary>
-    private const int GroupsPerFill = 32;
+    private const int GroupsPerFill = 31;
 
     private readonly ReadOptionsHandle _filling = new(upperBoundExclusive: [], fillCache: true, aheadBytes: 0);
     private readonly ReadOptionsHandle _passing = new(upperBoundExclusive: [], fillCache: false, aheadBytes: 0);
