@@ -148,7 +148,10 @@ public sealed class MvccView : MvccReader, IDisposable
         return true;
     }
 
-    /// <summary>Copies the pairs of ascending revisions, which this view returned, to their places.</summary>
+    /// <summary>
+    /// Copies the stored pair of each revision to its place in the destination. The revisions must be in ascending
+    /// order, and belong to versions that this view returned.
+    /// </summary>
     internal void CopyMany(
         ReadOnlySpan<ItemRevision> revisions,
         ReadOnlySpan<ValuePlace> places,

@@ -16,7 +16,8 @@ public struct PairBatch(MvccReader reader, ByteWriter destination)
     /// </summary>
     internal const int PairsMax = 128;
 
-    // The writer's newest pairs are not in the store yet, and a batch may wait for the disk.
+    // Null if each pair must be read on its own: an MvccWriter has pairs that are not in the store yet, and a view that
+    // stays in memory must not use TryGetMany, which may wait for the disk.
     private readonly MvccView? _view = reader is MvccView { MayUseDisk: true } view ? view : null;
     private Revisions _revisions;
     private Places _places;
@@ -52,7 +53,7 @@ public struct PairBatch(MvccReader reader, ByteWriter destination)
         _count = 0;
         if (places is [var only] && only.Start + only.Length == destination.WrittenCount)
         {
-            // A single key is often read again, so its read uses the caches.
+            // Clients often read a single key again, so a lone pair is read with the lookup that fills the caches.
             destination.TruncateTo(only.Start);
             reader.CopyKeyValue(_last, destination);
         }

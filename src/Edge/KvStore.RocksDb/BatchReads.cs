@@ -9,8 +9,9 @@ namespace KvStore.RocksDb;
 internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions options) : IDisposable
 {
     /// <summary>
-    /// RocksDB reads the blocks of a group into one buffer. With this many keys and <see cref="GroupBytesMax"/>, that
-    /// buffer stays below the 256 KiB from which the C library takes new pages for each allocation.
+    /// The most keys in one call of MultiGet, which reads their blocks into one buffer. With this limit and
+    /// <see cref="GroupBytesMax"/>, that buffer usually stays below 256 KiB. For a larger one, the C library would map
+    /// new pages each time.
     /// </summary>
     private const int GroupKeysMax = 24;
 
@@ -26,8 +27,8 @@ internal sealed class BatchReads(DatabaseHandle database, RocksStoreOptions opti
     private readonly ReadOptionsHandle _filling = new(upperBoundExclusive: [], fillCache: true, aheadBytes: 0);
     private readonly ReadOptionsHandle _passing = new(upperBoundExclusive: [], fillCache: false, aheadBytes: 0);
 
-    // A small value may share its block with a large one, and a group holds each block twice. This limit gives a group
-    // as much memory for large values as a scan, which holds one block for each waiting table.
+    // A small value may share its block with a huge one, and MultiGet holds each block both compressed and
+    // uncompressed. A scan may hold WaitingTablesMax such blocks, so half as many keys need as much memory as a scan.
     private readonly int _keysMax = Math.Min(GroupKeysMax, options.WaitingTablesMax / 2);
     private uint _groups;
 

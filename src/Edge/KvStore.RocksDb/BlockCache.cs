@@ -15,12 +15,12 @@ public sealed class BlockCache(long bytesMax)
     private const int BytesPerFileByte = 4;
 
     /// <summary>
-    /// <see cref="Decay"/> leaves one byte for this many bytes of the store's files. That is several times the size of
-    /// their indexes and filters, which every read needs.
+    /// <see cref="Decay"/> does not shrink the cache below the largest size that the store's files have had, divided by
+    /// this number. That is several times the size of their indexes and filters, which every read needs.
     /// </summary>
     private const int FileBytesPerKeptByte = 8;
 
-    /// <summary><see cref="Decay"/> evicts one of this many bytes.</summary>
+    /// <summary><see cref="Decay"/> evicts the cache's used bytes divided by this number.</summary>
     private const int BytesPerEvictedByte = 16;
 
     private readonly Lock _lock = new();
@@ -46,8 +46,9 @@ public sealed class BlockCache(long bytesMax)
     }
 
     /// <summary>
-    /// Evicts a sixteenth of the blocks, beginning with those that were never read again. If this is called regularly,
-    /// the cache holds about what sixteen intervals add. Otherwise even rare reads would fill it in the end.
+    /// Evicts a sixteenth of the cached bytes, beginning with the blocks that were read only once. If this is called at
+    /// a fixed interval, the cache settles at the bytes that reads add in sixteen intervals. Without these calls, even
+    /// rare reads would fill the cache in the end.
     /// </summary>
     public void Decay()
     {

@@ -27,8 +27,8 @@ public sealed record RocksStoreOptions
 
     /// <summary>
     /// While large values are common, writes stall at this many unmerged tables (level 0). That bounds memory: a merge
-    /// and each scan hold one block of each table, and a block is at least as large as its value. A list
-    /// reads at most half as many keys at once.
+    /// and each scan hold one block of each table, and a block is at least as large as its value. For the same
+    /// reason, <see cref="IOrderedStore.TryGetMany"/> reads at most half this number of keys at once.
     /// </summary>
     public int WaitingTablesMax { get; init; } = int.MaxValue;
 

@@ -30,6 +30,7 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     private int _near;
     private IStoreScan? _scan;
 
+    /// <summary>If true, <see cref="TryCopy"/> throws for a pair that is only on disk, instead of blocking.</summary>
     public bool StaysInMemory { get; set; }
 
     /// <summary>Appends the pair. If it does not exist, returns false and appends nothing.</summary>
@@ -50,7 +51,8 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     /// </summary>
     public bool TryCopyAdjacent(ItemRevision revision, ByteWriter destination)
     {
-        // The lookup of a pair that was just refused here does not end the run.
+        // A caller that got false may ask for the same pair again through TryCopy. That second call must not reset the
+        // count of adjacent reads.
         if (revision == _last)
             return false;
         var isNear = revision > _last && revision.Main.Value - _last.Main.Value <= 1;
