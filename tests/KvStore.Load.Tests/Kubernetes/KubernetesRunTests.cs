@@ -165,7 +165,8 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         result.Reasons.Should().ContainMatch("99 % of the writes took up to * ms; the limit is 100 ms");
     }
 
-    // The first refusal is a reset stream, as etcd 3.5 sometimes sends it.
+    // The first refusal is a reset stream, as etcd 3.5 sometimes sends it. A sixtieth of the events expires in each
+    // minute, so 11,000 of them still need a second page after a slow run.
     [Fact]
     public async Task StoreWithoutRangeStream_IsListedInPagesAtOneRevision()
     {
@@ -193,7 +194,7 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
             },
             Small with
             {
-                Events = 10_000,
+                Events = 11_000,
             }
         );
 
@@ -202,13 +203,15 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         pages.Select(static page => (page.Limit, page.Revision > 0)).Should().Equal((10_000, false), (10_000, true));
     }
 
+    // This test lists keys without leases, and runs no schedule, so its result does not depend on the machine's speed.
     [Theory]
     [InlineData(true, "RangeStream")]
     [InlineData(false, "Range")]
     public async Task StoreWithRangeStream_IsListedInTheSamePages_ByEitherCall(bool mayUseRangeStream, string call)
     {
+        const int Keys = 10_001;
         var pages = new ConcurrentQueue<(string Method, long Limit, bool HasRevision)>();
-        var store = new FaultyStore(member.Endpoint)
+        await using var store = new FaultyStore(member.Endpoint)
         {
             OnCall = (method, request) =>
             {
@@ -218,11 +221,26 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
                 return Task.FromResult<byte[]?>(null);
             },
         };
+        await store.StartAsync();
+        using var channel = new GrpcChannel(store.Endpoint);
+        var plan = PlanOf(channel, Small) with { MayUseRangeStream = mayUseRangeStream };
+        var link = new ServerLink(number: 0, plan);
+        var events = new KubernetesResources(plan.Model, _prefix, plan.Duration, new KubernetesTally()).Events;
+        foreach (var numbers in Enumerable.Range(0, Keys).Chunk(125))
+        {
+            var request = new TxnRequest();
+            foreach (var number in numbers)
+                request.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = events.KeyOf(number) } });
+            await link.TxnAsync(request);
+        }
 
-        var result = await RunAsync(store, Small with { Events = 10_000 }, mayUseRangeStream);
+        var lister = new ResourceLister(link, plan);
+        var listed = 0;
 
-        ShouldHaveOnly(result, new KubernetesFaults());
-        result.UsedRangeStream.Should().Be(mayUseRangeStream);
+        await lister.ListAsync(events, _ => listed++, TestContext.Current.CancellationToken);
+
+        listed.Should().Be(Keys);
+        lister.UsesRangeStream.Should().Be(mayUseRangeStream);
         pages.Should().Equal((call, 10_000, false), (call, 10_000, true));
     }
 
@@ -288,30 +306,26 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         );
     }
 
-    /// <summary>The period is too long for a compaction, which could overtake a watch on a busy machine.</summary>
-    private async Task<KubernetesResult> RunAsync(
-        FaultyStore store,
-        KubernetesModel? model = null,
-        bool mayUseRangeStream = true
-    )
+    private async Task<KubernetesResult> RunAsync(FaultyStore store, KubernetesModel? model = null)
     {
         await using var disposed = store;
         await store.StartAsync();
         using var channel = new GrpcChannel(store.Endpoint);
-        var run = new KubernetesRun(
-            new KubernetesPlan
-            {
-                Model = model ?? Small,
-                Prefix = _prefix,
-                Channels = [channel],
-                ListChannels = [channel],
-                Options = CallOptions.None,
-                Period = TimeSpan.FromHours(1),
-                Duration = TimeSpan.FromMilliseconds(299),
-                WarmUp = TimeSpan.Zero,
-                MayUseRangeStream = mayUseRangeStream,
-            }
-        );
+        var run = new KubernetesRun(PlanOf(channel, model ?? Small));
         return await run.RunAsync(CancellationToken.None);
     }
+
+    /// <summary>The period is too long for a compaction, which could overtake a watch on a busy machine.</summary>
+    private KubernetesPlan PlanOf(GrpcChannel channel, KubernetesModel model) =>
+        new()
+        {
+            Model = model,
+            Prefix = _prefix,
+            Channels = [channel],
+            ListChannels = [channel],
+            Options = CallOptions.None,
+            Period = TimeSpan.FromHours(1),
+            Duration = TimeSpan.FromMilliseconds(299),
+            WarmUp = TimeSpan.Zero,
+        };
 }
