@@ -136,8 +136,8 @@ internal sealed class CallDispatcher(IReadOnlyList<SimulatedApiServer> servers, 
     }
 
     /// <summary>
-    /// False if the call has waited too long. Under overload most calls end so, and an exception would cost more than
-    /// sending them.
+    /// Returns false, and sends nothing, if the call has waited too long. This is not an exception, because it happens
+    /// to most calls under overload, and throwing costs more than sending a call.
     /// </summary>
     private async Task<bool> TrySendAsync(DueCall call, long due, CancellationToken cancellationToken)
     {

@@ -38,7 +38,7 @@ public sealed record KubernetesResult
     /// <summary>The size of the values, without history.</summary>
     public required long StoredBytes { get; init; }
 
-    /// <summary>False if the cluster does not know RangeStream, so that the lists came in pages.</summary>
+    /// <summary>False if the lists used Range, because the cluster lacks RangeStream or the plan forbids it.</summary>
     public required bool UsedRangeStream { get; init; }
 
     public required LatencySummary Writes { get; init; }
