@@ -74,6 +74,23 @@ public sealed class RaftStateTests
             .Should()
             .ThrowExactly<InvariantBrokenException>();
 
+    [Fact]
+    public void Start_WithImpossibleOptions_BreaksAnInvariant() =>
+        Invoking(() => new RaftCore(new RaftOptions { Self = MemberId.None }, RaftState.Founding(Three), new Prng(1)))
+            .Should()
+            .ThrowExactly<InvariantBrokenException>();
+
+    [Fact]
+    public void Options_ByDefault_ProtectALiveLeader()
+    {
+        var options = new RaftOptions { Self = new MemberId(1) };
+        (options.PreVote, options.CheckQuorum).Should().Be((true, true));
+    }
+
+    [Fact]
+    public void Start_KnowsTheCommitIndexOnItsDisk() =>
+        Start(commit: 3, applied: 2, entries: 3).Log.Tail.PersistedCommit.Should().Be(new LogIndex(3));
+
     private static RaftCore Start(ulong commit, ulong applied, int entries)
     {
         var state = RaftState.Founding(Three) with

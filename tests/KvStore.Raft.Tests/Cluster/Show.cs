@@ -32,8 +32,19 @@ internal static class Show
                 _ => "",
             }
         );
+        if (m.Kind == RaftMessageKind.Propose && m.LogTerm != Term.Zero)
+            text.Append($" only-in-term={m.LogTerm}");
+        if (m.Kind == RaftMessageKind.Heartbeat && m.HintIndex != LogIndex.Zero)
+            text.Append($" needed-from={m.HintIndex}");
+        if (m.Health != MemberHealth.Healthy)
+            text.Append($" health={m.Health}");
+        if (m.IsFull)
+            text.Append(" full");
         return text.ToString();
     }
+
+    public static string FromDisk(in DiskAppends appends) =>
+        $"{Message(appends.First)} last={appends.Last} appends={appends.AppendsMax} bytes={appends.BytesMax}";
 
     public static string Entry(in LogEntry entry) =>
         entry.Term == Term.Zero ? Data(entry) : $"{entry.Term}/{entry.Index} {Data(entry)}";

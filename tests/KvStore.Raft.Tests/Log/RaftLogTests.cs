@@ -195,6 +195,122 @@ public sealed class RaftLogTests
         entries.Should().ContainSingle();
     }
 
+    [Theory]
+    [InlineData(8, 8, 1000, 9)]
+    [InlineData(7, 8, 1000, 5)]
+    [InlineData(8, 7, 1000, 5)]
+    [InlineData(8, 0, 320, 1)]
+    [InlineData(8, 0, 319, 5)]
+    [InlineData(10, 10, 0, 9)]
+    public void Unload_TenEntriesInChunksOfFour_FreesOnlyFullAppliedChunks(
+        ulong applied,
+        ulong upTo,
+        long bytesMax,
+        ulong firstLoaded
+    )
+    {
+        var log = TenEntries();
+        log.Restore(committed: new LogIndex(10), new LogIndex(applied));
+        log.Unload(new LogIndex(upTo), bytesMax);
+        log.FirstLoaded.Value.Should().Be(firstLoaded);
+    }
+
+    [Theory]
+    [InlineData(3, 10)]
+    [InlineData(4, 6)]
+    [InlineData(9, 2)]
+    [InlineData(10, 0)]
+    public void Compact_FreesTheChunksThatEndByTheIndex(ulong upTo, int loaded)
+    {
+        var log = TenEntries();
+        log.Restore(committed: new LogIndex(10), applied: new LogIndex(10));
+        log.Compact(new LogIndex(upTo));
+        (log.LoadedBytes, log.FirstLoaded.Value).Should().Be((loaded * 32, upTo + 1));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(4)]
+    [InlineData(5)]
+    [InlineData(9)]
+    public void TruncateAfter_CountsOnlyTheEntriesThatStay(int last)
+    {
+        var log = TenEntries();
+        log.TruncateAfter(new LogIndex((ulong)last));
+        (log.LoadedBytes, log.UncommittedBytes).Should().Be((last * 32, last * 32));
+        log.LastTerm.Value.Should().Be((ulong)last);
+    }
+
+    [Fact]
+    public void Bytes_FollowTheEntriesFromUncommittedToApplied_AndEndWithASnapshot()
+    {
+        var log = TenEntries();
+        log.Restore(committed: new LogIndex(3), applied: new LogIndex(1));
+        (log.UncommittedBytes, log.BacklogBytes).Should().Be((7 * 32, 2 * 32));
+        log.CommitTo(new LogIndex(6));
+        log.TakeEntriesToApply([], bytesMax: 3 * 32);
+        (log.UncommittedBytes, log.BacklogBytes, log.ApplyingBytes).Should().Be((4 * 32, 5 * 32, 3 * 32));
+        log.AppliedTo(new LogIndex(3));
+        (log.BacklogBytes, log.ApplyingBytes).Should().Be((3 * 32, 32));
+
+        log.RestartAfter(new LogIndex(20), new Term(11));
+        (log.LoadedBytes, log.UncommittedBytes, log.BacklogBytes, log.ApplyingBytes).Should().Be((0, 0, 0, 0));
+        (log.FirstLoaded.Value, log.LastTerm.Value, log.Tail.Persisted.Value).Should().Be((21UL, 11UL, 20UL));
+    }
+
+    [Fact]
+    public void MembershipChanges_AtTheEdgesOfARange_AreFound()
+    {
+        LogEntry Change(ulong index) => Entry(1, index) with { Kind = LogEntryKind.Membership };
+        var log = new RaftLog(
+            LogIndex.Zero,
+            Term.Zero,
+            [],
+            [Change(1), Entry(1, 2), Change(3), Entry(1, 4), Change(5)]
+        );
+        ulong? LastWithin(ulong after, ulong last) => log.LastMembershipWithin(new(after), new(last))?.Value;
+
+        (LastWithin(0, 2), LastWithin(1, 2), LastWithin(0, 3), LastWithin(2, 4)).Should().Be((1UL, null, 3UL, 3UL));
+        log.CommittedByMembership().Value.Should().Be(3);
+    }
+
+    [Fact]
+    public void LastWithTermAtMost_BelowTheStartOfTheLog_IsTheIndexItself()
+    {
+        var log = new RaftLog(new LogIndex(5), new Term(2), [], [Entry(3, 6)]);
+        log.LastWithTermAtMost(new LogIndex(3), new Term(1)).Value.Should().Be(3);
+    }
+
+    [Fact]
+    public void Chunk_WithAMebibyte_IsFull()
+    {
+        var chunk = new LogChunk(new LogIndex(1));
+        chunk.Add(Entry(1, 1) with { Data = new byte[(1 << 20) - 64] });
+        chunk.IsFull.Should().BeFalse();
+        chunk.Add(Entry(1, 2));
+        chunk.IsFull.Should().BeTrue();
+    }
+
+    [Fact]
+    public void Tail_AfterASnapshot_IgnoresTheEntriesOfEarlierWrites()
+    {
+        var log = TenEntries();
+        Take(log, sequence: 1);
+        Take(log, sequence: 2);
+        log.RestartAfter(new LogIndex(4), new Term(11));
+        log.Tail.PersistedUpTo(new PersistMark(2));
+        (log.Tail.Persisted.Value, log.Tail.HandedOut.Value, log.Tail.PersistedCommit.Value)
+            .Should()
+            .Be((4UL, 4UL, 4UL));
+    }
+
+    /// <summary>Each entry costs 32 bytes, and its term equals its index. A chunk holds four.</summary>
+    private static RaftLog TenEntries()
+    {
+        var entries = Enumerable.Range(1, 10).Select(index => Entry((ulong)index, (ulong)index));
+        return new RaftLog(LogIndex.Zero, Term.Zero, [], [.. entries], chunkEntriesMax: 4);
+    }
+
     private static void Take(RaftLog log, ulong sequence)
     {
         log.TakeEntriesToAppend([]);

@@ -11,6 +11,9 @@ public sealed class MembershipChangerTests
     [InlineData("=3", "auto", "voters=(1 2 3)")]
     [InlineData("-9", "auto", "voters=(1 2 3)")]
     [InlineData("?3", "auto", "voters=(1 2) learners=(3)")]
+    [InlineData("?4 -4", "auto", "voters=(1 2 3)")]
+    [InlineData("?4 +4", "auto", "voters=(1 2 3 4)")]
+    [InlineData("?3 ?4", "explicit", "voters=(1 2) outgoing=(1 2 3) learners=(4) learners-next=(3)")]
     [InlineData("+4 ?5", "auto", "voters=(1 2 3 4) learners=(5)")]
     [InlineData("+4 -3", "auto", "voters=(1 2 4) outgoing=(1 2 3) auto-leave")]
     [InlineData("+4 +5", "auto", "voters=(1 2 3 4 5) outgoing=(1 2 3) auto-leave")]
@@ -27,6 +30,7 @@ public sealed class MembershipChangerTests
     [Theory]
     [InlineData("-1 -2 -3", "no voter would be left")]
     [InlineData("?1 ?2 ?3", "no voter would be left")]
+    [InlineData("*4", "a step has an unknown kind")]
     [InlineData("+0", "a step has no member id")]
     public void TryApply_ImpossibleChange_ChangesNothingAndSaysWhy(string steps, string expected)
     {
@@ -46,6 +50,40 @@ public sealed class MembershipChangerTests
         left.ToString().Should().Be("voters=(1 2 4) learners=(3)");
         MembershipChanger.TryApply(left, MembershipChange.LeaveJoint, out _, out why).Should().BeFalse();
         why.Should().Be("the membership is not joint");
+    }
+
+    [Fact]
+    public void Memberships_ThatDifferInOnePart_AreNotEqual()
+    {
+        MemberId[] other = [new(9)];
+        Membership?[] different =
+        [
+            null,
+            Three() with
+            {
+                Voters = other,
+            },
+            Three() with
+            {
+                OutgoingVoters = other,
+            },
+            Three() with
+            {
+                Learners = other,
+            },
+            Three() with
+            {
+                LearnersNext = other,
+            },
+            Three() with
+            {
+                AutoLeave = true,
+            },
+        ];
+
+        different.Select(Three().Equals).Should().NotContain(true);
+        Three().Equals(Three()).Should().BeTrue();
+        Three().GetHashCode().Should().Be(Three().GetHashCode());
     }
 
     // A simple change keeps every two majorities overlapping; a joint one overlaps with what was and with what comes.

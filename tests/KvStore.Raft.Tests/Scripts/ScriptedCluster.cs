@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Reflection;
 using System.Text;
 using KvStore.Primitives;
 using KvStore.Testing;
@@ -35,6 +36,9 @@ internal sealed class ScriptedCluster
                 break;
             case "tick":
                 Tick(command);
+                break;
+            case "run":
+                RunTicks(command);
                 break;
             case "time-out":
                 TimeOut(command);
@@ -105,6 +109,33 @@ internal sealed class ScriptedCluster
             case "slow":
                 Member(command).Core.Health = MemberHealth.Slow;
                 break;
+            case "healthy":
+                Member(command).Core.Health = MemberHealth.Healthy;
+                break;
+            case "no-room":
+                Member(command).Core.TakesNoEntries = true;
+                break;
+            case "needed-from":
+                Member(command).Core.NeededFrom = new LogIndex(command.Number(1));
+                break;
+            case "call-roll":
+                Say(Member(command).Core.CallRoll() is { } round ? $"round {round}" : "refused");
+                break;
+            case "has-answered":
+                Say(Member(command).Core.HasAnswered(new MemberId(command.Number(1)), command.Number("round", 0)));
+                break;
+            case "unload":
+                Member(command).Core.UnloadLog((long)command.Number("keep-bytes", 0));
+                break;
+            case "sent-from-disk":
+                SentFromDisk(command);
+                break;
+            case "snapshot-to-learner":
+                Member(command).Core.SendSnapshotToLearner(new MemberId(command.Number(1)));
+                break;
+            case "show":
+                ShowProperties(command);
+                break;
             case "others":
                 Say(Member(command).Core.HealthOfOthers);
                 break;
@@ -157,6 +188,7 @@ internal sealed class ScriptedCluster
             command.Arguments.Count > 0
                 ? command.Arguments.Select((_, i) => command.Number(i))
                 : membership.All().Select(id => id.Value);
+        var priorities = command.Numbers("priorities");
         foreach (var id in ids)
         {
             var min = (int)command.Number("election", 10);
@@ -174,6 +206,14 @@ internal sealed class ScriptedCluster
                 ApplyBatchBytesMax = (long)command.Number("apply-bytes", 1 << 20),
                 PendingReadsMax = (int)command.Number("reads", 1000),
                 ReadRoundsMax = (int)command.Number("read-rounds", 64),
+                HeartbeatTicks = (int)command.Number("heartbeat", 1),
+                ElectsEarly = command.Flag("elects-early", false),
+                BacklogBytesMax = (long)command.Number("backlog-bytes", 64 << 20),
+                UnpersistedReadiesMax = (int)command.Number("unpersisted", 4096),
+                ChunkEntriesMax = (int)command.Number("chunk", LogChunk.EntriesMax),
+                AppendsFromDiskMax = (int)command.Number("disk-appends", 4),
+                PriorityOf = member =>
+                    priorities.Count > 0 ? (int)priorities[(int)member.Value - 1] : LeaderPriority.Default,
             };
             _members.Add(
                 id,
@@ -193,6 +233,16 @@ internal sealed class ScriptedCluster
             Member(command).Core.Tick();
     }
 
+    /// <summary>Ticks one member, and lets the cluster come to rest after each tick without any output.</summary>
+    private void RunTicks(ScriptCommand command)
+    {
+        for (var i = 0UL; i < command.Number(1); i++)
+        {
+            Member(command).Core.Tick();
+            Stabilize(ScriptCommand.Parse("stabilize quiet=true"));
+        }
+    }
+
     /// <summary>Ticks until the member's election timer fires, however long it happens to be.</summary>
     private void TimeOut(ScriptCommand command)
     {
@@ -206,7 +256,10 @@ internal sealed class ScriptedCluster
         var data = command.Option("bytes") is null
             ? Encoding.UTF8.GetBytes(command.Text(1))
             : new byte[command.Number("bytes", 0)];
-        var result = Member(command).Core.Propose(data, command.Flag("leader-only", false));
+        var core = Member(command).Core;
+        var result = command.Flag("in-term", false)
+            ? core.ForwardInTerm(data)
+            : core.Propose(data, command.Flag("leader-only", false));
         if (result is not ProposeResult.Accepted)
             Say(result);
     }
@@ -214,7 +267,35 @@ internal sealed class ScriptedCluster
     private void ProposeChange(ScriptCommand command)
     {
         var change = ChangeCodec.Parse(command.Arguments.Skip(1), command.Option("transition"));
-        Say(Member(command).Core.ProposeMembership(change, ChangeCodec.Encode(change)));
+        var core = Member(command).Core;
+        var data = ChangeCodec.Encode(change);
+        Say(
+            command.Flag("for-peer", false) ? core.ProposeMembershipForPeer(data) : core.ProposeMembership(change, data)
+        );
+    }
+
+    /// <summary>
+    /// Reports appends from disk: last= lists the last index of each, and bytes= is the size of each.
+    /// </summary>
+    private void SentFromDisk(ScriptCommand command)
+    {
+        var core = Member(command).Core;
+        var first = core.To(new MemberId(command.Number(1)), RaftMessageKind.Append) with
+        {
+            Term = new Term(command.Number("term", core.Term.Value)),
+            Commit = core.CommitIndex,
+        };
+        var bytes = (long)command.Number("bytes", 33);
+        core.SentFromDisk(first, [.. command.Numbers("last").Select(last => (new LogIndex(last), bytes))]);
+    }
+
+    /// <summary>Shows the named properties of a member's <see cref="RaftCore"/>.</summary>
+    private void ShowProperties(ScriptCommand command)
+    {
+        const BindingFlags Any = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+        var member = Member(command);
+        object? ValueOf(string name) => typeof(RaftCore).GetProperty(name, Any)!.GetValue(member.Core);
+        Say($"{member.Id} " + string.Join(' ', command.Arguments.Skip(1).Select(name => $"{name}={ValueOf(name)}")));
     }
 
     /// <summary>One Ready: shown, sent, and (unless held) written and applied.</summary>
@@ -252,6 +333,8 @@ internal sealed class ScriptedCluster
             Say("  send " + Show.Message(message));
         foreach (var message in ready.MessagesAfterPersist)
             Say("  then " + Show.Message(message));
+        foreach (var appends in ready.AppendsFromDisk)
+            Say("  from disk " + Show.FromDisk(appends));
         if (ready.EntriesToApply.Count > 0)
             Say("  apply " + string.Join(", ", ready.EntriesToApply.Select(entry => Show.Entry(entry))));
         foreach (var read in ready.ReadStates)
@@ -394,6 +477,7 @@ internal sealed class ScriptedCluster
             Index = new LogIndex(command.Number("index", 0)),
             LogTerm = new Term(command.Number("log-term", 0)),
             Commit = new LogIndex(command.Number("commit", 0)),
+            CommitTerm = new Term(command.Number("commit-term", 0)),
             Reject = command.Flag("reject", false),
             Force = command.Flag("force", false),
             HintIndex = new LogIndex(command.Number("hint", 0)),
