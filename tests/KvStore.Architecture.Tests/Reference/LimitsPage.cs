@@ -269,10 +269,6 @@ internal static class LimitsPage
             ("Requests of the browser at once", Count(Constant("Ctl.ConsoleServer.CallsMax"))),
             ("Size of a request of the browser", Bytes(Constant("Ctl.ConsoleRequest.BytesMax"))),
             ("Size of a member's answer", Bytes(Constant("Ctl.ConsoleApi.ReceiveBytesMax"))),
-            (
-                "Time that the console waits for a defragmentation",
-                Time(Constant("Ctl.MaintenanceActions._defragmentTimeout"))
-            ),
             ("Rows in a page of the tree of keys", Count(Constant("Ctl.FolderScan.ChildrenMax"))),
             ("Part of a key that forms folders", Bytes(Constant("Ctl.FolderScan.FolderBytesMax"))),
             ("Rows in a page of leases, users or roles", Count(Constant("Ctl.PageJson.RowsMax"))),
