@@ -55,7 +55,13 @@ public sealed class LongCallTests
     {
         await Task.WhenAll(
             _commands.SelectMany(static command =>
-                new[] { FreezesAsync(command), IsDownAsync(command), IsLimitedAsync(command) }
+                new[]
+                {
+                    FreezesAsync(command),
+                    IsBehindAProxyAsync(command),
+                    IsDownAsync(command),
+                    IsLimitedAsync(command),
+                }
             )
         );
 
@@ -69,6 +75,20 @@ public sealed class LongCallTests
                         : StubMember.HangAsync(ended)
             );
             await TimesOutAsync(member.Endpoint, command);
+        }
+
+        // A gRPC proxy answers the member list by itself, with an entry that has no ID.
+        static async Task IsBehindAProxyAsync(string command)
+        {
+            await using var proxy = await StubMember.StartAsync(
+                static (method, _, ended) =>
+                    method == "MemberList"
+                        ? Task.FromResult<IMessage>(
+                            new MemberListResponse { Members = { new Member { Name = "proxy" } } }
+                        )
+                        : StubMember.HangAsync(ended)
+            );
+            await TimesOutAsync(proxy.Endpoint, command);
         }
 
         static Task IsDownAsync(string command) => TimesOutAsync($"127.0.0.1:{FreePorts.Take(1)[0]}", command);

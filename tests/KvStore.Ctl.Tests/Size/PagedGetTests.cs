@@ -108,6 +108,29 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
         run.Output.Should().Be("a1\n\na2\n\n");
     }
 
+    [Theory]
+    [InlineData(0, new long[] { 10_000, 80_000, 100_000 })]
+    [InlineData(1, new long[] { 10_000, 20_000, 40_000 })]
+    [InlineData(3, new long[] { 10_000, 10_000, 10_000 })]
+    public async Task Pages_ThatAreSlow_DoNotGrowBeyondTheTimeout(int secondsPerPage, long[] expectedLimits)
+    {
+        var time = new FakeTimeProvider();
+        var limits = new List<long>();
+        await using var stub = await StubMember.StartAsync(
+            (_, request, _) =>
+            {
+                limits.Add(RangeRequest.Parser.ParseFrom(request).Limit);
+                time.Advance(TimeSpan.FromSeconds(secondsPerPage));
+                return Task.FromResult<IMessage>(Page("a", more: limits.Count < expectedLimits.Length));
+            }
+        );
+        var run = new CtlRun { Time = time };
+
+        (await run.RunAtAsync(stub.Endpoint, "get", "--prefix", "a")).Should().Be(0, run.Errors);
+
+        limits.Should().Equal(expectedLimits);
+    }
+
     [Fact]
     public async Task Stream_AtAServerWithoutIt_PrintsNothing()
     {
