@@ -52,18 +52,31 @@ internal sealed class LongCall(KvClient client)
     }
 
     /// <summary>
-    /// Asks for the member list, which etcd has in memory. Its status would wait for a defragmentation.
+    /// Asks for the member list, which etcd has in memory. A request for etcd's status would wait for a running
+    /// defragmentation.
     /// </summary>
     private async Task ProbeAsync(CancellationToken ending)
     {
         try
         {
-            await client.Cluster.ListAsync(new MemberListRequest { Linearizable = NeedsLeader }, ending);
+            var list = await client.Cluster.ListAsync(new MemberListRequest { Linearizable = NeedsLeader }, ending);
+            // A gRPC proxy lists itself, without an ID, and does not ask a member.
+            if (list.Members.Any(static member => member.ID == 0))
+                await ProbeThroughProxyAsync(ending);
         }
         catch (GrpcException refused) when (!IsOutage(refused) && !refused.IsOfLogIn)
         {
             // A refusal also proves that the member runs.
         }
+    }
+
+    /// <summary>Sends a request that a gRPC proxy must pass on to a member.</summary>
+    private async Task ProbeThroughProxyAsync(CancellationToken ending)
+    {
+        if (NeedsLeader)
+            await client.Kv.CountAsync("health", cancellationToken: ending);
+        else
+            await client.Maintenance.StatusAsync(ending);
     }
 
     private static bool IsOutage(GrpcException failure) =>
