@@ -15,6 +15,14 @@ internal static class KeyPages
     /// <summary>A page has at most this many times more, or fewer, keys than the page before.</summary>
     private const int Factor = 8;
 
+    /// <summary>
+    /// A page may grow to this many keys however slow it is, because etcd spends most of the time on counting.
+    /// </summary>
+    private const int SlowPageKeys = 4096;
+
+    /// <summary>A page grows only as far as it can be read in this time, well within the default timeout.</summary>
+    private static readonly TimeSpan _wantedTime = TimeSpan.FromSeconds(2);
+
     public static IAsyncEnumerable<RangeResponse> ReadAsync(Invocation call, RangeRequest request, bool pinsRevision) =>
         ReadAsync(call, request, pinsRevision, PageSizes.Small, call.Stopping);
 
@@ -39,6 +47,7 @@ internal static class KeyPages
         request.Limit = Math.Min(sizes.FirstKeys, left);
         while (true)
         {
+            var started = call.Environment.Time.GetTimestamp();
             RangeResponse page;
             try
             {
@@ -58,6 +67,7 @@ internal static class KeyPages
                 continue;
             }
 
+            var took = call.Environment.Time.GetElapsedTime(started);
             if (pinsRevision && request.Revision <= 0)
                 request.Revision = page.Header.Revision;
             isPinned = pinsRevision;
@@ -67,7 +77,7 @@ internal static class KeyPages
                 yield break;
             request.Key = KeyRanges.Behind(page.Kvs[^1].Key);
             var fitting = wantedBytes * page.Kvs.Count / page.CalculateSize();
-            var keysMax = Math.Min(Math.Min(request.Limit * Factor, sizes.KeysMax), left);
+            var keysMax = Math.Min(Math.Min(NextKeysMax(request.Limit, took), sizes.KeysMax), left);
             request.Limit = Math.Clamp(fitting, 1, keysMax);
         }
     }
@@ -78,6 +88,13 @@ internal static class KeyPages
     /// </summary>
     public static bool IsMemberBehind(RangeRequest request, GrpcException refused) =>
         request.Serializable && refused.Status.Message == EtcdErrors.FutureRevision.Text;
+
+    /// <summary>The most keys that may follow a page of `keys` keys, whose call lasted `took`.</summary>
+    private static long NextKeysMax(long keys, TimeSpan took)
+    {
+        var keysInTime = (long)(keys * Math.Clamp(_wantedTime / took, 1, Factor));
+        return Math.Min(Math.Max(keysInTime, SlowPageKeys), keys * Factor);
+    }
 }
 
 /// <summary>
