@@ -10,7 +10,7 @@ namespace KvStore.Ctl.Tests;
 /// </summary>
 internal sealed class MeasuredSteps(string folder, Func<int?> memberProcess, ITestOutputHelper output)
 {
-    /// <summary>The bound for every command at every size. It is mostly for RocksDB's buffers in a restore.</summary>
+    /// <summary>The most memory that kvctl may use at any size. A restore needs most, for RocksDB's buffers.</summary>
     private const long CtlBytesMax = 512 << 20;
 
     private const string Head =

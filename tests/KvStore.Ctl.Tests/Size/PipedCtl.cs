@@ -11,7 +11,7 @@ internal sealed class PipedCtl : IDisposable
 {
     private const int ExitCodeOfTerminate = 128 + ChildProcess.SignalTerminate;
 
-    /// <summary>A command that takes longer hangs.</summary>
+    /// <summary>A command that takes longer than this counts as hanging.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(30);
 
     private readonly Process _process;

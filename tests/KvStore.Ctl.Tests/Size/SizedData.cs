@@ -43,10 +43,14 @@ internal sealed class SizedData
         var options = new ParallelOptions { MaxDegreeOfParallelism = Writers };
         for (var version = 1; version <= 2; version++)
         {
-            await Parallel.ForEachAsync(Enumerable.Range(0, Keys).Chunk(TxnKeys), options, async (numbers, _) =>
+            await Parallel.ForEachAsync(Enumerable.Range(0, Keys).Chunk(TxnKeys), options, async (numbers, ended) =>
             {
                 var request = new TxnRequest { Success = { numbers.Select(number => PutOf(number, version)) } };
-                await Until.TrueAsync(() => TryAsync(client, request), TimeSpan.FromMinutes(5));
+                await Until.TrueAsync(
+                    () => TryAsync(client, request),
+                    TimeSpan.FromMinutes(5),
+                    cancellationToken: ended
+                );
             });
         }
     }

@@ -19,10 +19,10 @@ internal sealed class BatchDeletion(KvClient client, ByteString key, ByteString 
     private long _deleted;
     private long _expected;
 
-    /// <summary>The keys whose deletion was confirmed so far. Any thread may read it.</summary>
+    /// <summary>The number of keys whose deletion was confirmed so far. Any thread may read it.</summary>
     public long Deleted => Interlocked.Read(ref _deleted);
 
-    /// <summary>The deleted keys and those that are left. Any thread may read it.</summary>
+    /// <summary>The number of keys in all, deleted or not yet. Any thread may read it.</summary>
     public long Expected => Interlocked.Read(ref _expected);
 
     public static bool IsTooLarge(GrpcException refused) =>

@@ -139,8 +139,8 @@ internal static class GetCommand
         );
 
     /// <summary>
-    /// A stream has its header in the last chunk, but the output begins with the header. So a count comes first, and
-    /// the stream then reads at the revision of that count.
+    /// RangeStream sends its header in the last chunk, but the output begins with the header. So this first counts the
+    /// keys to get a header, and then streams the range at that header's revision.
     /// </summary>
     private static async IAsyncEnumerable<RangeResponse> CountAndChunksAsync(
         KvClient client,

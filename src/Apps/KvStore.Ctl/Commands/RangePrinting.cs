@@ -26,7 +26,7 @@ internal sealed class RangePrinting(Invocation call, RangeRequest request, Func<
 
         var printer = createPrinter();
         printer.BeginGet(first.Header);
-        // The first part is printed without progress, which would draw over a pager that shows this part.
+        // The progress line starts only after the first part, so that it does not draw over a pager such as less.
         Print(printer, first);
         var expected = request.Limit > 0 ? Math.Min(request.Limit, first.Count) : first.Count;
         var rest = PrintRestAsync(printer, parts, first.More);
