@@ -70,7 +70,7 @@ soak() {
   # The run under wine builds what it needs itself.
   if [ "$*" = wine ]; then need_dotnet; else build_for_tests; fi
   [[ "${runs[*]}" != *\ wine* ]] || need_wine
-  if [[ "${runs[*]}" =~ \ (Server|Ctl|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
+  if [[ "${runs[*]}" =~ \ (Server|Ctl|Load|Client|Archive|Interop|Faults)\  ]]; then need_peers; both_fast; fi
   [[ "${runs[*]}" != *\ Faults\ * ]] || need_fault_tools
   [[ "${runs[*]}" != *KVSTORE_KUBERNETES=* ]] || need_kubernetes
   export KVSTORE_SEED=$seed

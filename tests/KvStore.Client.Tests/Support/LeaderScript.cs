@@ -14,6 +14,8 @@ internal sealed class LeaderScript
 
     private int _served;
     private int _refused;
+    private int _renewals;
+    private int _logins;
 
     public bool HasLeader { get; set; }
 
@@ -24,12 +26,15 @@ internal sealed class LeaderScript
     /// <summary>The error of a call that was admitted.</summary>
     public GrpcStatus? Failure { get; set; }
 
-    /// <summary>Runs when a call arrives, before the member admits or refuses it.</summary>
-    public Action? OnCall { get; set; }
-
     public int Served => Volatile.Read(ref _served);
 
     public int Refused => Volatile.Read(ref _refused);
+
+    /// <summary>The renewal streams that have arrived, whether admitted or not.</summary>
+    public int Renewals => Volatile.Read(ref _renewals);
+
+    /// <summary>The logins that have arrived, whether admitted or not.</summary>
+    public int Logins => Volatile.Read(ref _logins);
 
     public void Script(ServerServiceDefinition.Builder service) =>
         service
@@ -37,7 +42,22 @@ internal sealed class LeaderScript
             .Unary(ScriptedMember.Txn, (_, call) => Serve(call, new TxnResponse { Header = new() }))
             .Unary(ScriptedMember.MemberLock, (_, call) => Serve(call, new LockResponse()))
             .Unary(ScriptedMember.HealthCheck, (_, call) => Admit(call, new HealthCheckResponse()))
+            .Unary(ScriptedMember.Authenticate, (_, call) => LogIn(call))
+            .Duplex(ScriptedMember.KeepAlive, (_, answers, call) => RenewAsync(answers, call))
             .AddMethod(ScriptedMember.Range, new UnaryServerMethod<RangeRequest, RangeResponse>(RangeAsync));
+
+    private AuthenticateResponse LogIn(ServerCallContext call)
+    {
+        Interlocked.Increment(ref _logins);
+        return Serve(call, new AuthenticateResponse { Token = "token" });
+    }
+
+    private Task RenewAsync(IServerStreamWriter<LeaseKeepAliveResponse> answers, ServerCallContext call)
+    {
+        Interlocked.Increment(ref _renewals);
+        var answer = Serve(call, new LeaseKeepAliveResponse { ID = 1, TTL = 60 });
+        return answers.WriteAsync(answer, call.CancellationToken);
+    }
 
     private Task<RangeResponse> RangeAsync(RangeRequest request, ServerCallContext call)
     {
@@ -56,7 +76,6 @@ internal sealed class LeaderScript
 
     private T Admit<T>(ServerCallContext call, T answer)
     {
-        OnCall?.Invoke();
         if (HasLeader || call.RequestHeaders.GetValue("hasleader") != "true")
             return answer;
         Interlocked.Increment(ref _refused);
