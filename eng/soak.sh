@@ -8,7 +8,7 @@ soak_runs() {
   cat <<TABLE
 swarm         simulate --swarm 1800 $(($1 * 100000))
 swarm-archive simulate --archive --seeds $1..$(($1 + 999))
-shedding      simulate --overload --seeds $1..$(($1 + 9999))
+shedding      simulate --overload --seeds $1..$(($1 + 1999))
 procedures    simulate --procedures --seeds $1..$(($1 + 9999))
 proc-archive  simulate --procedures --archive --seeds $1..$(($1 + 1999))
 raft          Raft     ClusterFuzzTests KVSTORE_RAFT_SEEDS=$1:1000

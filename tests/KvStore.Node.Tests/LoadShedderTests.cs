@@ -63,6 +63,17 @@ public sealed class LoadShedderTests
     }
 
     [Fact]
+    public void LowerLoad_DoesNotLowerWhatIsAdmitted()
+    {
+        Work(seconds: 10, _slow);
+        for (var i = 0; i < 20; i++)
+            _shedder.Tick(_now += _tick);
+        _shedder.Begin(2_900);
+
+        (_shedder.IsShedding, _shedder.Refuses(TimeSpan.Zero, timeout: null)).Should().Be((true, false));
+    }
+
+    [Fact]
     public void Shedding_LastsWhileCallsAreRefused_AndThreeSecondsMore()
     {
         Work(seconds: 5, _slow);

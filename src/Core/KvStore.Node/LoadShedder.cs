@@ -123,7 +123,7 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
             _keptUpAt = now;
         _lastTick = now;
         if (passed > TimeSpan.Zero)
-            UpdateRate(Interlocked.Exchange(ref _done, 0), passed);
+            UpdateRate(Interlocked.Exchange(ref _done, 0), passed, isSaturated: _hasRefused || !keepsUp);
 
         if (_hasRefused || now - _keptUpAt >= BurstTime)
             _shedsUntil = now + _calmTime;
@@ -151,10 +151,11 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
         return predicted > allowed && Interlocked.Decrement(ref _refusalsLeft) >= 0;
     }
 
-    private void UpdateRate(long done, TimeSpan passed)
+    private void UpdateRate(long done, TimeSpan passed, bool isSaturated)
     {
         var latest = done / passed.TotalSeconds;
-        var weight = Math.Min(passed / _rateTime, 1);
+        // A member that keeps up does only what it is offered, which does not show that it could do less than before.
+        var weight = isSaturated || latest > _unitsPerSecond ? Math.Min(passed / _rateTime, 1) : 0;
         Volatile.Write(ref _unitsPerSecond, _unitsPerSecond + (weight * (latest - _unitsPerSecond)));
         Volatile.Write(ref _refusalsLeft, (long)(RefusalsPerUnitMax * _unitsPerSecond * passed.TotalSeconds));
     }

@@ -12,7 +12,7 @@ namespace KvStore.Simulation;
 /// </summary>
 internal sealed class OverloadPhase
 {
-    private const int InFlightMin = 2;
+    private const int InFlightMin = 3;
 
     /// <summary>The writes done in the measured time are at least this part of what the members can apply.</summary>
     private const double RateShareMin = 0.75;
