@@ -3,6 +3,7 @@ using KvStore.Simulation;
 namespace KvStore.Archive.Tests;
 
 /// <summary>A failing seed is reproduced by <c>./build.sh simulate --archive --seed N --lines</c>.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ArchiveRunTests
 {
     private const int Seeds = 12;

@@ -26,6 +26,14 @@ public sealed class ManySeedsTests
         report.Shortfalls.Should().BeEmpty();
     }
 
+    [Fact]
+    public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
+    {
+        var results = Enumerable.Range(1, 10).Select(static seed => NodeRun.RunOverloaded((ulong)seed));
+
+        results.Should().OnlyContain(result => result.Failure == null);
+    }
+
     private static RunResult Run(int seed)
     {
         var result = NodeRun.Run((ulong)seed);

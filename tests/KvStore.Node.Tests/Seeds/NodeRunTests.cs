@@ -8,19 +8,11 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class NodeRunTests
 {
-    /// <summary><see cref="ManySeedsTests"/> runs ten times as many.</summary>
+    /// <summary><see cref="ManySeedsTests"/> runs twenty times as many.</summary>
     [Fact]
     public void Seeds_FaultsOfEveryKind_SafeAndLive()
     {
-        var results = Enumerable.Range(1, 20).Select(static seed => NodeRun.Run((ulong)seed));
-
-        results.Should().OnlyContain(result => result.Failure == null);
-    }
-
-    [Fact]
-    public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
-    {
-        var results = Enumerable.Range(1, 10).Select(static seed => NodeRun.RunOverloaded((ulong)seed));
+        var results = Enumerable.Range(1, 10).Select(static seed => NodeRun.Run((ulong)seed));
 
         results.Should().OnlyContain(result => result.Failure == null);
     }
