@@ -39,8 +39,10 @@ public sealed class LoadShedderTests
     [InlineData(1_100, 0, 400, true)]
     [InlineData(0, 400, 400, true)]
     [InlineData(3_100, 0, 60_000, true)]
-    [InlineData(LoadShedder.InFlightMin - 1, 9_000, null, false)]
-    [InlineData(LoadShedder.InFlightMin, 9_000, null, true)]
+    [InlineData(LoadShedder.InFlightMin - 1, 590, null, false)]
+    [InlineData(LoadShedder.InFlightMin, 590, null, true)]
+    [InlineData(1, 610, null, true)]
+    [InlineData(0, 9_000, null, false)]
     public void Call_IsRefusedIfItWouldBeLate(int inFlight, int waitedMillis, int? timeoutMillis, bool isRefused)
     {
         Work(seconds: 10, _slow);

@@ -16,7 +16,7 @@ namespace KvStore.Node;
 public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = LoadShedder.InFlightMin)
 {
     /// <summary>
-    /// By default, a call whose caller still waits is not refused while less work than this is in flight, in the units
+    /// By default, a call that was read in time is not refused while less work than this is in flight, in the units
     /// of <see cref="CostOf"/>. This much keeps the batches of the log full, and so the rate at its best.
     /// </summary>
     public const int InFlightMin = 256;
@@ -138,18 +138,21 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     {
         if (waited >= timeout)
             return true;
-        var inFlight = Volatile.Read(ref _inFlight);
-        if (inFlight < inFlightMin)
-            return false;
         // Half of the caller's timeout is left as a margin for the error of the prediction.
         var allowed = timeout / 2 is { } half && half < LatencyTarget ? half : LatencyTarget;
-        var unitsPerSecond = Volatile.Read(ref _unitsPerSecond);
+        var inFlight = Volatile.Read(ref _inFlight);
+        // The calls that have waited too long are read and refused sooner if little other work takes the processors.
+        if (inFlight < inFlightMin)
+            return inFlight > 0 && waited > allowed && TryTakeRefusal();
         // The work in flight may take only half of the time. The rest is for waiting to be read, which costs no memory.
+        var unitsPerSecond = Volatile.Read(ref _unitsPerSecond);
         if (inFlight >= (allowed / 2).TotalSeconds * unitsPerSecond)
             return true;
         var predicted = waited + TimeSpan.FromSeconds(inFlight / unitsPerSecond);
-        return predicted > allowed && Interlocked.Decrement(ref _refusalsLeft) >= 0;
+        return predicted > allowed && TryTakeRefusal();
     }
+
+    private bool TryTakeRefusal() => Interlocked.Decrement(ref _refusalsLeft) >= 0;
 
     private void UpdateRate(long done, TimeSpan passed, bool isSaturated)
     {

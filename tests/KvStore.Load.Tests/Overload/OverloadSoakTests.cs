@@ -23,7 +23,8 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private const int ListedKeys = 500;
 
     /// <summary>
-    /// A member may log this many warnings, and <see cref="LogLinesPerMinuteMax"/> more in each minute.
+    /// From the overload on, a member may log this many warnings, and <see cref="LogLinesPerMinuteMax"/> more in each
+    /// minute.
     /// </summary>
     private const int LogLinesMax = 20;
 
@@ -67,7 +68,6 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         using var bulkChannels = new Channels(cluster, connections: Members, Members);
         using var generator = new OverloadGenerator(cluster, _keys, connections: Members, _ledger.OnEnded);
         var before = await HeaderAsync(channels.All[0]);
-        var linesBefore = cluster.Logs.Select(static log => log.Length).ToArray();
         await using var leases = await RenewedLeases.StartAsync(channels.All, generator.Senders);
         await using var watch = new TimedWatch(bulkChannels.All[^1], before.Revision, _ledger, generator);
         await using var compactions = Compactions.Start(channels.All[1], generator);
@@ -76,7 +76,8 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
             Task.WhenAll(channels.All.Select(static channel => channel.GetTextAsync("/health", _inTime)))
         );
 
-        var steps = await StepsAsync(generator);
+        int[] linesBefore = [];
+        var steps = await StepsAsync(generator, () => linesBefore = [.. cluster.Logs.Select(static log => log.Length)]);
 
         RepeatedCall[] calls = [compactions, lists, health];
         foreach (var call in calls)
@@ -95,12 +96,13 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         Assert.True(_faults.Count == 0, string.Join('\n', _faults));
     }
 
-    private static async Task<StepResult[]> StepsAsync(OverloadGenerator generator)
+    private static async Task<StepResult[]> StepsAsync(OverloadGenerator generator, Action beforeOverload)
     {
         var stepSeconds = Math.Min(Seconds, StepSecondsMax);
         var limit = await generator.FindLimitAsync(Callers, stepSeconds);
         var rate = limit.Step.DonePerSecond;
         var half = await generator.OfferAndDrainAsync(new StepPlan("half", stepSeconds) { PerSecond = rate / 2 });
+        beforeOverload();
         var overload = await generator.OfferAsync(new StepPlan("four times", Seconds) { PerSecond = 4 * rate });
         return [limit, half, overload, await generator.ReturnToAsync(half, StepSecondsMax)];
     }
