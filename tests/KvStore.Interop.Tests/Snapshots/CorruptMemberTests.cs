@@ -27,10 +27,13 @@ public sealed class CorruptMemberTests : IDisposable
     public async Task MemberThatDiffers_IsFoundByThePeriodicCheck()
     {
         await RestoreAsync("--corrupt-check-time", "300ms");
-        foreach (var member in _members)
-            member.Start();
-        foreach (var member in _members)
-            await member.UntilReadyAsync();
+        // The sound members start first. A check of one of them with only m3 has no majority, and names no member.
+        _members[0].Start();
+        _members[1].Start();
+        await _members[0].UntilReadyAsync();
+        await _members[1].UntilReadyAsync();
+        _members[2].Start();
+        await _members[2].UntilReadyAsync();
         using var client = Client(_members[0]);
         var members = await client.Cluster.ListAsync(new MemberListRequest { Linearizable = true });
         var corrupt = members.Members.Single(member => member.Name == "m3").ID;
