@@ -3,10 +3,11 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Enough seeds of whole members to reach every fault. A failing seed is reproduced by
-/// <c>./build.sh simulate --seed N --lines</c>.
+/// Enough seeds of whole members to reach every fault. They use all processors, so they run alone. A failing seed is
+/// reproduced by <c>./build.sh simulate --seed N --lines</c>.
 /// </summary>
 [Trait("Tier", "e2e")]
+[Trait("Machine", "quiet")]
 public sealed class ManySeedsTests
 {
     private const int Seeds = 200;
