@@ -40,7 +40,7 @@ errors=$(<"$file.errors.part")
 if [ "$code" != 0 ]; then
   # kvctl has the same exit code for damage as for a lack of memory, so only its message tells them apart.
   case $errors in
-    *" is damaged: "* | *": not a snapshot: "* | *": the file is truncated: "*) rm -f "$file.unverified" ;;
+    *" is damaged"* | *"not a snapshot"* | *"is truncated: "* | *": page "[0-9]* | *"invalid revision"*) rm -f "$file.unverified" ;;
     *) echo "backup.sh: could not verify the snapshot; it stays as $file.unverified" >&2 ;;
   esac
   exit 1

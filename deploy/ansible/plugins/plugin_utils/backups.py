@@ -6,6 +6,7 @@ import filecmp
 import hashlib
 import json
 import os
+import re
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -48,7 +49,7 @@ def _verify(site: Site, draft: Path, unverified: Path) -> None:
         site.kvctl("snapshot", "status", draft, "--verify")
     except Failure as failure:
         # kvctl has the same exit code for damage as for a lack of memory, so only its message tells them apart.
-        if any(words in str(failure) for words in (" is damaged: ", ": not a snapshot: ", ": the file is truncated: ")):
+        if re.search(" is damaged|not a snapshot|is truncated: |: page [0-9]|invalid revision", str(failure)):
             raise
         earlier = list(draft.parent.glob("kvstore-*.db.unverified"))
         rename(draft, unverified)

@@ -27,7 +27,7 @@ if ! status=$(TMPDIR=$PWD kvctl snapshot status "$POD.unverified" --verify -w js
   echo "$status" >&2
   # kvctl has the same exit code for damage as for a lack of memory, so only its message tells them apart.
   case $status in
-    *" is damaged: "* | *": not a snapshot: "* | *": the file is truncated: "*) rm "$POD.unverified" ;;
+    *" is damaged"* | *"not a snapshot"* | *"is truncated: "* | *": page "[0-9]* | *"invalid revision"*) rm "$POD.unverified" ;;
     *) echo "backup.sh: could not verify the snapshot; it stays as $POD.unverified" >&2 ;;
   esac
   exit 1
