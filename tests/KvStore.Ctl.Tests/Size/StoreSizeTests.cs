@@ -170,13 +170,20 @@ public sealed class StoreSizeTests : IDisposable
             _memberProcess = successor.Process.Id;
             await replace.SucceedAsync();
         });
-        if (!isReplaced)
+        if (isReplaced)
         {
+            await SwitchToAsync(successor);
+        }
+        else
+        {
+            // The failed step fails the test at its end. The remaining steps use the first member.
             successor.Dispose();
             Delete("second");
-            return;
         }
+    }
 
+    private async Task SwitchToAsync(ServerProcess successor)
+    {
         _member!.Dispose();
         Delete(_directory);
         _directory = "second";
