@@ -36,6 +36,7 @@ internal sealed class OverloadPhase
     private Instant _began;
     private double _load;
     private int _doneWhileMeasured;
+    private int _evenPuts;
     private ulong _nextValue;
     private Revision _compacted;
 
@@ -58,6 +59,8 @@ internal sealed class OverloadPhase
     private TimeSpan EntryTime { get; }
 
     private SimulatedWorld World => _run.World;
+
+    private bool IsOverloaded => _load > 1;
 
     public static SeedReport NewReport() =>
         new(
@@ -95,7 +98,7 @@ internal sealed class OverloadPhase
         _began = World.Now;
         _load = World.Chance.Between(2, 4);
         Repeat(() => _run.Options.TickInterval, Tick);
-        Repeat(() => World.Between(TimeSpan.Zero, 2 * EntryTime / _load), Put);
+        Repeat(PauseBetweenPuts, Put);
         Repeat(() => _compactionInterval, Compact);
         Stay(Stage.Settling, _settlingTime);
         Stay(Stage.Measured, _measuredTime);
@@ -153,9 +156,16 @@ internal sealed class OverloadPhase
             _shedders[member.Id].Tick(member.Process!.Now);
     }
 
+    /// <summary>
+    /// The puts of an overload arrive at random, and the others evenly. A put here stands for a hundred real ones, so
+    /// three at once would be a burst that the usual load of a real member does not have.
+    /// </summary>
+    private TimeSpan PauseBetweenPuts() =>
+        IsOverloaded ? World.Between(TimeSpan.Zero, 2 * EntryTime / _load) : EntryTime / _load;
+
     private void Put()
     {
-        var member = _run.AnyMember();
+        var member = IsOverloaded ? _run.AnyMember() : _run.Active[_evenPuts++ % _run.Active.Count];
         var shedder = _shedders[member.Id];
         if (shedder.Refuses(waited: TimeSpan.Zero, timeout: null))
         {
