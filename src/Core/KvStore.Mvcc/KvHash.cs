@@ -5,7 +5,7 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Computes etcd's hash of the key space at a revision (HashKV), in steps. The view must stay open until the end.
+/// Computes etcd's hash of the key space at a revision (HashKV), in steps. Its view must stay open until the end.
 /// </summary>
 /// <remarks>
 /// CRC-32C over the name of etcd's bucket, and then, in order, over every stored revision up to the hashed one. For
@@ -19,7 +19,7 @@ public sealed class KvHash
 {
     private const int EtcdKeyBytes = 17;
 
-    private readonly MvccView _view;
+    private readonly IKeyHistory _history;
     private readonly IOrderedStore _store;
     private readonly bool _anyKept;
     private ItemRevision _next;
@@ -29,14 +29,14 @@ public sealed class KvHash
     /// </summary>
     private Revision _bump;
 
-    internal KvHash(MvccView view, IOrderedStore store, Revision revision, Revision bump)
+    internal KvHash(IKeyHistory history, IOrderedStore store, Revision revision, Revision bump)
     {
-        _view = view;
+        _history = history;
         _store = store;
         Revision = revision;
         Value = Crc32C.Of("key"u8);
         _bump = bump;
-        _anyKept = bump > Revision.Zero || KeepsAny(view, revision);
+        _anyKept = bump > Revision.Zero || KeepsAny(history, revision);
     }
 
     /// <summary>The hash. It is complete when <see cref="Next(int)"/> has returned true.</summary>
@@ -47,7 +47,7 @@ public sealed class KvHash
     /// <summary>
     /// The compacted revision that the hash takes into account; -1 if there was no compaction, as in HashKVResponse.
     /// </summary>
-    public long CompactRevision => _view.Compacted == Revision.Zero ? -1 : _view.Compacted.Value;
+    public long CompactRevision => _history.Compacted == Revision.Zero ? -1 : _history.Compacted.Value;
 
     /// <summary>Hashes a limited number of stored revisions. True when all are hashed.</summary>
     public bool Next(int revisionsMax) => Next(revisionsMax, long.MaxValue);
@@ -109,21 +109,14 @@ public sealed class KvHash
     /// <summary>
     /// True if etcd's index would keep at least one key when compacting at a revision. etcd keeps the live keys, except
     /// those that were deleted and put again in that revision, because for them it finds the tombstone (key_index.go,
-    /// doCompact). So the loop skips at most the keys of one transaction.
+    /// doCompact). So the search skips at most the keys of one transaction.
     /// </summary>
-    private static bool KeepsAny(MvccView view, Revision at)
+    private static bool KeepsAny(IKeyHistory history, Revision at)
     {
-        for (var live = view.Seek([0], [0], at); live.MoveNext(); )
-        {
-            var isPutAgain =
-                live.Version.Created == at
-                && at > view.Compacted
-                && view.TryGet(live.Key, new Revision(at.Value - 1), out _);
-            if (!isPutAgain)
-                return true;
-        }
+        return history.AnyLive(at, (key, created) => !IsPutAgain(key, created));
 
-        return false;
+        bool IsPutAgain(ReadOnlySpan<byte> key, Revision created) =>
+            created == at && at > history.Compacted && history.Exists(key, new Revision(at.Value - 1));
     }
 
     private void AddBump()
@@ -147,11 +140,11 @@ public sealed class KvHash
     private bool Counts(ItemRevision revision, ReadOnlySpan<byte> stored, out bool isTombstone)
     {
         var key = stored[KeyValueWire.KeyOf(stored, out isTombstone)];
-        if (revision.Main > _view.Compacted)
+        if (revision.Main > _history.Compacted)
             return true;
         if (isTombstone)
             return false;
-        var liveAt = _anyKept ? Revision : _view.Compacted;
-        return _view.TryGet(key, liveAt, out var version) && version.Modified == revision;
+        var liveAt = _anyKept ? Revision : _history.Compacted;
+        return _history.IsLive(key, revision, liveAt);
     }
 }

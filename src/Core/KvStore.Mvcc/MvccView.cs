@@ -123,7 +123,8 @@ public sealed class MvccView : MvccReader, IDisposable
             revision >= Compacted && revision <= Current,
             "the hashed revision is between the compacted and the current one"
         );
-        return new KvHash(this, _store, revision, isForMembers ? Revision.Zero : StoredRevisions.ReadBump(_store));
+        var bump = isForMembers ? Revision.Zero : StoredRevisions.ReadBump(_store);
+        return new KvHash(new IndexedHistory(this), _store, revision, bump);
     }
 
     public void Dispose()

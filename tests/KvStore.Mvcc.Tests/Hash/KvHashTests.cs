@@ -76,7 +76,7 @@ public sealed class KvHashTests
 
     /// <summary>
     /// M11, M12: before, during and after a sweep, in slices of any size, the hash at every readable revision is what
-    /// the algorithm gives when it is computed from the model.
+    /// the algorithm gives when it is computed from the model, with the index and without it.
     /// </summary>
     [Theory]
     [InlineData(1)]
@@ -96,7 +96,11 @@ public sealed class KvHashTests
             script.Store.Sweep.Next(2);
             using var view = script.Store.OpenView();
             var at = script.Prng.Between(Math.Max(1, script.Model.Compacted), script.Model.Current);
-            HashOf(view, at, slice: 1 + script.Prng.Below(5)).Should().Be(HashOfModel(script.Model, at));
+            var expected = HashOfModel(script.Model, at);
+            HashOf(view, at, slice: 1 + script.Prng.Below(5)).Should().Be(expected);
+            var offline = new OfflineHistory(script.Disk);
+            (offline.Current, offline.Compacted).Should().Be((view.Current, view.Compacted));
+            Finish(offline.BeginHash(new Revision(at)), slice: 3).Should().Be(expected);
         }
     }
 
@@ -161,11 +165,8 @@ public sealed class KvHashTests
     [Fact]
     public void Hash_AllKeysDeletedAndOnePutAgainInTheHashedRevision_IsEtcds()
     {
-        var store = MvccStore.Open(
-            new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"),
-            new MvccOptions(),
-            new SilentTrace()
-        );
+        var disk = new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db");
+        var store = MvccStore.Open(disk, new MvccOptions(), new SilentTrace());
         PutAlone(store, "a"u8, "1"u8);
         PutAlone(store, "a"u8, "2"u8);
         PutAlone(store, "b"u8, "1"u8);
@@ -179,6 +180,7 @@ public sealed class KvHashTests
         store.Writer.Commit();
         using var view = store.OpenView();
         HashOf(view, at: 5, slice: 10).Should().Be(1746607079u);
+        Finish(new OfflineHistory(disk).BeginHash(new Revision(5)), slice: 10).Should().Be(1746607079u);
     }
 
     [Fact]
@@ -230,9 +232,10 @@ public sealed class KvHashTests
         return result;
     }
 
-    private static uint HashOf(MvccView view, long at, int slice)
+    private static uint HashOf(MvccView view, long at, int slice) => Finish(view.BeginHash(new Revision(at)), slice);
+
+    private static uint Finish(KvHash hash, int slice)
     {
-        var hash = view.BeginHash(new Revision(at));
         while (!hash.Next(slice)) { }
 
         return hash.Value;

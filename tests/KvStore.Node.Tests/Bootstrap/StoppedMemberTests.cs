@@ -45,9 +45,7 @@ public sealed class StoppedMemberTests
     {
         var (_, member) = NewStoppedMember(77);
         SnapshotHash Hash() =>
-            StoppedMember.Read(member.Disk, member.Stores, Options, store =>
-                SnapshotHash.Of(store, Revision.Zero, NoTrace.Instance)
-            );
+            StoppedMember.Read(member.Disk, member.Stores, Options, store => SnapshotHash.Of(store, Revision.Zero));
         var before = Hash();
         StoppedMember.Rewrite(member.Disk, member.Stores, Options);
         Hash().Should().Be(before);

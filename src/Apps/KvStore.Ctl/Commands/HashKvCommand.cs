@@ -81,7 +81,7 @@ internal static class HashKvCommand
     {
         var hashed = 0L;
         return call.Progress.While(
-            () => SnapshotHash.Of(store, revision, NoTrace.Instance, count => Volatile.Write(ref hashed, count)),
+            () => SnapshotHash.Of(store, revision, count => Volatile.Write(ref hashed, count)),
             () => $"versions hashed: {Rows.Number(Volatile.Read(ref hashed))}"
         );
     }

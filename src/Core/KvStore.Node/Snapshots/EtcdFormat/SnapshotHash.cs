@@ -13,17 +13,17 @@ public sealed record SnapshotHash(uint Hash, Revision HashRevision, long Compact
     private const int RevisionsAtOnce = 100_000;
 
     /// <summary>
-    /// Hashes a store at a revision (zero: the current one), without changing the store. It builds the key index in
-    /// memory. <paramref name="onHashed"/> gets the number of versions so far.
+    /// Hashes a store at a revision (zero: the current one), without changing the store.
+    /// <paramref name="onHashed"/> gets the number of versions so far.
     /// </summary>
-    public static SnapshotHash Of(IOrderedStore store, Revision at, ITraceSink trace, Action<long>? onHashed = null)
+    public static SnapshotHash Of(IOrderedStore store, Revision at, Action<long>? onHashed = null)
     {
-        using var view = MvccStore.Open(store, new MvccOptions(), trace).OpenView();
-        if (at > view.Current)
+        var history = new OfflineHistory(store);
+        if (at > history.Current)
             throw new StorageException(StorageFailure.NotFound, "mvcc: required revision is a future revision");
-        if (at > Revision.Zero && at < view.Compacted)
+        if (at > Revision.Zero && at < history.Compacted)
             throw new StorageException(StorageFailure.NotFound, "mvcc: required revision has been compacted");
-        var hash = view.BeginHash(at);
+        var hash = history.BeginHash(at);
         for (long hashed = RevisionsAtOnce; !hash.Next(RevisionsAtOnce); hashed += RevisionsAtOnce)
             onHashed?.Invoke(hashed);
 
