@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Part of build.sh: runs the tiers `test` and `e2e`. A class names its tier with a trait (docs/internals/TESTING.md).
+# Part of build.sh: runs the tiers `test` and `e2e`. A class or a test names its tier with a trait (docs/internals/TESTING.md).
 
 # All that the tests of the tier e2e start, but our own programs.
 need_peers() {
@@ -45,7 +45,7 @@ run_tests() {
     build_for_tests
   else
     tier=all
-    # Node's tests of the tier e2e only run the simulator, and start no program.
+    # Node's tests of the tier e2e only take long, and start no program.
     [ -z "$has_e2e" ] || [ "${projects[*]}" = KvStore.Node.Tests ] || need_peers
     # One of its tests looks at the kvctl that is handed out, of whichever build.
     [[ " ${projects[*]} " != *" KvStore.Ctl.Tests "* ]] || [ -f "$CACHE/kvctl.made" ] || fast_ctl

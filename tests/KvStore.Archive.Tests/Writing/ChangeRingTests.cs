@@ -6,6 +6,7 @@ public sealed class ChangeRingTests
 {
     /// <summary>With real threads, and a ring that is full most of the time.</summary>
     [Fact]
+    [Trait("Tier", "e2e")]
     public async Task TakerBesideTheAdder_GetsEachAddedChangeWhole()
     {
         const int Changes = 20_000;

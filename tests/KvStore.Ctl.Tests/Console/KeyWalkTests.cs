@@ -54,6 +54,7 @@ public sealed class KeyWalkTests : IDisposable
     [Theory]
     [InlineData("000000")]
     [InlineData("/pods/team-000/a-long-name-of-a-pod-000")]
+    [Trait("Tier", "e2e")]
     public async Task Walk_OfAMillionKeys_CostsFewCallsAndVisits(string form)
     {
         var store = new SortedKeys(1_000_000, index => index.ToString(form, CultureInfo.InvariantCulture));

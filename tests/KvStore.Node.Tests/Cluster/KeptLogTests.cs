@@ -39,6 +39,7 @@ public sealed class KeptLogTests
     [InlineData("added", "stays", null)]
     [InlineData("added", "hands over", null)]
     [InlineData("replaced", "stays", null)]
+    [Trait("Tier", "e2e")]
     public void MemberBehindASlowLink_CatchesUpWithOneSnapshot(
         string how,
         string leaderThen,

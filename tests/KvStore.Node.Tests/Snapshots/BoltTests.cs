@@ -14,6 +14,7 @@ public sealed class BoltTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
+    [Trait("Tier", "e2e")]
     public void Buckets_Written_AreReadBack(ulong seed)
     {
         var prng = new Prng(seed);

@@ -175,6 +175,7 @@ public sealed class SnapshotFileTests
 
     /// <summary>D10: one wrong bit anywhere is found by the sum.</summary>
     [Fact]
+    [Trait("Tier", "e2e")]
     public void Sum_BitFlippedAnywhere_IsRefused()
     {
         var prng = new Prng(1);
@@ -218,6 +219,7 @@ public sealed class SnapshotFileTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
+    [Trait("Tier", "e2e")]
     public void File_Mutated_IsRefusedOrStillAState(ulong seed)
     {
         var prng = new Prng(seed);

@@ -93,6 +93,7 @@ public sealed class TakeoverTests
     [InlineData(DiskFault.CrashBefore)]
     [InlineData(DiskFault.CrashAfter)]
     [InlineData(DiskFault.FailNoSpace)]
+    [Trait("Tier", "e2e")]
     public void Fault_AtAnyCall_LosesNothing(DiskFault fault)
     {
         var owners = new HashSet<DirectoryOwner>();

@@ -1,9 +1,7 @@
 namespace KvStore.Server.Tests;
 
-/// <summary>
-/// The one test of real members in <c>./build.sh test</c>: it shows that the program starts, speaks TLS, replicates and
-/// recovers.
-/// </summary>
+/// <summary>Shows that the program starts, speaks TLS, replicates and recovers.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ThreeMemberTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
