@@ -26,7 +26,7 @@ internal sealed class MeasuredSteps(string folder, Func<int?> memberProcess, ITe
     public int? CtlProcess { get; set; }
 
     /// <summary>Returns whether the step did its work, even if it took too much memory.</summary>
-    public async Task<bool> RunAsync(string name, Func<Task> step)
+    public async Task<bool> RunAsync(string name, Func<Task> step, long ctlBytesMax = CtlBytesMax)
     {
         var clock = Stopwatch.StartNew();
         var work = Task.Run(step);
@@ -34,11 +34,11 @@ internal sealed class MeasuredSteps(string folder, Func<int?> memberProcess, ITe
         var memberBytes = 0L;
         await Until.TrueAsync(SampleUntilDone, Timeout.InfiniteTimeSpan, _sampleInterval);
         var seconds = clock.Elapsed.TotalSeconds;
-        var failure = work.IsCompletedSuccessfully
-            ? ctlBytes > CtlBytesMax
-                ? $"kvctl used more than {CtlBytesMax >> 20} MiB"
-                : null
-            : work.Exception?.GetBaseException().Message ?? "canceled";
+        string? failure = null;
+        if (!work.IsCompletedSuccessfully)
+            failure = work.Exception?.GetBaseException().Message ?? "canceled";
+        else if (ctlBytes > ctlBytesMax)
+            failure = $"kvctl used more than {ctlBytesMax >> 20} MiB";
         if (failure is not null)
             Failures.Add($"{name}: {failure}");
         var result = failure is null ? "ok" : "FAILED: " + failure.ReplaceLineEndings(" ");

@@ -260,7 +260,15 @@ public sealed class StoreSizeTests : IDisposable
     {
         await KnowHashAsync();
         await _steps.RunAsync("stop", StopAsync);
-        await PrintsAsync($"member recover --data-dir {_directory} --bump-revision 0", "changed:");
+        // A recovery applies the rest of the log, for which it needs the key index, as the stopped member did.
+        await _steps.RunAsync(
+            "member recover",
+            async () =>
+                (await TextAsync($"member recover --data-dir {_directory} --bump-revision 0"))
+                    .Should()
+                    .Contain("changed:"),
+            ctlBytesMax: (long)BudgetMebibytes << 20
+        );
         foreach (var oldData in Directory.GetDirectories(_folder.Combine(_directory), "before-*"))
             Delete(oldData);
         await StepAsync($"defrag --data-dir {_directory}");
