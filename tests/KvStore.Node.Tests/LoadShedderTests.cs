@@ -33,35 +33,50 @@ public sealed class LoadShedderTests
     [Theory]
     [InlineData(2_900, 0, null, false)]
     [InlineData(3_100, 0, null, true)]
-    [InlineData(900, 500, null, false)]
-    [InlineData(1_100, 500, null, true)]
     [InlineData(900, 0, 400, false)]
     [InlineData(1_100, 0, 400, true)]
     [InlineData(0, 400, 400, true)]
     [InlineData(3_100, 0, 60_000, true)]
-    [InlineData(LoadShedder.InFlightMin - 1, 590, null, false)]
-    [InlineData(LoadShedder.InFlightMin, 590, null, true)]
-    [InlineData(1, 610, null, true)]
-    [InlineData(0, 9_000, null, false)]
-    public void Call_IsRefusedIfItWouldBeLate(int inFlight, int waitedMillis, int? timeoutMillis, bool isRefused)
+    [InlineData(LoadShedder.InFlightMin - 1, 0, 20, false)]
+    [InlineData(LoadShedder.InFlightMin, 0, 20, true)]
+    [InlineData(2_900, 140, null, false)]
+    [InlineData(0, 160, null, true)]
+    public void Calls_AreRefusedIfTheyWouldBeLate(int inFlight, int waitedMillis, int? timeoutMillis, bool areRefused)
     {
         Work(seconds: 10, _slow);
         _shedder.Begin(inFlight);
-
         var timeout = timeoutMillis is { } millis ? TimeSpan.FromMilliseconds(millis) : (TimeSpan?)null;
 
-        _shedder.Refuses(TimeSpan.FromMilliseconds(waitedMillis), timeout).Should().Be(isRefused);
+        var refused = CountRefused(calls: 100, cost: 1, TimeSpan.FromMilliseconds(waitedMillis), timeout);
+
+        refused.Should().BeCloseTo(areRefused ? 100 : 0, delta: areRefused ? 4u : 0u);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(10)]
+    public void FloodOfLateCalls_HasFourTimesTheWorkRefusedThatIsDone(int cost)
+    {
+        Work(seconds: 20, _slow);
+
+        var refused = CountRefused(calls: 10 * WritesPerTick, cost, _slow, timeout: null);
+
+        refused.Should().BeCloseTo(4 * WritesPerTick / cost, delta: 1);
     }
 
     [Fact]
-    public void FloodOfLateCalls_GetsFiveRefusalsForEachWriteDone()
+    public void ClientOnASlowLink_IsNotRefused_AndDoesNotProlongTheShedding()
     {
-        Work(seconds: 20, _slow);
-        _shedder.Begin(LoadShedder.InFlightMin);
+        Work(seconds: 10, _slow);
+        _shedder.Begin(1);
 
-        var refused = Enumerable.Range(0, 10 * WritesPerTick).Count(_ => _shedder.Refuses(_slow, timeout: null));
+        for (var tick = 0; tick < 30; tick++)
+        {
+            CountRefused(calls: 2, cost: 300, _slow, timeout: null).Should().Be(0);
+            Work(seconds: 0.1, _fast);
+        }
 
-        refused.Should().BeCloseTo(5 * WritesPerTick, delta: 1);
+        _shedder.IsShedding.Should().BeFalse();
     }
 
     [Fact]
@@ -72,7 +87,7 @@ public sealed class LoadShedderTests
             _shedder.Tick(_now += _tick);
         _shedder.Begin(2_900);
 
-        (_shedder.IsShedding, _shedder.Refuses(TimeSpan.Zero, timeout: null)).Should().Be((true, false));
+        (_shedder.IsShedding, _shedder.Refuses(cost: 1, TimeSpan.Zero, timeout: null)).Should().Be((true, false));
     }
 
     [Fact]
@@ -82,7 +97,7 @@ public sealed class LoadShedderTests
         _shedder.Begin(5_000);
         for (var second = 0; second < 10; second++)
         {
-            _shedder.Refuses(TimeSpan.Zero, timeout: null).Should().BeTrue();
+            _shedder.Refuses(cost: 1, TimeSpan.Zero, timeout: null).Should().BeTrue();
             Work(seconds: 1, _fast);
         }
 
@@ -112,6 +127,9 @@ public sealed class LoadShedderTests
 
         _shedder.IsShedding.Should().BeFalse();
     }
+
+    private int CountRefused(int calls, int cost, TimeSpan waited, TimeSpan? timeout) =>
+        Enumerable.Range(0, calls).Count(_ => _shedder.Refuses(cost, waited, timeout));
 
     private void Work(double seconds, TimeSpan latency, EtcdError? error = null)
     {

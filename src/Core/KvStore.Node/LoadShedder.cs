@@ -6,9 +6,9 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Decides which client calls a member refuses under sustained overload (ADR 0076). It refuses nothing until most calls
-/// have been slow for <see cref="BurstTime"/>. From then on, it predicts how long a new call would take, from its wait
-/// so far, the work in flight and the recent rate. It refuses the call if that exceeds <see cref="LatencyTarget"/> or
-/// the caller's timeout. One thread calls <see cref="Tick"/>; any thread may call the other members.
+/// have been slow for <see cref="BurstTime"/>. From then on, a call has <see cref="LatencyTarget"/>, or half of its
+/// timeout. It is refused if the work in flight, at the recent rate, would take half of that time, or if it has waited
+/// a quarter of that time to be read. One thread calls <see cref="Tick"/>; any thread may call the other members.
 /// </summary>
 /// <remarks>
 /// The election timeout scales the limits on latency, because operators raise it for slow disks and long distances.
@@ -28,11 +28,16 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     private const int BytesPerUnit = 4 << 10;
 
     /// <summary>
-    /// A refusal costs up to a fifth of a small write, so a flood could keep a member busy with refusals alone. Beyond
-    /// this many per unit of work done, calls are accepted although they have waited too long to be read; flow control
-    /// then slows their clients.
+    /// Reading and refusing a write costs about a fifth of doing it, so a flood could keep a member busy with refusals
+    /// alone. Beyond this many units refused for each unit done, calls are accepted although they have waited too long
+    /// to be read; flow control then slows their clients.
     /// </summary>
-    private const int RefusalsPerUnitMax = 5;
+    private const int RefusedPerDoneMax = 4;
+
+    /// <summary>
+    /// This many calls of each tick are not refused for their wait. So few come from a slow link, not from a flood.
+    /// </summary>
+    private const int SparedCalls = 4;
 
     /// <summary>Shedding ends when no call was refused for this long.</summary>
     private static readonly TimeSpan _calmTime = TimeSpan.FromSeconds(3);
@@ -55,10 +60,13 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     private long _doneFast;
     private volatile bool _hasRefused;
 
+    // The calls since the last tick that have waited too long to be read.
+    private int _lateCalls;
+
     private volatile bool _isShedding;
     private volatile bool _isRefusing;
     private double _unitsPerSecond;
-    private long _refusalsLeft;
+    private long _refusableUnits;
     private Instant? _lastTick;
     private Instant _keptUpAt;
     private Instant _shedsUntil;
@@ -72,7 +80,7 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     /// <summary>A call that takes longer is slow.</summary>
     public TimeSpan SlowLatency => _scale * 3 / 4;
 
-    /// <summary>The longest predicted time of a call that is admitted while the member sheds load.</summary>
+    /// <summary>The time in which an admitted call should end while the member sheds load.</summary>
     public TimeSpan LatencyTarget => _scale * 6 / 10;
 
     /// <summary>True while late calls would be refused. A slow member with few calls refuses none.</summary>
@@ -85,11 +93,12 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     public static int CostOf(int requestBytes) => 1 + (requestBytes / BytesPerUnit);
 
     /// <summary>True if a new call must be refused.</summary>
+    /// <param name="cost">The call's cost.</param>
     /// <param name="waited">How long ago the call arrived.</param>
     /// <param name="timeout">The caller's timeout, from the call's arrival; null if it has none.</param>
-    public bool Refuses(TimeSpan waited, TimeSpan? timeout)
+    public bool Refuses(int cost, TimeSpan waited, TimeSpan? timeout)
     {
-        if (!_isShedding || !IsLate(waited, timeout))
+        if (!_isShedding || !IsLate(cost, waited, timeout))
             return false;
         _hasRefused = true;
         return true;
@@ -130,29 +139,27 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
         if (_hasRefused)
             _refusesUntil = now + _calmTime;
         _hasRefused = false;
+        Volatile.Write(ref _lateCalls, 0);
         _isShedding = now < _shedsUntil;
         _isRefusing = now < _refusesUntil;
     }
 
-    private bool IsLate(TimeSpan waited, TimeSpan? timeout)
+    private bool IsLate(int cost, TimeSpan waited, TimeSpan? timeout)
     {
         if (waited >= timeout)
             return true;
         // Half of the caller's timeout is left as a margin for the error of the prediction.
         var allowed = timeout / 2 is { } half && half < LatencyTarget ? half : LatencyTarget;
-        var inFlight = Volatile.Read(ref _inFlight);
-        // The calls that have waited too long are read and refused sooner if little other work takes the processors.
-        if (inFlight < inFlightMin)
-            return inFlight > 0 && waited > allowed && TryTakeRefusal();
-        // The work in flight may take only half of the time. The rest is for waiting to be read, which costs no memory.
-        var unitsPerSecond = Volatile.Read(ref _unitsPerSecond);
-        if (inFlight >= (allowed / 2).TotalSeconds * unitsPerSecond)
+        var inFlightMax = Math.Max(inFlightMin, (allowed / 2).TotalSeconds * Volatile.Read(ref _unitsPerSecond));
+        if (Volatile.Read(ref _inFlight) >= inFlightMax)
             return true;
-        var predicted = waited + TimeSpan.FromSeconds(inFlight / unitsPerSecond);
-        return predicted > allowed && TryTakeRefusal();
+        // A call that was read late is refused even if nothing is in flight. Admitting such calls one by one would
+        // make batches of one, and those take the processors that must read the backlog.
+        return waited > allowed / 4 && TryTakeRefusal(cost);
     }
 
-    private bool TryTakeRefusal() => Interlocked.Decrement(ref _refusalsLeft) >= 0;
+    private bool TryTakeRefusal(int cost) =>
+        Interlocked.Increment(ref _lateCalls) > SparedCalls && Interlocked.Add(ref _refusableUnits, -cost) >= 0;
 
     private void UpdateRate(long done, TimeSpan passed, bool isSaturated)
     {
@@ -160,7 +167,7 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
         // A member that keeps up does only what it is offered, which does not show that it could do less than before.
         var weight = isSaturated || latest > _unitsPerSecond ? Math.Min(passed / _rateTime, 1) : 0;
         Volatile.Write(ref _unitsPerSecond, _unitsPerSecond + (weight * (latest - _unitsPerSecond)));
-        Volatile.Write(ref _refusalsLeft, (long)(RefusalsPerUnitMax * _unitsPerSecond * passed.TotalSeconds));
+        Volatile.Write(ref _refusableUnits, (long)(RefusedPerDoneMax * _unitsPerSecond * passed.TotalSeconds));
     }
 
     /// <summary>True if the call timed out, was abandoned or found a full queue. Any other error is a result.</summary>

@@ -85,7 +85,7 @@ internal static class LimitsPage
             ("Time that most writes may be slow, before a member sheds load", Time(LoadShedder.BurstTime)),
             ("Time above which a write is slow, which grows with `--election-timeout`", Time(_shedder.SlowLatency)),
             (
-                "Predicted time above which a member that sheds load refuses a write, which grows likewise",
+                "Time in which a member that sheds load aims to answer a write, which grows likewise",
                 Time(_shedder.LatencyTarget)
             ),
             ("Snapshots that clients read from one member at once", Count(_node.StoreCopiesMax)),

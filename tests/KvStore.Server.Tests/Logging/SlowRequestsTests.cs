@@ -25,7 +25,7 @@ public sealed class SlowRequestsTests
     public void SlowMember_ThatRefusesNoWrite_LogsSlowRequests()
     {
         StallWrites(inFlight: 1);
-        _shedder.Refuses(waited: TimeSpan.Zero, timeout: null).Should().BeFalse();
+        _shedder.Refuses(cost: 1, waited: TimeSpan.Zero, timeout: null).Should().BeFalse();
         TickAt(seconds: 6);
 
         Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(2 * 5);
@@ -35,7 +35,7 @@ public sealed class SlowRequestsTests
     public void Member_LogsNoSlowRequest_OnlyWhileItRefusesWrites()
     {
         StallWrites(inFlight: LoadShedder.InFlightMin);
-        _shedder.Refuses(waited: TimeSpan.Zero, timeout: null).Should().BeTrue();
+        _shedder.Refuses(cost: 1, waited: TimeSpan.Zero, timeout: null).Should().BeTrue();
         TickAt(seconds: 6);
         Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(0);
 

@@ -167,7 +167,7 @@ internal sealed class OverloadPhase
     {
         var member = IsOverloaded ? _run.AnyMember() : _run.Active[_evenPuts++ % _run.Active.Count];
         var shedder = _shedders[member.Id];
-        if (shedder.Refuses(waited: TimeSpan.Zero, timeout: null))
+        if (shedder.Refuses(cost: 1, waited: TimeSpan.Zero, timeout: null))
         {
             OnShed();
             return;

@@ -30,7 +30,7 @@ internal sealed class WriteAdmission(IKvNode node, LoadShedder shedder)
             return null;
         // Without a leader, writes are slow although the member is not overloaded.
         var mayShed = shedder.IsShedding && node.Status.HasLeader && !CompactionCommands.Include(kind, request);
-        return mayShed && shedder.Refuses(call.QueueTime + call.Elapsed, call.Timeout)
+        return mayShed && shedder.Refuses(CostOf(kind, request), call.QueueTime + call.Elapsed, call.Timeout)
             ? Overload.SlowWrites.Error
             : null;
     }
