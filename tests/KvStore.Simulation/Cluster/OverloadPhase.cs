@@ -20,7 +20,7 @@ internal sealed class OverloadPhase
     private static readonly TimeSpan _latencyMax = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _compactionInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>The time until the members shed load, and have applied the backlog from before.</summary>
+    /// <summary>The time until the members shed load, and have usually applied the backlog from before.</summary>
     private static readonly TimeSpan _settlingTime = LoadShedder.BurstTime + TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan _measuredTime = TimeSpan.FromSeconds(4);
@@ -101,6 +101,7 @@ internal sealed class OverloadPhase
         Repeat(PauseBetweenPuts, Put);
         Repeat(() => _compactionInterval, Compact);
         Stay(Stage.Settling, _settlingTime);
+        AwaitBacklog();
         Stay(Stage.Measured, _measuredTime);
         _load = 0.5;
         Stay(Stage.Recovering, _recoveryTime);
@@ -140,6 +141,18 @@ internal sealed class OverloadPhase
         _stage = stage;
         World.Note($"overload: {stage} at {_load} times the limit");
         World.RunUntil(World.Now + duration);
+    }
+
+    /// <summary>
+    /// If the followers reach their limit in bytes before the limit in entries, the backlog of the first seconds waits
+    /// uncommitted in the leader's log. It may then be as long as all the excess of those seconds, but no longer.
+    /// </summary>
+    private void AwaitBacklog()
+    {
+        var open = _calls.Keys.ToList();
+        _run.Must(() => !open.Exists(_calls.ContainsKey), "the backlog of a burst is never applied");
+        if (World.Now - _began > _settlingTime + (LoadShedder.BurstTime * (_load - 1)))
+            World.Fail($"the backlog of a burst lasted {World.Now - _began}");
     }
 
     private void Repeat(Func<TimeSpan> pause, Action act) => World.After(pause(), () =>
