@@ -10,21 +10,25 @@ namespace KvStore.Mvcc;
 public sealed class OfflineHistory : IKeyHistory
 {
     private readonly IOrderedStore _store;
+    private readonly RepeatedKeys _repeated;
     private readonly ByteWriter _from = new();
     private readonly ByteWriter _end = new();
 
-    /// <summary>Reads the whole key table once, to find the current revision.</summary>
+    /// <summary>
+    /// Reads the whole key table once, to find the current revision and the keys with several versions.
+    /// </summary>
     public OfflineHistory(IOrderedStore store)
     {
         StoredRevisions.RefuseFormerLayout(store);
         _store = store;
+        _repeated = new RepeatedKeys(store.Sizes.TotalBytes);
         Compacted = StoredRevisions.ReadCompaction(store).Scheduled;
         // The current revision is at least the compacted one, even if the compaction left no version of it (M8).
         var current = Math.Max(Compacted.Value, 1);
         using var scan = ScanKeyTable();
         while (scan.MoveNext())
         {
-            StoreKeys.ReadKeyKey(scan.Key, out var revision);
+            _repeated.Add(StoreKeys.ReadKeyKey(scan.Key, out var revision));
             current = Math.Max(current, revision.Main.Value);
         }
 
@@ -48,6 +52,8 @@ public sealed class OfflineHistory : IKeyHistory
 
     public bool IsLive(ReadOnlySpan<byte> key, ItemRevision put, Revision at)
     {
+        if (!_repeated.MayContain(key))
+            return true;
         using var later = ScanVersions(key, put with { Sub = put.Sub + 1 }, at);
         return !MoveToVersionOf(key, later);
     }
