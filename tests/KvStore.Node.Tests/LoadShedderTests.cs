@@ -31,6 +31,34 @@ public sealed class LoadShedderTests
     }
 
     [Theory]
+    [InlineData(45_000, false)]
+    [InlineData(55_000, true)]
+    public void BacklogOfMoreThanFiveSeconds_IsShedSooner(int inFlight, bool isShed)
+    {
+        Work(seconds: 10, _fast);
+        _shedder.Begin(inFlight);
+
+        Work(seconds: 1, _slow);
+
+        _shedder.IsShedding.Should().Be(isShed);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(10)]
+    public void BacklogOfAStall_IsNotShed(int secondsOfWorkBefore)
+    {
+        Work(secondsOfWorkBefore, _fast);
+        _shedder.Begin(20_000);
+        for (var tick = 0; tick < 30; tick++)
+            _shedder.Tick(_now += _tick);
+
+        Work(seconds: 1, _slow);
+
+        _shedder.IsShedding.Should().BeFalse();
+    }
+
+    [Theory]
     [InlineData(2_900, 0, null, false)]
     [InlineData(3_100, 0, null, true)]
     [InlineData(900, 0, 400, false)]

@@ -6,9 +6,10 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Decides which client calls a member refuses under sustained overload (ADR 0076). It refuses nothing until most calls
-/// have been slow for <see cref="BurstTime"/>. From then on, a call has <see cref="LatencyTarget"/>, or half of its
-/// timeout. It is refused if the work in flight, at the recent rate, would take half of that time, or if it has waited
-/// a quarter of that time to be read. One thread calls <see cref="Tick"/>; any thread may call the other members.
+/// have been slow for <see cref="BurstTime"/>, or are sure to be, because that much work waits. From then on, a call
+/// has <see cref="LatencyTarget"/>, or half of its timeout. It is refused if the work in flight, at the recent rate,
+/// would take half of that time, or if it has waited a quarter of that time to be read. One thread calls
+/// <see cref="Tick"/>; any thread may call the other members.
 /// </summary>
 /// <remarks>
 /// The election timeout scales the limits on latency, because operators raise it for slow disks and long distances.
@@ -48,6 +49,9 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     /// </summary>
     private static readonly TimeSpan _rateTime = TimeSpan.FromSeconds(1);
 
+    /// <summary>How long slow calls must have been ending before their rate is used to judge a backlog.</summary>
+    private static readonly TimeSpan _slowRateTime = _rateTime / 2;
+
     // Shorter election timeouts do not lower the limits, because clients' timeouts stay the same.
     private readonly TimeSpan _scale = TimeSpan.FromTicks(Math.Max(electionTimeout.Ticks, TimeSpan.TicksPerSecond));
 
@@ -68,7 +72,12 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     private double _unitsPerSecond;
     private long _refusableUnits;
     private Instant? _lastTick;
+
+    // The last tick at which the member kept up, its rate then, and the first later tick at which it had done work.
     private Instant _keptUpAt;
+    private double _keptUpRate;
+    private Instant? _slowResultsSince;
+
     private Instant _shedsUntil;
     private Instant _refusesUntil;
 
@@ -128,13 +137,22 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
         var ended = Interlocked.Exchange(ref _ended, 0);
         var doneFast = Interlocked.Exchange(ref _doneFast, 0);
         var keepsUp = ended > 0 ? 2 * doneFast >= ended : Volatile.Read(ref _inFlight) == 0;
-        if (keepsUp || _lastTick is null)
-            _keptUpAt = now;
-        _lastTick = now;
+        var done = Interlocked.Exchange(ref _done, 0);
         if (passed > TimeSpan.Zero)
-            UpdateRate(Interlocked.Exchange(ref _done, 0), passed, isSaturated: _hasRefused || !keepsUp);
+            UpdateRate(done, passed, isSaturated: _hasRefused || !keepsUp);
+        if (keepsUp || _lastTick is null)
+        {
+            _keptUpAt = now;
+            _keptUpRate = _unitsPerSecond;
+            _slowResultsSince = null;
+        }
+        else if (done > 0)
+        {
+            _slowResultsSince ??= now;
+        }
 
-        if (_hasRefused || now - _keptUpAt >= BurstTime)
+        _lastTick = now;
+        if (_hasRefused || now - _keptUpAt >= BurstTime || IsBacklogTooLong(now))
             _shedsUntil = now + _calmTime;
         if (_hasRefused)
             _refusesUntil = now + _calmTime;
@@ -142,6 +160,17 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
         Volatile.Write(ref _lateCalls, 0);
         _isShedding = now < _shedsUntil;
         _isRefusing = now < _refusesUntil;
+    }
+
+    /// <summary>
+    /// True if the work in flight needs more than <see cref="BurstTime"/>. The rate from before the member fell behind
+    /// counts too, and a member that does nothing is not judged, so that a stall is not taken for an overload.
+    /// </summary>
+    private bool IsBacklogTooLong(Instant now)
+    {
+        var hasRate = _slowResultsSince is { } since && now - since >= _slowRateTime;
+        var doable = BurstTime.TotalSeconds * Math.Max(_unitsPerSecond, _keptUpRate);
+        return hasRate && Volatile.Read(ref _inFlight) > doable;
     }
 
     private bool IsLate(int cost, TimeSpan waited, TimeSpan? timeout)

@@ -37,6 +37,7 @@ internal sealed class OverloadPhase
     private double _load;
     private int _doneWhileMeasured;
     private int _evenPuts;
+    private bool _hasShed;
     private ulong _nextValue;
     private Revision _compacted;
 
@@ -145,13 +146,13 @@ internal sealed class OverloadPhase
 
     /// <summary>
     /// If the followers reach their limit in bytes before the limit in entries, the backlog of the first seconds waits
-    /// uncommitted in the leader's log. It may then be as long as all the excess of those seconds, but no longer.
+    /// uncommitted in the leader's log. Only the shedders then bound it.
     /// </summary>
     private void AwaitBacklog()
     {
         var open = _calls.Keys.ToList();
         _run.Must(() => !open.Exists(_calls.ContainsKey), "the backlog of a burst is never applied");
-        if (World.Now - _began > _settlingTime + (LoadShedder.BurstTime * (_load - 1)))
+        if (World.Now - _began > _settlingTime + LoadShedder.BurstTime)
             World.Fail($"the backlog of a burst lasted {World.Now - _began}");
     }
 
@@ -202,8 +203,14 @@ internal sealed class OverloadPhase
     private void OnShed()
     {
         World.Sometimes("a write was shed");
-        if (World.Now - _began < LoadShedder.BurstTime)
-            World.Fail("a write of a burst was shed");
+        if (!_hasShed && World.Now - _began < LoadShedder.BurstTime)
+        {
+            World.Sometimes("a long backlog was shed early");
+            if (_calls.Count * EntryTime < _latencyMax)
+                World.Fail("a write of a burst was shed");
+        }
+
+        _hasShed = true;
         if (_stage == Stage.Normal)
             World.Fail("a write was shed long after the overload");
     }
