@@ -27,7 +27,9 @@ public sealed class StoredRevisionsTests
         using var view = MvccStore.Open(_script.Disk, new MvccOptions(), new SilentTrace()).OpenView();
         var ofEtcd = view.BeginHash(Revision.Zero);
         var ofMembers = view.BeginHash(Revision.Zero, isForMembers: true);
-        (ofEtcd.Next(1), ofMembers.Next(1)).Should().Be((true, true));
+        var offline = new OfflineHistory(_script.Disk).BeginHash(Revision.Zero);
+        (ofEtcd.Next(1), ofMembers.Next(1), offline.Next(1)).Should().Be((true, true, true));
+        offline.Value.Should().Be(ofEtcd.Value);
         (ofEtcd.Value, ofMembers.Value)
             .Should()
             .Be((Crc32C.Of([.. "key"u8, .. new byte[7], 9, (byte)'_', .. new byte[8]]), Crc32C.Of("key"u8)));

@@ -49,11 +49,22 @@ public sealed class LoadShedderTests
     public void BacklogOfAStall_IsNotShed(int secondsOfWorkBefore)
     {
         Work(secondsOfWorkBefore, _fast);
-        _shedder.Begin(20_000);
-        for (var tick = 0; tick < 30; tick++)
-            _shedder.Tick(_now += _tick);
+        _shedder.Begin(45_000);
+        Stall(ticks: 30);
 
         Work(seconds: 1, _slow);
+
+        _shedder.IsShedding.Should().BeFalse();
+    }
+
+    [Fact]
+    public void OneResultBetweenTwoSlowSyncs_IsNoRate()
+    {
+        _shedder.Begin(1_000);
+        Stall(ticks: 8);
+        _shedder.End(cost: 1, _slow, error: null);
+
+        Stall(ticks: 20);
 
         _shedder.IsShedding.Should().BeFalse();
     }
@@ -111,8 +122,7 @@ public sealed class LoadShedderTests
     public void LowerLoad_DoesNotLowerWhatIsAdmitted()
     {
         Work(seconds: 10, _slow);
-        for (var i = 0; i < 20; i++)
-            _shedder.Tick(_now += _tick);
+        Stall(ticks: 20);
         _shedder.Begin(2_900);
 
         (_shedder.IsShedding, _shedder.Refuses(cost: 1, TimeSpan.Zero, timeout: null)).Should().Be((true, false));
@@ -158,6 +168,12 @@ public sealed class LoadShedderTests
 
     private int CountRefused(int calls, int cost, TimeSpan waited, TimeSpan? timeout) =>
         Enumerable.Range(0, calls).Count(_ => _shedder.Refuses(cost, waited, timeout));
+
+    private void Stall(int ticks)
+    {
+        for (var tick = 0; tick < ticks; tick++)
+            _shedder.Tick(_now += _tick);
+    }
 
     private void Work(double seconds, TimeSpan latency, EtcdError? error = null)
     {

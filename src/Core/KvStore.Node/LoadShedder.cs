@@ -49,9 +49,6 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     /// </summary>
     private static readonly TimeSpan _rateTime = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long slow calls must have been ending before their rate is used to judge a backlog.</summary>
-    private static readonly TimeSpan _slowRateTime = _rateTime / 2;
-
     // Shorter election timeouts do not lower the limits, because clients' timeouts stay the same.
     private readonly TimeSpan _scale = TimeSpan.FromTicks(Math.Max(electionTimeout.Ticks, TimeSpan.TicksPerSecond));
 
@@ -72,12 +69,7 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     private double _unitsPerSecond;
     private long _refusableUnits;
     private Instant? _lastTick;
-
-    // The last tick at which the member kept up, its rate then, and the first later tick at which it had done work.
-    private Instant _keptUpAt;
-    private double _keptUpRate;
-    private Instant? _slowResultsSince;
-
+    private SlowPeriod _slowPeriod;
     private Instant _shedsUntil;
     private Instant _refusesUntil;
 
@@ -141,18 +133,12 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
         if (passed > TimeSpan.Zero)
             UpdateRate(done, passed, isSaturated: _hasRefused || !keepsUp);
         if (keepsUp || _lastTick is null)
-        {
-            _keptUpAt = now;
-            _keptUpRate = _unitsPerSecond;
-            _slowResultsSince = null;
-        }
-        else if (done > 0)
-        {
-            _slowResultsSince ??= now;
-        }
-
+            _slowPeriod = new SlowPeriod(now, _unitsPerSecond);
+        else
+            _slowPeriod.Add(now, passed, done);
         _lastTick = now;
-        if (_hasRefused || now - _keptUpAt >= BurstTime || IsBacklogTooLong(now))
+
+        if (_hasRefused || _slowPeriod.Outlasts(BurstTime, now, Volatile.Read(ref _inFlight)))
             _shedsUntil = now + _calmTime;
         if (_hasRefused)
             _refusesUntil = now + _calmTime;
@@ -160,17 +146,6 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
         Volatile.Write(ref _lateCalls, 0);
         _isShedding = now < _shedsUntil;
         _isRefusing = now < _refusesUntil;
-    }
-
-    /// <summary>
-    /// True if the work in flight needs more than <see cref="BurstTime"/>. The rate from before the member fell behind
-    /// counts too, and a member that does nothing is not judged, so that a stall is not taken for an overload.
-    /// </summary>
-    private bool IsBacklogTooLong(Instant now)
-    {
-        var hasRate = _slowResultsSince is { } since && now - since >= _slowRateTime;
-        var doable = BurstTime.TotalSeconds * Math.Max(_unitsPerSecond, _keptUpRate);
-        return hasRate && Volatile.Read(ref _inFlight) > doable;
     }
 
     private bool IsLate(int cost, TimeSpan waited, TimeSpan? timeout)

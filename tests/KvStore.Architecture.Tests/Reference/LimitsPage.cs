@@ -82,7 +82,10 @@ internal static class LimitsPage
                 "Committed entries that a member has yet to apply, before writes get `too many requests`",
                 Count(_node.CommitApplyGapMax)
             ),
-            ("Time that most writes may be slow, before a member sheds load", Time(LoadShedder.BurstTime)),
+            (
+                "Time that most writes may be slow, or that those in flight may need, before a member sheds load",
+                Time(LoadShedder.BurstTime)
+            ),
             ("Time above which a write is slow, which grows with `--election-timeout`", Time(_shedder.SlowLatency)),
             (
                 "Time in which a member that sheds load aims to answer a write, which grows likewise",

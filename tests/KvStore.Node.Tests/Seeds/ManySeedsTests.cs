@@ -30,7 +30,10 @@ public sealed class ManySeedsTests
     [Fact]
     public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
     {
-        var results = Enumerable.Range(1, 10).Select(static seed => NodeRun.RunOverloaded((ulong)seed));
+        // In the last three, the backlog once waited in the leader's log for longer than the request timeout.
+        int[] seeds = [.. Enumerable.Range(1, 10), 503, 795, 2249];
+
+        var results = seeds.Select(static seed => NodeRun.RunOverloaded((ulong)seed));
 
         results.Should().OnlyContain(result => result.Failure == null);
     }

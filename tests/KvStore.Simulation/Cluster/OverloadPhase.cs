@@ -206,6 +206,7 @@ internal sealed class OverloadPhase
         if (!_hasShed && World.Now - _began < LoadShedder.BurstTime)
         {
             World.Sometimes("a long backlog was shed early");
+            // A member judges its backlog by a handful of writes here, so only LoadShedderTests holds the exact rule.
             if (_calls.Count * EntryTime < _latencyMax)
                 World.Fail("a write of a burst was shed");
         }
