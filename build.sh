@@ -35,10 +35,10 @@ Develop
                              with their samples
 
 Test
-  test [--times] [NAME]      build, then run the tests that need only the SDK; with NAME, all tests of the projects with
-                             NAME in their name; --times shows where the time goes
-  test-e2e [--times] [NAME]  compile the native programs, then run the tests that start them, etcd or MinIO; fetches
-                             what they need
+  test [--times] [NAME]      build, then run the quick tests that need only the SDK; with NAME, all tests of the projects
+                             with NAME in their name; --times shows where the time goes
+  test-e2e [--times] [NAME]  compile the native programs, then run the tests that start them, etcd or MinIO, and
+                             the slow ones; fetches what they need
   test-console [NAME]        check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or
                              million; needs Node.js, and installs chromium
   test-net8                  pack the client, then build and run an application for .NET 8 with it

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Part of build.sh: runs the tiers `test` and `e2e`. A class or a test names its tier with a trait (docs/internals/TESTING.md).
+# Part of build.sh: runs the tiers `test` and `e2e`. A class names its tier with a trait (docs/internals/TESTING.md).
 
 # All that the tests of the tier e2e start, but our own programs.
 need_peers() {
