@@ -36,7 +36,7 @@ public sealed class LoadShedder(TimeSpan electionTimeout, int inFlightMin = Load
     private const int RefusedPerDoneMax = 4;
 
     /// <summary>
-    /// This many calls of each tick are not refused for their wait. So few come from a slow link, not from a flood.
+    /// This many late calls are admitted in each tick. A client on a slow link causes a few; a flood causes more.
     /// </summary>
     private const int SparedCalls = 4;
 
