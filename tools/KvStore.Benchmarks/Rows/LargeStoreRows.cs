@@ -89,24 +89,45 @@ internal static class LargeStoreRows
             };
         var etcdSize = string.Create(CultureInfo.InvariantCulture, $"etcd: {size.EtcdGigabytes:0.##} GB");
         var allowed = Target.AtMost(Aspect.Peak, size.MemoryBytes >> 20);
-        return [new Row("loading values of 10 KB", Unit.MegabytesPerSecond, async run =>
-            {
-                var took = await run.Cluster.FillInBatchesAsync(KeysOf(run));
-                return new Measurement { Figure = GigabytesOf(run) * 1000 / took.TotalSeconds }.WithPeaksOf(
-                    run.Cluster
-                );
-            }) { Targets = [allowed], Note = $"{etcdSize}; its resident set counts the pages of its file, which the system may take back{scaled}" }, new Row("bytes of files for a byte of values", Unit.Times, run => Task.FromResult(new Measurement { Figure = run.Cluster.DiskBytes() / (GigabytesOf(run) * 1e9) })) { Note = "the values are random; KvStore needs less for values that compress, and etcd does not" }, LargeRows.Start("start until it answers, nothing cached by the system", isCold: true) with { Targets = [allowed], Note = etcdSize }, new Row("range of one key after that: 99th percentile", Unit.Milliseconds, async run =>
-            {
-                await Task.Delay(size.Rest);
-                return await ClusterLoad.LatencyAsync(
-                    run,
-                    _ => new RangeWorkload(KeysOf(run), ClusterLoad.Options, isSerializable: false),
-                    99,
-                    Readers,
-                    connections: 10,
-                    Reads
-                );
-            }) { Targets = [Target.AtMost(Aspect.Figure, 10), allowed], Note = $"{etcdSize}; 500 a second, keys at random, after {size.Rest.TotalSeconds:0} idle seconds; the system's cache of files is not limited" }];
+
+        async Task<Measurement> LoadAsync(RowRun run)
+        {
+            var took = await run.Cluster.FillInBatchesAsync(KeysOf(run));
+            return new Measurement { Figure = GigabytesOf(run) * 1000 / took.TotalSeconds }.WithPeaksOf(run.Cluster);
+        }
+
+        Task<Measurement> DiskAsync(RowRun run) =>
+            Task.FromResult(new Measurement { Figure = run.Cluster.DiskBytes() / (GigabytesOf(run) * 1e9) });
+
+        async Task<Measurement> ReadAsync(RowRun run)
+        {
+            await Task.Delay(size.Rest);
+            RangeWorkload Workload() => new(KeysOf(run), ClusterLoad.Options, isSerializable: false);
+            return await ClusterLoad.LatencyAsync(run, _ => Workload(), 99, Readers, connections: 10, Reads);
+        }
+
+        yield return new Row("loading values of 10 KB", Unit.MegabytesPerSecond, LoadAsync)
+        {
+            Targets = [allowed],
+            Note = $"{etcdSize}; its resident set counts the pages of its file, which the system may take back{scaled}",
+        };
+        yield return new Row("bytes of files for a byte of values", Unit.Times, DiskAsync)
+        {
+            Note = "the values are random; KvStore needs less for values that compress, and etcd does not",
+        };
+        var start = LargeRows.Start("start until it answers, nothing cached by the system", isCold: true);
+        yield return start with
+        {
+            Targets = [allowed],
+            Note = etcdSize,
+        };
+        yield return new Row("range of one key after that: 99th percentile", Unit.Milliseconds, ReadAsync)
+        {
+            Targets = [Target.AtMost(Aspect.Figure, 10), allowed],
+            Note =
+                $"{etcdSize}; 500 a second, keys at random, after {size.Rest.TotalSeconds:0} idle seconds; "
+                + "the system's cache of files is not limited",
+        };
     }
 
     private static long FreeBytes() => new DriveInfo(Path.GetTempPath()).AvailableFreeSpace;
