@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace KvStore.Grpc.Testing;
@@ -56,10 +57,10 @@ public sealed class GrpcHost : IAsyncDisposable
                 GrpcKestrel.Configure(options, limits);
                 options.Listen(IPAddress.Loopback, port, listen =>
                 {
-                    if (tls is null)
-                        listen.UseClearText(limits);
+                    if (limits.Memory is { } memory)
+                        memory.Count(listen, isTls: tls is not null, () => AddProtocols(listen, tls, limits));
                     else
-                        listen.UseTls(tls, limits);
+                        AddProtocols(listen, tls, limits);
                 });
             });
         builder.Services.Configure<Microsoft.Extensions.Hosting.HostOptions>(options =>
@@ -86,5 +87,13 @@ public sealed class GrpcHost : IAsyncDisposable
     {
         await _app.StopAsync();
         await _app.DisposeAsync();
+    }
+
+    private static void AddProtocols(ListenOptions listen, TlsServerOptions? tls, GrpcKestrelOptions limits)
+    {
+        if (tls is null)
+            listen.UseClearText(limits);
+        else
+            listen.UseTls(tls, limits);
     }
 }

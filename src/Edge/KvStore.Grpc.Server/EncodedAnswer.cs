@@ -25,6 +25,12 @@ public class EncodedAnswer
 
     public long RestBytes { get; set; }
 
+    /// <summary>
+    /// True for a message of a stream that must keep up with the writes of all clients, as a watch must. It is sent in
+    /// large chunks, because each chunk waits for several threads, which takes milliseconds on a busy member.
+    /// </summary>
+    public bool MustKeepUp { get; init; }
+
     internal static Marshaller<EncodedAnswer> Marshaller { get; } =
         Marshallers.Create<EncodedAnswer>(Write, static _ =>
             throw new NotSupportedException("answers can only be written")

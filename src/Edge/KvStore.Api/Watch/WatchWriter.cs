@@ -30,7 +30,7 @@ internal sealed class WatchWriter(
     private static readonly WriteOptions _unflushed = new(WriteFlags.BufferHint);
 
     private readonly byte[] _header = new byte[ResponseHeaders.BytesMax + WatchFrame.IdBytesMax];
-    private readonly EncodedAnswer _answer = new();
+    private readonly EncodedAnswer _answer = new() { MustKeepUp = true };
 
     // The content that _answer and _header currently hold. Consecutive frames often share their content, and usually
     // their revision.

@@ -14,7 +14,7 @@ internal static class AnswerChunks
     /// <summary>
     /// The largest chunk, which takes 2 ms at 1 Gbit/s. Each chunk costs several thread switches and a system call.
     /// </summary>
-    private const int BytesMax = 256 * 1024;
+    public const int BytesMax = 256 * 1024;
 
     /// <summary>
     /// A chunk grows to at most its answer's size divided by this, so that chunks in flight add little memory.

@@ -36,6 +36,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     private long _messages;
     private int _counted;
     private int _chunkBytes = AnswerChunks.Bytes;
+    private bool _hasLargeChunk;
     private FramedAnswer? _framed;
 
     public PipeWriter Writer => this;
@@ -124,6 +125,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         _flushed = _bytes;
         if (!IsLarge)
             return FlushChunkAsync();
+        if (_largeAnswer is { MustKeepUp: true } && call.Memory?.LargeChunks is { } chunks && chunks.TryTake())
+            return WriteLargeChunksAsync(chunks);
         return call.CollectingConnection is { } origin ? WriteCollectedAsync(origin) : WriteChunksAsync();
     }
 
@@ -249,6 +252,22 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         }
     }
 
+    private async ValueTask<FlushResult> WriteLargeChunksAsync(LargeChunks chunks)
+    {
+        _hasLargeChunk = true;
+        _chunkBytes = AnswerChunks.BytesMax;
+        try
+        {
+            return await WriteChunksAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            _chunkBytes = AnswerChunks.Bytes;
+            _hasLargeChunk = false;
+            chunks.GiveBack();
+        }
+    }
+
     private async ValueTask<FlushResult> WriteChunksAsync()
     {
         await FlushChunkAsync().ConfigureAwait(false);
@@ -287,7 +306,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             var time = call.Middleware.Options.Time;
             var offered = time.GetTimestamp();
             await FlushChunkAsync().ConfigureAwait(false);
-            _chunkBytes = AnswerChunks.Next(_chunkBytes, time.GetElapsedTime(offered), _largeAnswer);
+            if (!_hasLargeChunk)
+                _chunkBytes = AnswerChunks.Next(_chunkBytes, time.GetElapsedTime(offered), _largeAnswer);
             unflushed = 0;
         }
 

@@ -46,6 +46,7 @@ public sealed class ClientMemory
         _bytesMax = bytesMax;
         _closings = new LogThrottle(time);
         _onClosed = onClosed;
+        LargeChunks = new LargeChunks(this);
     }
 
     /// <summary>
@@ -76,6 +77,8 @@ public sealed class ClientMemory
     }
 
     public long HeldBytes => Volatile.Read(ref _heldBytes);
+
+    internal LargeChunks LargeChunks { get; }
 
     public void SetLimit(long bytes) => Volatile.Write(ref _bytesMax, bytes);
 

@@ -74,6 +74,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
 
     internal bool IsAllUsedUp => _all.HeldBytes >= _all.BytesMax;
 
+    internal LargeChunks LargeChunks => _all.LargeChunks;
+
     /// <summary>
     /// The memory of the request's connection. Null if that is not counted, or for an in-process call.
     /// </summary>
