@@ -20,6 +20,18 @@ need_peers() {
 # $1 = a test project that is built
 has_e2e_tests() { [[ "$("tests/$1/bin/$CONFIGURATION/net10.0/$1" -noLogo -list traits)" = *e2e* ]]; }
 
+# The projects with tests of the first tier. Interop.Tests has none (TierTests), and takes long to compile.
+first_tier_projects() { find tests -maxdepth 1 -name '*.Tests' ! -name KvStore.Interop.Tests -printf '%f\n' | sort; }
+
+# Builds the named test projects in one run of the SDK, and no other test project or tool.
+build_test_projects() {
+  local filter="$CACHE/tests.slnf" project paths=''
+  for project in "$@"; do paths+="${paths:+, }\"tests/$project/$project.csproj\""; done
+  mkdir -p "$CACHE"
+  printf '{"solution": {"path": "../KvStore.sln", "projects": [%s]}}\n' "$paths" >"$filter"
+  build_for_tests "$filter"
+}
+
 # $1 = test or e2e, then --times or nothing, then a part of the names of test projects, or nothing for all
 run_tests() {
   local tier=$1 options=() projects=() project
@@ -31,8 +43,8 @@ run_tests() {
     [ "${#projects[@]}" != 0 ] || die "no test project has '$1' in its name; there are: $(cd tests && echo *.Tests)"
   fi
   local has_e2e=''
+  [ -z "${1:-}" ] || build_test_projects "${projects[@]}"
   for project in "${projects[@]}"; do
-    build_for_tests "tests/$project"
     if has_e2e_tests "$project"; then has_e2e=yes; fi
   done
   if [[ " ${projects[*]} " = *" KvStore.Faults.Tests "* ]] || { [ "$tier" = e2e ] && [ -z "${1:-}" ]; }; then need_fault_tools; fi
@@ -42,7 +54,8 @@ run_tests() {
     build_for_tests
     both_fast
   elif [ -z "${1:-}" ]; then
-    build_for_tests
+    mapfile -t projects < <(first_tier_projects)
+    build_test_projects "${projects[@]}"
   else
     tier=all
     # Node's tests of the tier e2e only take long, and start no program.

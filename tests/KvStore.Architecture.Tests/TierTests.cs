@@ -68,6 +68,15 @@ public sealed partial class TierTests
         classes.Where(static one => one.Tier == "soak" && !Regex.IsMatch(Soak, $@"\b{one.Name}\b")).Should().BeEmpty();
     }
 
+    /// <summary><c>./build.sh test</c> does not build this project.</summary>
+    [Fact]
+    public void InteropTests_HaveNoneOfTheFirstTier() =>
+        Checkout
+            .Sources("tests/KvStore.Interop.Tests")
+            .Where(static file => File.ReadAllText(file) is var text && Test().IsMatch(text) && !Tier().IsMatch(text))
+            .Should()
+            .BeEmpty();
+
     [Fact]
     public void Classes_ThatSoakNames_Exist() =>
         TestClass()
@@ -91,6 +100,9 @@ public sealed partial class TierTests
 
     [GeneratedRegex("Trait\\(\"Tier\", \"(\\w*)\"")]
     private static partial Regex Tier();
+
+    [GeneratedRegex(@"\[(Fact|Theory)\b")]
+    private static partial Regex Test();
 
     [GeneratedRegex(@"\b[A-Z]\w+Tests\b")]
     private static partial Regex TestClass();

@@ -12,6 +12,7 @@ public sealed class AccessTableTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Tier", "e2e")]
     public async Task EveryRpc_ByEveryCaller_IsAnsweredAsTheTableSays(bool withoutSpace)
     {
         await using var host = await AuthHost.StartAsync();

@@ -62,6 +62,7 @@ public sealed class EveryRpcTests : IAsyncLifetime
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
 
     [Fact]
+    [Trait("Tier", "e2e")]
     public async Task RandomAndDamagedMessages_AreAnsweredOrRefused()
     {
         Rpcs.Should().HaveCount(51);

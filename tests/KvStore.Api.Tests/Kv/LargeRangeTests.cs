@@ -102,6 +102,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "e2e")]
     public async Task FrozenReader_DelaysTheSweep_ForAMinute()
     {
         using var frozen = await PausedCall.BeginAsync(_host, "KV/Range", _list);

@@ -337,6 +337,7 @@ public sealed class LimitTests : IAsyncLifetime
     /// window.
     /// </summary>
     [Fact]
+    [Trait("Tier", "e2e")]
     public async Task PausedRefusals_DoNotBlockTheirConnection()
     {
         var time = new RecordingFakeTime();

@@ -24,6 +24,7 @@ public sealed class TopServiceTests
     /// count.
     /// </summary>
     [Fact]
+    [Trait("Tier", "e2e")]
     public async Task PlantedPrefixUserAndClient_AmongTenThousandPrefixes_AreFoundWithExactFigures()
     {
         await using var host = await AuthHost.StartAsync();

@@ -16,6 +16,7 @@ public sealed class ArchiveDamageTests
     [Theory]
     [InlineData(1, false)]
     [InlineData(2, true)]
+    [Trait("Tier", "e2e")]
     public void MissingCutChangedOrForeignObject_IsNamedOrNotNeeded(ulong seed, bool hasKey)
     {
         var keys = hasKey ? ArchivedCluster.KeysOf('1') : ArchiveKeys.None;
@@ -81,6 +82,7 @@ public sealed class ArchiveDamageTests
 
     /// <summary>The hashes match, as if a defect had written the body.</summary>
     [Fact]
+    [Trait("Tier", "e2e")]
     public void RandomBodies_AreRestoredOrRefused_WithoutAnotherException()
     {
         var archive = Make(3, ArchiveKeys.None, History).Archive;

@@ -107,6 +107,7 @@ public sealed class FullStoreTests
     }
 
     [Fact]
+    [Trait("Tier", "e2e")]
     public void Upkeep_ReadsAndDeletesInGroups()
     {
         var archive = new ArchivedCluster(1).UntilArchived();

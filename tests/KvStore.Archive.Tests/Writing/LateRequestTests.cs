@@ -41,6 +41,7 @@ public sealed class LateRequestTests
     }
 
     [Fact]
+    [Trait("Tier", "e2e")]
     public void MergedObject_WhoseDeletionIsOnItsWay_ReplacesNoSegment()
     {
         var archive = new ArchivedCluster(1).UntilArchived();
