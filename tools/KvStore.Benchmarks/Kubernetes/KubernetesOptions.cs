@@ -11,7 +11,8 @@ namespace KvStore.Benchmarks;
 internal sealed record KubernetesOptions(string ServerPath)
 {
     private const string Usage =
-        "--from NODES --least NODES --most NODES --steps N --period SECONDS --rounds N --lists pages|stream --etcd PATH";
+        "--from NODES --least NODES --most NODES --steps N --period SECONDS --warm-up SECONDS --rounds N "
+        + "--lists pages|stream --etcd PATH";
 
     public int From { get; init; } = 1000;
 
@@ -33,8 +34,14 @@ internal sealed record KubernetesOptions(string ServerPath)
 
     public TimeSpan Duration => Period * KubernetesPlan.UsualPeriods;
 
-    /// <summary>The members also finish the work that the fill has left them.</summary>
-    public TimeSpan WarmUp => Period / 2;
+    /// <summary>
+    /// The members also finish the work that the fill has left them. A virtual disk can stall for half a minute after
+    /// the fill, while its host writes it back, so a short period may need a longer warm-up.
+    /// </summary>
+    public TimeSpan WarmUp => OtherWarmUp ?? (Period / 2);
+
+    /// <summary>Null for half a period.</summary>
+    public TimeSpan? OtherWarmUp { get; init; }
 
     /// <summary>Null for the etcd that was fetched.</summary>
     public string? OtherEtcd { get; init; }
@@ -61,6 +68,7 @@ internal sealed record KubernetesOptions(string ServerPath)
                 "--most" => options with { Most = Number(1, KubernetesModel.NodesMax) },
                 "--steps" => options with { Steps = Number(0, 20) },
                 "--period" => options with { Period = TimeSpan.FromSeconds(Number(1, 3600)) },
+                "--warm-up" => options with { OtherWarmUp = TimeSpan.FromSeconds(Number(1, 3600)) },
                 "--rounds" => options with { Rounds = Number(1, 100) },
                 "--lists" when Text() == "pages" => options with { Listing = Listing.Pages },
                 "--lists" when Text() == "stream" => options with { Listing = Listing.Stream },
