@@ -64,7 +64,7 @@ Measure
     --etcd PATH              compare with this etcd; also for large, kubernetes and overload
   bench release --earlier PATH
                              compare with an earlier kvstore
-  bench large                a store of 50 GB; writes benchmarks-large.md
+  bench large                a store of 50 GB; writes .cache/benchmarks-large.md
   bench kubernetes           the most nodes that KvStore and etcd carry; takes an hour and a half, or twenty
                              minutes with `--period 10 --steps 1`
   bench overload             what KvStore and etcd do at up to four times their limit; takes about three minutes

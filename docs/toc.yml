@@ -53,7 +53,7 @@
   - {name: Numeric limits, href: reference/limits.md}
   - {name: Differences from etcd, href: reference/compatibility.md}
   - {name: Benchmarks, href: reference/benchmarks.md}
-  - {name: Benchmarks of a large store, href: reference/benchmarks-large.md}
+  - {name: Kubernetes' load and overload, href: reference/benchmarks-load.md}
   - {name: The slowest calls, href: reference/benchmarks-tails.md}
   - {name: What the archive costs, href: reference/benchmarks-archive.md}
   - {name: Configuration, href: reference/configuration.md}

@@ -58,12 +58,12 @@ internal sealed record BenchmarkOptions
 
     /// <summary>
     /// The page of this command, from the root of the checkout. The manual has no history, so a comparison of releases
-    /// is not part of it.
+    /// is not part of it. Its figures for large stores come from `soak size`.
     /// </summary>
     public string PagePath =>
         Page switch
         {
-            Page.Large => "docs/reference/benchmarks-large.md",
+            Page.Large => ".cache/benchmarks-large.md",
             Page.Release => ".cache/benchmarks-release.md",
             Page.Tails => "docs/reference/benchmarks-tails.md",
             _ => "docs/reference/benchmarks.md",
