@@ -38,6 +38,9 @@ public sealed class LargeChunksTests
         var smallBytes = (Streams - large) * 3 * AnswerChunks.Bytes;
         var largeBytes = large * AnswerChunks.BytesMax;
         memory.HeldBytes.Should().BeInRange(largeBytes, largeBytes + smallBytes + (AnswerChunks.BytesMax / 2));
+
+        client.Dispose();
+        await Until.TrueAsync(memory.LargeChunks.TryTake, what: "ended streams give their chunks back");
     }
 
     [Fact]

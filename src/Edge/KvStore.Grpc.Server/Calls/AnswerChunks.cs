@@ -2,7 +2,10 @@ using System.IO.Pipelines;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>Sends a finished body in chunks, so that the connection does not hold a second copy of it.</summary>
+/// <summary>
+/// Sends a finished body in chunks, so that the connection does not hold a second copy of it. The rules for their size
+/// do not apply to a stream with one of the <see cref="LargeChunks"/>.
+/// </summary>
 internal static class AnswerChunks
 {
     /// <summary>

@@ -82,7 +82,8 @@ public sealed record GrpcKestrelOptions
 
     /// <summary>
     /// Response bytes that Kestrel buffers per stream before the writer must wait. Small enough that a thousand
-    /// watchers that do not read cost only tens of megabytes (W8), and large enough for a typical answer.
+    /// watchers that do not read cost only tens of megabytes (W8), and large enough for a typical answer. A stream
+    /// with one of the <see cref="LargeChunks"/> holds more.
     /// </summary>
     public long ResponseBufferBytes { get; init; } = 64 * 1024;
 

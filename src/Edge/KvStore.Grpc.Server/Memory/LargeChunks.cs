@@ -7,7 +7,9 @@ namespace KvStore.Grpc.Server;
 /// </summary>
 internal sealed class LargeChunks(ClientMemory memory)
 {
-    /// <summary>All large chunks together take at most the clients' memory divided by this.</summary>
+    /// <summary>
+    /// All large chunks together hold at most the clients' memory divided by this. Their buffers can be twice as large.
+    /// </summary>
     private const int MemoryShare = 16;
 
     private int _taken;
