@@ -65,8 +65,8 @@ Measure
   bench release --earlier PATH
                              compare with an earlier kvstore
   bench large                a store of 50 GB; writes .cache/benchmarks-large.md
-  bench kubernetes           the most nodes that KvStore and etcd carry; takes an hour and a half, or twenty
-                             minutes with `--period 10 --steps 1`
+  bench kubernetes           the most nodes that KvStore and etcd carry; takes an hour and a half, or forty
+                             minutes with `--period 20 --warm-up 35 --steps 1`
   bench overload             what KvStore and etcd do at up to four times their limit; takes about three minutes
     --members N, --seconds S, --value-bytes N, --tls
                              N (3) members, S (10) seconds for each step, values of N (10000) bytes, mutual TLS

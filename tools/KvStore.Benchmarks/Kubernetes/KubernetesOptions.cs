@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// The options of `bench kubernetes`. With the defaults it takes about an hour and a half, and with `--period 10
-/// --steps 1` about twenty minutes.
+/// The options of `bench kubernetes`. With the defaults it takes about an hour and a half, and with `--period 20
+/// --warm-up 35 --steps 1` about forty minutes.
 /// </summary>
 internal sealed record KubernetesOptions(string ServerPath)
 {
