@@ -105,8 +105,11 @@ die() { say "build.sh: $*"; exit 1; }
 . eng/docs.sh
 . eng/format.sh
 
-# Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
-sdk() { DOTNET_TieredPGO=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=${young_bytes:-0x8000000} dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
+# Without profiles of its own code, without write protection for that code, and with fewer collections, the compiler takes half the processor time.
+sdk() {
+  DOTNET_TieredPGO=0 DOTNET_EnableWriteXorExecute=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=${young_bytes:-0x8000000} \
+    dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet
+}
 
 # $1 = a project, or nothing for all; the rest = options for the SDK
 build() {

@@ -20,8 +20,13 @@ need_peers() {
 # $1 = a test project that is built
 has_e2e_tests() { [[ "$("tests/$1/bin/$CONFIGURATION/net10.0/$1" -noLogo -list traits)" = *e2e* ]]; }
 
-# The projects with tests of the first tier. Interop.Tests has none (TierTests), and takes long to compile.
-first_tier_projects() { find tests -maxdepth 1 -name '*.Tests' ! -name KvStore.Interop.Tests -printf '%f\n' | sort; }
+# The test projects, except those whose Tier.cs puts all their tests into the tier e2e.
+first_tier_projects() {
+  local folder
+  for folder in tests/*.Tests; do
+    [ -e "$folder/Tier.cs" ] || basename "$folder"
+  done
+}
 
 # Builds the named test projects in one run of the SDK, and no other test project or tool.
 build_test_projects() {
@@ -58,8 +63,8 @@ run_tests() {
     build_test_projects "${projects[@]}"
   else
     tier=all
-    # Node's tests of the tier e2e only take long, and start no program.
-    [ -z "$has_e2e" ] || [ "${projects[*]}" = KvStore.Node.Tests ] || need_peers
+    # In these two projects, the tests of the tier e2e only take long, and start no program.
+    [ -z "$has_e2e" ] || [[ "${projects[*]}" =~ ^KvStore\.(Node|Integrations)\.Tests$ ]] || need_peers
     # One of its tests looks at the kvctl that is handed out, of whichever build.
     [[ " ${projects[*]} " != *" KvStore.Ctl.Tests "* ]] || [ -f "$CACHE/kvctl.made" ] || fast_ctl
   fi

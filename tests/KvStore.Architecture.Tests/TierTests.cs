@@ -68,14 +68,16 @@ public sealed partial class TierTests
         classes.Where(static one => one.Tier == "soak" && !Regex.IsMatch(Soak, $@"\b{one.Name}\b")).Should().BeEmpty();
     }
 
-    /// <summary><c>./build.sh test</c> does not build this project.</summary>
+    /// <summary><c>./build.sh test</c> skips a project with this file, so the tier e2e must run its tests.</summary>
     [Fact]
-    public void InteropTests_HaveNoneOfTheFirstTier() =>
+    public void TierFiles_PutTheirProjectsIntoE2e() =>
         Checkout
-            .Sources("tests/KvStore.Interop.Tests")
-            .Where(static file => File.ReadAllText(file) is var text && Test().IsMatch(text) && !Tier().IsMatch(text))
+            .Sources("tests")
+            .Where(static file => Path.GetFileName(file) == "Tier.cs")
+            .Select(File.ReadAllText)
             .Should()
-            .BeEmpty();
+            .NotBeEmpty()
+            .And.AllSatisfy(static text => text.Should().Contain("[assembly: Trait(\"Tier\", \"e2e\")]"));
 
     [Fact]
     public void Classes_ThatSoakNames_Exist() =>
@@ -100,9 +102,6 @@ public sealed partial class TierTests
 
     [GeneratedRegex("Trait\\(\"Tier\", \"(\\w*)\"")]
     private static partial Regex Tier();
-
-    [GeneratedRegex(@"\[(Fact|Theory)\b")]
-    private static partial Regex Test();
 
     [GeneratedRegex(@"\b[A-Z]\w+Tests\b")]
     private static partial Regex TestClass();

@@ -18,6 +18,10 @@ internal sealed record TestProject(string Name, string Program)
         "Proxy",
         "StateMachine",
         "Mvcc",
+        "PeerTransport",
+        "Wal",
+        "Grpc",
+        "Raft",
     ];
 
     public static TestProject[] Find(string folder, IReadOnlyCollection<string> names) =>

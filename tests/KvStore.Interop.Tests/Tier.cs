@@ -1,0 +1,2 @@
+// These tests start etcd's programs.
+[assembly: Trait("Tier", "e2e")]

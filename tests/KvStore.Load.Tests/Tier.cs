@@ -1,0 +1,2 @@
+// These tests check the load generators and benchmarks, which take long to compile.
+[assembly: Trait("Tier", "e2e")]
