@@ -36,7 +36,7 @@ internal sealed record KubernetesOptions(string ServerPath)
 
     /// <summary>
     /// The members also finish the work that the fill has left them. A virtual disk can stall for half a minute after
-    /// the fill, while its host writes it back, so a short period may need a longer warm-up.
+    /// the fill, so a short period may need a longer warm-up.
     /// </summary>
     public TimeSpan WarmUp => OtherWarmUp ?? (Period / 2);
 
