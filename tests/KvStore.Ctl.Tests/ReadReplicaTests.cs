@@ -14,6 +14,15 @@ public sealed class ReadReplicaTests : IAsyncLifetime
 {
     private const string Usual = $"{Open},{Slow}";
 
+    /// <summary>
+    /// These keys need 1.1 times the room in a budget of 64 MiB. Such a member still takes entries, so it always gets
+    /// its name and becomes ready.
+    /// </summary>
+    private const int ThousandsTooManyToServe = 34;
+
+    /// <summary>These keys need 1.5 times the room in a budget of 64 MiB.</summary>
+    private const int ThousandsTooManyToFollow = 45;
+
     private readonly TestFolder _folder = new();
     private readonly List<ServerProcess> _started = [];
     private ServerProcess[] _members = [];
@@ -111,7 +120,7 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     public async Task Learner_WithTooLittleMemory_StopsOnlyItself_AndIsNotPromoted()
     {
         using var client = ClientOf(Voter);
-        await FillAsync(client, 45);
+        await FillAsync(client, ThousandsTooManyToServe);
         var small = await AddAsync(1, ["--learner", "--auto-promote"], "--memory-bytes=64MiB");
 
         var found = await UntilAsync(["MemberSick", "KeyMemoryLow"], Voter.Endpoint, Usual, "--interval=2s");
@@ -174,12 +183,14 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         await small.Kv.PutAsync("key", "value");
     }
 
+    /// <summary>The replica may stop before or after it is ready for the first time.</summary>
     [Fact]
     public async Task Replica_ThatIsTooFullToFollow_Returns_WhenTheKeysAreCompactedAway()
     {
         using var client = ClientOf(Voter);
-        await FillAsync(client, 45);
-        var replica = await AddAsync(1, ["--read-replica"], "--memory-bytes=64MiB");
+        await FillAsync(client, ThousandsTooManyToFollow);
+        var replica = await AddWithoutWaitingAsync(1, ["--read-replica"], "--memory-bytes=64MiB");
+        await Until.TrueAsync(() => Regex.IsMatch(replica.Process.Errors, "ready to serve|opened the client ports"));
         using var small = ClientOf(replica);
         async Task<string> ErrorsAsync() => string.Concat((await small.Maintenance.StatusAsync()).Errors);
         await Until.TrueAsync(async () => (await ErrorsAsync()).Contains("takes no more changes"));
@@ -187,6 +198,7 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         await client.Kv.DeleteAsync(KeyRange.Prefix("/registry/"));
         await RunAsync(Voter, "compaction", $"{(await client.Kv.PutAsync("last", "write")).Revision.Value}");
         await Until.TrueAsync(async () => (await ErrorsAsync()).Length == 0);
+        await replica.UntilReadyAsync();
         (await RunAsync(replica, "get", "last")).Should().Be("last\nwrite\n");
     }
 
@@ -249,6 +261,13 @@ public sealed class ReadReplicaTests : IAsyncLifetime
 
     private async Task<ServerProcess> AddAsync(int index, string[] kind, params string[] flags)
     {
+        var member = await AddWithoutWaitingAsync(index, kind, flags);
+        await member.UntilReadyAsync();
+        return member;
+    }
+
+    private async Task<ServerProcess> AddWithoutWaitingAsync(int index, string[] kind, params string[] flags)
+    {
         var printed = await RunAsync(
             Voter,
             ["member", "add", _members[index].Name, "--peer-urls", PeerUrl(_members[index]), .. kind]
@@ -256,9 +275,7 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         var settings = Regex
             .Matches(printed, "ETCD_(\\w+)=\"(.*)\"")
             .Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
-        var member = Start(_members[index].With([.. settings, .. flags]));
-        await member.UntilReadyAsync();
-        return member;
+        return Start(_members[index].With([.. settings, .. flags]));
     }
 
     private ServerProcess Start(ServerProcess member)

@@ -88,6 +88,26 @@ public sealed class ReadinessTests
         looks.Should().BeGreaterThan(30);
     }
 
+    /// <summary>A non-voter that is suspended but takes entries still catches up, so its ports stay closed.</summary>
+    [Fact]
+    public async Task NonVoter_ThatTakesNoEntries_IsStrandedAlthoughItHasALeader()
+    {
+        var suspension = Suspension.ForDisk;
+        var looks = 0;
+        NodeStatus Status() => _published with { Suspension = suspension with { TakesEntries = ++looks < 5 } };
+
+        await new Readiness(Status, () => default)
+            .UntilReadyOrStrandedAsync(
+                new TaskCompletionSource().Task,
+                () => false,
+                TimeSpan.FromMilliseconds(20),
+                TimeProvider.System
+            )
+            .WaitAsync(_patience);
+
+        looks.Should().Be(5);
+    }
+
     [Fact]
     public async Task Stop_EndsTheWaiting()
     {

@@ -6,7 +6,8 @@ namespace KvStore.Server;
 /// <summary>
 /// Opens the client ports when the member is up to date. Earlier, it could only give old answers or the error "no
 /// leader", which ends some watches. While the ports are closed, clients use another member. A member that has data
-/// and finds no leader opens them anyway, for disaster recovery.
+/// and finds no leader opens them anyway, for disaster recovery. So does a non-voter that is too full to catch up,
+/// which answers only for its status.
 /// </summary>
 internal sealed class ClientStartup(
     ServerParts parts,
@@ -60,8 +61,16 @@ internal sealed class ClientStartup(
             ForeignDirectory.Refuse(member.Node.Status, options.Name, options.AdvertisePeer);
         await listeners.LetClientsInAsync();
         if (isStranded)
-            parts.Logger.Warn("found no leader; opened the client ports for status, snapshots and serializable reads");
+            ReportStranded();
         await ready;
+    }
+
+    private void ReportStranded()
+    {
+        var message = member.Node.Status.Suspension is null
+            ? "found no leader; opened the client ports for status, snapshots and serializable reads"
+            : "cannot catch up; opened the client ports for status only";
+        parts.Logger.Warn(message);
     }
 
     /// <summary>

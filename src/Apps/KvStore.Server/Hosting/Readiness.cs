@@ -28,7 +28,7 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
     /// <summary>
     /// Waits until the member is ready, or is stranded: it has applied its log and had no leader for
     /// <paramref name="timeout"/>. Its data may then be the last copy, which the operator must be able to read and
-    /// save.
+    /// save. A non-voter that takes no entries is stranded at once: it cannot catch up, and its status says why.
     /// </summary>
     /// <param name="ready">The task of <see cref="WaitAsync"/>.</param>
     /// <param name="mayBeStranded">False while the member must keep waiting for a leader.</param>
@@ -46,6 +46,8 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
         while (await Task.WhenAny(ready, poll.WaitForNextTickAsync().AsTask()) != ready)
         {
             var now = status();
+            if (now.Suspension is { TakesEntries: false })
+                return;
             if (now.HasLeader)
                 since = time.GetTimestamp();
             else if (now.AppliedIndex >= now.CommitIndex && time.GetElapsedTime(since) >= timeout && mayBeStranded())
