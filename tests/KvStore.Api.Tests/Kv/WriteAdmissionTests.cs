@@ -42,9 +42,9 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
         await AcceptAsync<PutResponse>("KV/Put", KvServiceTests.Put("burst", "v"));
         Pass(TimeSpan.FromSeconds(1));
 
-        (await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "v"))).Should().Be(_tooManyRequests);
-        (await _host.RefusalAsync("KV/Txn", PutIfMissing("k"))).Should().Be(_tooManyRequests);
-        (await _host.RefusalAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 5 })).Should().Be(_tooManyRequests);
+        (await RefusalAsync("KV/Put", KvServiceTests.Put("k", "v"))).Should().Be(_tooManyRequests);
+        (await RefusalAsync("KV/Txn", PutIfMissing("k"))).Should().Be(_tooManyRequests);
+        (await RefusalAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 5 })).Should().Be(_tooManyRequests);
 
         _host.Member.Proposals.Should().Be(_accepted.Count);
         _causes.Should().Equal("slow_writes");
@@ -77,7 +77,7 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
     public async Task Write_OnceTheBacklogIsDone_IsAccepted()
     {
         Overload();
-        (await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "v"))).Should().Be(_tooManyRequests);
+        (await RefusalAsync("KV/Put", KvServiceTests.Put("k", "v"))).Should().Be(_tooManyRequests);
 
         _host.Member.Release();
 
@@ -102,6 +102,14 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
         var step = TimeSpan.FromMilliseconds(250);
         for (var passed = TimeSpan.Zero; passed < time; passed += step)
             _time.Advance(step);
+    }
+
+    private async Task<string> RefusalAsync(string method, IMessage request)
+    {
+        var call = _host.RefusalAsync(method, request);
+        await Until.TrueAsync(() => call.IsCompleted || _host.Member.HeldReplies > _accepted.Count);
+        call.IsCompleted.Should().BeTrue("the write must not reach the node");
+        return await call;
     }
 
     private async Task AcceptAsync<TResponse>(string method, IMessage request)
