@@ -131,6 +131,21 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
         limits.Should().Equal(expectedLimits);
     }
 
+    /// <summary>Method: the range has no end, and each of its pages comes at once.</summary>
+    [Fact]
+    public async Task GivenTimeout_LimitsAllPagesTogether()
+    {
+        await using var stub = await StubMember.StartAsync(
+            static (_, _, _) => Task.FromResult<IMessage>(Page("a", more: true))
+        );
+        var run = new CtlRun();
+
+        var running = run.RunAtAsync(stub.Endpoint, "get", "--prefix", "a", "--command-timeout", "3s");
+
+        (await running.WaitAsync(TimeSpan.FromMinutes(1))).Should().Be(1);
+        run.Errors.Should().Contain("context deadline exceeded");
+    }
+
     [Fact]
     public async Task Stream_AtAServerWithoutIt_PrintsNothing()
     {
