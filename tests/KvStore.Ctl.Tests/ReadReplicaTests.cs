@@ -183,14 +183,23 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         await small.Kv.PutAsync("key", "value");
     }
 
-    /// <summary>The replica may stop before or after it is ready for the first time.</summary>
+    /// <summary>
+    /// Method: large values follow the replica's addition in the log, so it stops before it has caught up. On a machine
+    /// that delays its check of the memory, it may be ready first.
+    /// </summary>
     [Fact]
     public async Task Replica_ThatIsTooFullToFollow_Returns_WhenTheKeysAreCompactedAway()
     {
         using var client = ClientOf(Voter);
         await FillAsync(client, ThousandsTooManyToFollow);
-        var replica = await AddWithoutWaitingAsync(1, ["--read-replica"], "--memory-bytes=64MiB");
-        await Until.TrueAsync(() => Regex.IsMatch(replica.Process.Errors, "ready to serve|opened the client ports"));
+        var replica = await RegisterAsync(1, ["--read-replica"], "--memory-bytes=64MiB");
+        for (var i = 0; i < 300; i++)
+            await client.Kv.PutAsync("/registry/large", new string('v', 100_000));
+        Start(replica);
+        await Until.TrueAsync(
+            () => Regex.IsMatch(replica.Process.Errors, "ready to serve|too full to catch up"),
+            details: () => replica.Process.Errors
+        );
         using var small = ClientOf(replica);
         async Task<string> ErrorsAsync() => string.Concat((await small.Maintenance.StatusAsync()).Errors);
         await Until.TrueAsync(async () => (await ErrorsAsync()).Contains("takes no more changes"));
@@ -261,12 +270,13 @@ public sealed class ReadReplicaTests : IAsyncLifetime
 
     private async Task<ServerProcess> AddAsync(int index, string[] kind, params string[] flags)
     {
-        var member = await AddWithoutWaitingAsync(index, kind, flags);
+        var member = Start(await RegisterAsync(index, kind, flags));
         await member.UntilReadyAsync();
         return member;
     }
 
-    private async Task<ServerProcess> AddWithoutWaitingAsync(int index, string[] kind, params string[] flags)
+    /// <summary>Adds a member to the member list, and returns its process, which is not started yet.</summary>
+    private async Task<ServerProcess> RegisterAsync(int index, string[] kind, params string[] flags)
     {
         var printed = await RunAsync(
             Voter,
@@ -275,7 +285,7 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         var settings = Regex
             .Matches(printed, "ETCD_(\\w+)=\"(.*)\"")
             .Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
-        return Start(_members[index].With([.. settings, .. flags]));
+        return _members[index].With([.. settings, .. flags]);
     }
 
     private ServerProcess Start(ServerProcess member)

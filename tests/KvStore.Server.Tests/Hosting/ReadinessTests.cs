@@ -77,7 +77,7 @@ public sealed class ReadinessTests
                 <= 30 => _published with { Leader = MemberId.None, CommitIndex = new LogIndex(9) },
                 _ => _published with { Leader = MemberId.None },
             };
-        await new Readiness(Status, () => default)
+        var outcome = await new Readiness(Status, () => default)
             .UntilReadyOrStrandedAsync(
                 new TaskCompletionSource().Task,
                 () => true,
@@ -85,18 +85,19 @@ public sealed class ReadinessTests
                 TimeProvider.System
             )
             .WaitAsync(_patience);
+        outcome.Should().Be(StartOutcome.NoLeader);
         looks.Should().BeGreaterThan(30);
     }
 
-    /// <summary>A non-voter that is suspended but takes entries still catches up, so its ports stay closed.</summary>
+    /// <summary>A suspension under which the member takes entries does not end the wait.</summary>
     [Fact]
     public async Task NonVoter_ThatTakesNoEntries_IsStrandedAlthoughItHasALeader()
     {
-        var suspension = Suspension.ForDisk;
+        var suspension = Suspension.ForOtherData;
         var looks = 0;
         NodeStatus Status() => _published with { Suspension = suspension with { TakesEntries = ++looks < 5 } };
 
-        await new Readiness(Status, () => default)
+        var outcome = await new Readiness(Status, () => default)
             .UntilReadyOrStrandedAsync(
                 new TaskCompletionSource().Task,
                 () => false,
@@ -105,7 +106,7 @@ public sealed class ReadinessTests
             )
             .WaitAsync(_patience);
 
-        looks.Should().Be(5);
+        (outcome, looks).Should().Be((StartOutcome.TooFull, 5));
     }
 
     [Fact]

@@ -11,7 +11,7 @@ namespace KvStore.Server;
 
 /// <summary>
 /// The listeners for clients and for monitoring. Metrics and health are served from the start, the client ports only
-/// when the member is ready or finds no leader.
+/// when <see cref="ClientStartup"/> opens them.
 /// </summary>
 internal sealed class ClientListeners : IAsyncDisposable
 {

@@ -6,8 +6,8 @@ namespace KvStore.Server;
 /// <summary>
 /// Opens the client ports when the member is up to date. Earlier, it could only give old answers or the error "no
 /// leader", which ends some watches. While the ports are closed, clients use another member. A member that has data
-/// and finds no leader opens them anyway, for disaster recovery. So does a non-voter that is too full to catch up,
-/// which answers only for its status.
+/// and finds no leader opens them anyway, for disaster recovery. So does a non-voter that is too full to catch up, so
+/// that its status can be read. Like a running non-voter, it serves again as soon as its keys fit.
 /// </summary>
 internal sealed class ClientStartup(
     ServerParts parts,
@@ -55,26 +55,19 @@ internal sealed class ClientStartup(
         );
         var ready = readiness.WaitAsync(stopping);
         var timeout = StrandedTimeouts * options.ElectionTimeout;
-        await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, timeout, TimeProvider.System);
-        var isStranded = !ready.IsCompleted;
-        if (isStranded)
+        var outcome = await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, timeout, TimeProvider.System);
+        if (outcome == StartOutcome.NoLeader)
             ForeignDirectory.Refuse(member.Node.Status, options.Name, options.AdvertisePeer);
         await listeners.LetClientsInAsync();
-        if (isStranded)
-            ReportStranded();
+        if (outcome == StartOutcome.NoLeader)
+            parts.Logger.Warn("found no leader; opened the client ports for status, snapshots and serializable reads");
+        if (outcome == StartOutcome.TooFull)
+            parts.Logger.Warn("too full to catch up; opened the client ports for status");
         await ready;
     }
 
-    private void ReportStranded()
-    {
-        var message = member.Node.Status.Suspension is null
-            ? "found no leader; opened the client ports for status, snapshots and serializable reads"
-            : "cannot catch up; opened the client ports for status only";
-        parts.Logger.Warn(message);
-    }
-
     /// <summary>
-    /// True if the client ports may open without a leader. Normally false for a restored member, which waits for the
+    /// True if the lack of a leader opens the client ports. Normally false for a restored member, which waits for the
     /// other members to start. False for a member just converted from etcd, which waits while etcd serves the clients.
     /// </summary>
     private bool MayBeStranded()

@@ -31,10 +31,10 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
     /// save. A non-voter that takes no entries is stranded at once: it cannot catch up, and its status says why.
     /// </summary>
     /// <param name="ready">The task of <see cref="WaitAsync"/>.</param>
-    /// <param name="mayBeStranded">False while the member must keep waiting for a leader.</param>
+    /// <param name="mayBeStranded">False while a member without a leader must keep waiting for one.</param>
     /// <param name="timeout">The time without a leader after which the member is unlikely to get one.</param>
     /// <param name="time">The clock.</param>
-    public async Task UntilReadyOrStrandedAsync(
+    public async Task<StartOutcome> UntilReadyOrStrandedAsync(
         Task ready,
         Func<bool> mayBeStranded,
         TimeSpan timeout,
@@ -47,13 +47,14 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
         {
             var now = status();
             if (now.Suspension is { TakesEntries: false })
-                return;
+                return StartOutcome.TooFull;
             if (now.HasLeader)
                 since = time.GetTimestamp();
             else if (now.AppliedIndex >= now.CommitIndex && time.GetElapsedTime(since) >= timeout && mayBeStranded())
-                return;
+                return StartOutcome.NoLeader;
         }
 
         await ready;
+        return StartOutcome.Ready;
     }
 }
