@@ -23,6 +23,7 @@ audit         Server   AuditClusterTests KVSTORE_AUDIT=5000
 hangs         Server   LongHangTests KVSTORE_HANG_SECONDS=30
 full-load     Server   FullLoadTests KVSTORE_LOAD_MINUTES=10
 overload      Load     OverloadSoakTests KVSTORE_OVERLOAD_SECONDS=${KVSTORE_OVERLOAD_SECONDS:-300}
+list-flood    Load     ListFloodSoakTests KVSTORE_LIST_FLOOD_SECONDS=60
 catch-up      Server   BusyCatchUpTests KVSTORE_CATCH_UP_MB=2000
 kube-hour     Server   KubernetesHourTests KVSTORE_KUBERNETES_NODES=1000 KVSTORE_KUBERNETES_MINUTES=60
 memory        Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
