@@ -23,6 +23,12 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private const int ListedKeys = 500;
 
     /// <summary>
+    /// How long the limit is measured. Ten seconds on a shared machine can be a third faster than its usual rate, and
+    /// would then overstate both the offered load and the rate that the cluster must keep.
+    /// </summary>
+    private const int LimitSecondsMax = 60;
+
+    /// <summary>
     /// From the overload on, a member may log this many warnings, and <see cref="LogLinesPerMinuteMax"/> more in each
     /// minute.
     /// </summary>
@@ -99,7 +105,7 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private static async Task<StepResult[]> StepsAsync(OverloadGenerator generator, Action beforeOverload)
     {
         var stepSeconds = Math.Min(Seconds, StepSecondsMax);
-        var limit = await generator.FindLimitAsync(Callers, stepSeconds);
+        var limit = await generator.FindLimitAsync(Callers, Math.Min(Seconds, LimitSecondsMax));
         var rate = limit.Step.DonePerSecond;
         var half = await generator.OfferAndDrainAsync(new StepPlan("half", stepSeconds) { PerSecond = rate / 2 });
         beforeOverload();
