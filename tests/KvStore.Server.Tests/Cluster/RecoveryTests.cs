@@ -156,6 +156,8 @@ public sealed class RecoveryTests : IDisposable
         (await SumsAsync("before-*")).Should().Be(before);
         (await RecoverAsync(newest)).Output.Should().StartWith("unchanged: ");
 
+        // The older copy and the second member are a majority, and could elect a leader before the third is back.
+        await old.KillAsync();
         await StartAsync([_members[1]], "opened the member");
         await StartAsync(newest);
         var (value, revision) = await GetAsync(newest);
