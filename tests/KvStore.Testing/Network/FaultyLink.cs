@@ -54,12 +54,12 @@ public sealed class FaultyLink : IAsyncDisposable
     private readonly ConcurrentDictionary<Socket, bool> _clients = [];
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly Lock _lock = new();
+    private readonly Booking _sharedBooking = new();
     private readonly Task _accepting;
     private volatile Phase _phase = new(LinkFault.None);
     private int _held;
     private int _connections;
     private long? _bytesPerSecond;
-    private TimeSpan _busyUntil;
 
     public FaultyLink(int memberPort)
     {
@@ -79,6 +79,9 @@ public sealed class FaultyLink : IAsyncDisposable
 
     /// <summary>Finds the ID of the process that has connected from a port, for <see cref="FreezeProcess"/>.</summary>
     public Func<int, int?>? FindProcess { get; init; }
+
+    /// <summary>Gives each connection the whole speed of <see cref="Limit"/>, instead of a share.</summary>
+    public bool LimitsEachConnection { get; init; }
 
     /// <summary>Pieces that were read and are not delivered yet.</summary>
     public int Held => Volatile.Read(ref _held);
@@ -208,7 +211,7 @@ public sealed class FaultyLink : IAsyncDisposable
             while (await from.ReceiveAsync(buffer, _closing.Token).ConfigureAwait(false) is > 0 and var length)
             {
                 var phase = _phase is var current && current.Affects(line) ? current : new Phase(LinkFault.None);
-                var limitDelay = Reserve(length);
+                var limitDelay = Reserve(LimitsEachConnection ? line.Booking : _sharedBooking, length);
                 var delay = (limitDelay ?? TimeSpan.Zero) + (phase.Fault == LinkFault.Delays ? Delay : TimeSpan.Zero);
                 var piece = new Piece(buffer[..length], phase, Task.Delay(delay));
                 Interlocked.Increment(ref _held);
@@ -226,16 +229,16 @@ public sealed class FaultyLink : IAsyncDisposable
     }
 
     /// <summary>Books the link for these bytes. Returns how long they must wait, or null without a limit.</summary>
-    private TimeSpan? Reserve(int bytes)
+    private TimeSpan? Reserve(Booking booking, int bytes)
     {
         lock (_lock)
         {
             if (_bytesPerSecond is not { } bytesPerSecond)
                 return null;
             var now = _clock.Elapsed;
-            var start = _busyUntil > now - Burst ? _busyUntil : now - Burst;
-            _busyUntil = start + TimeSpan.FromSeconds((double)bytes / bytesPerSecond);
-            return _busyUntil > now ? _busyUntil - now : TimeSpan.Zero;
+            var start = booking.BusyUntil > now - Burst ? booking.BusyUntil : now - Burst;
+            booking.BusyUntil = start + TimeSpan.FromSeconds((double)bytes / bytesPerSecond);
+            return booking.BusyUntil > now ? booking.BusyUntil - now : TimeSpan.Zero;
         }
     }
 
@@ -271,5 +274,12 @@ public sealed class FaultyLink : IAsyncDisposable
         public int? Process => process.Value;
 
         public Phase? DamagedSince { get; set; }
+
+        public Booking Booking { get; } = new();
+    }
+
+    private sealed class Booking
+    {
+        public TimeSpan BusyUntil { get; set; }
     }
 }

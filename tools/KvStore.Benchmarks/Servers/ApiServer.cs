@@ -11,7 +11,7 @@ internal sealed class ApiServer : IDisposable
 
     private readonly ChildProcess _process;
 
-    private ApiServer(MeasuredCluster store, Certificates certificates)
+    private ApiServer(MeasuredCluster store, Certificates certificates, string[] flags)
     {
         var port = FreePorts.Take(1)[0].ToString(CultureInfo.InvariantCulture);
         var ca = certificates.CaFile;
@@ -40,6 +40,7 @@ internal sealed class ApiServer : IDisposable
                 "--service-account-issuer=https://localhost",
                 // Otherwise its cache answers all pages of a list, and the store is not measured.
                 "--feature-gates=ListFromCacheSnapshot=false",
+                .. flags,
             ],
             folder: store.Folder
         );
@@ -49,13 +50,15 @@ internal sealed class ApiServer : IDisposable
 
     public HttpClient Http { get; }
 
-    public static async Task<ApiServer> StartAsync(MeasuredCluster store)
+    public ChildProcess Process => _process;
+
+    public static async Task<ApiServer> StartAsync(MeasuredCluster store, params string[] flags)
     {
         if (!File.Exists(Program))
             throw new InvalidOperationException(
                 $"kube-apiserver is not at {Program}: install micromamba, and `./build.sh bench` fetches it"
             );
-        var server = new ApiServer(store, store.Certificates!);
+        var server = new ApiServer(store, store.Certificates!, flags);
         try
         {
             using var limit = new CancellationTokenSource(StartLimit);

@@ -107,7 +107,8 @@ internal sealed class MeasuredCluster : IDisposable
         int members,
         long? memoryBytes = null,
         string[]? further = null,
-        bool usesTls = false
+        bool usesTls = false,
+        PeerLinks? links = null
     )
     {
         var folder = new TestFolder();
@@ -122,6 +123,8 @@ internal sealed class MeasuredCluster : IDisposable
         );
         try
         {
+            if (links is not null)
+                cluster._members = links.Connect(cluster._members, cluster.Scheme);
             foreach (var member in cluster._members)
                 member.Start();
             foreach (var member in cluster._members)
