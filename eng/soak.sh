@@ -6,42 +6,44 @@
 # $1 = the seed
 soak_runs() {
   cat <<TABLE
-swarm         simulate --swarm 1800 $(($1 * 100000))
-swarm-archive simulate --archive --seeds $1..$(($1 + 999))
-shedding      simulate --overload --seeds $1..$(($1 + 1999))
-procedures    simulate --procedures --seeds $1..$(($1 + 9999))
-proc-archive  simulate --procedures --archive --seeds $1..$(($1 + 1999))
-raft          Raft     ClusterFuzzTests KVSTORE_RAFT_SEEDS=$1:1000
-leases        Node     LeaseTests KVSTORE_LEASES=1000000
-etcd-logs     Node     EtcdLogTests KVSTORE_ETCD_LOGS=100000
-decoder       Decoding HostileValueTests KVSTORE_DECODER_SEEDS=50000
-kills         Server   KillLoopTests,BusyDefragmentationTests KVSTORE_KILLS=20
-replacements  Server   ReplaceKillTests KVSTORE_REPLACEMENTS=20
-wipes         Server   WipeTests KVSTORE_WIPES=200
-faults        Faults   RealFaultTests KVSTORE_FAULT_MINUTES=${KVSTORE_FAULT_MINUTES:-60}
-audit         Server   AuditClusterTests KVSTORE_AUDIT=5000
-hangs         Server   LongHangTests KVSTORE_HANG_SECONDS=30
-full-load     Server   FullLoadTests KVSTORE_LOAD_MINUTES=10
-overload      Load     OverloadSoakTests KVSTORE_OVERLOAD_SECONDS=${KVSTORE_OVERLOAD_SECONDS:-300}
-list-flood    Load     ListFloodSoakTests KVSTORE_LIST_FLOOD_SECONDS=60
-catch-up      Server   BusyCatchUpTests KVSTORE_CATCH_UP_MB=2000
-kube-hour     Server   KubernetesHourTests KVSTORE_KUBERNETES_NODES=1000 KVSTORE_KUBERNETES_MINUTES=60
-memory        Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
-sites         Server   SiteTests KVSTORE_FLAP_MINUTES=10 KVSTORE_KUBERNETES=1
-large-heap    Server   LargeHeapTests KVSTORE_HEAP_MB=4096
-size          Ctl      StoreSizeTests KVSTORE_STORE_GB=${KVSTORE_STORE_GB:-3}
-client        Client   FaultyLinkTests KVSTORE_CLIENT_MINUTES=10
-partitions    Client   PartitionTests KVSTORE_PARTITION_SECONDS=60
-lost-cluster  Archive  LostClusterTests KVSTORE_ARCHIVE_ROUNDS=10
-outage        Archive  OutageTests KVSTORE_OUTAGE_SECONDS=300
-kubernetes    Archive  KubernetesRevertTests,KubernetesDecodingTests KVSTORE_KUBERNETES=1
-takeovers     Interop  TakeoverUnderLoadTests,LongTakeoverComparisonTests KVSTORE_TAKEOVERS=20
-takeover-size Interop  TakeoverUnderLoadTests KVSTORE_TAKEOVER_MB=200
-export        Interop  LargeExportTests KVSTORE_EXPORT_KEYS=1000000
-differential  Interop  DifferentialTests,ServicesDifferentialTests KVSTORE_DIFFERENTIAL=20000
-membership    Interop  MembersDifferentialTests KVSTORE_DIFFERENTIAL=2000
-gateway       Interop  GatewayComparisonTests KVSTORE_GATEWAY=20000
-wine          wine
+swarm          simulate --swarm 1800 $(($1 * 100000))
+swarm-archive  simulate --archive --seeds $1..$(($1 + 999))
+swarm-overload simulate --overload --seeds $1..$(($1 + 1999))
+procedures     simulate --procedures --seeds $1..$(($1 + 9999))
+proc-archive   simulate --procedures --archive --seeds $1..$(($1 + 1999))
+raft           Raft     ClusterFuzzTests KVSTORE_RAFT_SEEDS=$1:1000
+leases         Node     LeaseTests KVSTORE_LEASES=1000000
+etcd-logs      Node     EtcdLogTests KVSTORE_ETCD_LOGS=100000
+decoder        Decoding HostileValueTests KVSTORE_DECODER_SEEDS=50000
+kills          Server   KillLoopTests,BusyDefragmentationTests KVSTORE_KILLS=20
+replacements   Server   ReplaceKillTests KVSTORE_REPLACEMENTS=20
+wipes          Server   WipeTests KVSTORE_WIPES=200
+faults         Faults   RealFaultTests KVSTORE_FAULT_MINUTES=${KVSTORE_FAULT_MINUTES:-60}
+audit          Server   AuditClusterTests KVSTORE_AUDIT=5000
+hangs          Server   LongHangTests KVSTORE_HANG_SECONDS=30
+full-load      Server   FullLoadTests KVSTORE_LOAD_MINUTES=10
+overload       Load     OverloadSoakTests KVSTORE_OVERLOAD_SECONDS=${KVSTORE_OVERLOAD_SECONDS:-300}
+list-flood     Load     ListFloodSoakTests KVSTORE_LIST_FLOOD_SECONDS=60
+beside-etcd    Load     BesideEtcdSoakTests KVSTORE_CONDITIONS=${KVSTORE_CONDITIONS:-all}
+kube-floods    Load     KubernetesFloodSoakTests KVSTORE_FLOOD_MINUTES=${KVSTORE_FLOOD_MINUTES:-10} KVSTORE_KUBERNETES=1
+catch-up       Server   BusyCatchUpTests KVSTORE_CATCH_UP_MB=2000
+kube-hour      Server   KubernetesHourTests KVSTORE_KUBERNETES_NODES=1000 KVSTORE_KUBERNETES_MINUTES=60
+memory         Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
+sites          Server   SiteTests KVSTORE_FLAP_MINUTES=10 KVSTORE_KUBERNETES=1
+large-heap     Server   LargeHeapTests KVSTORE_HEAP_MB=4096
+size           Ctl      StoreSizeTests KVSTORE_STORE_GB=${KVSTORE_STORE_GB:-3}
+client         Client   FaultyLinkTests KVSTORE_CLIENT_MINUTES=10
+partitions     Client   PartitionTests KVSTORE_PARTITION_SECONDS=60
+lost-cluster   Archive  LostClusterTests KVSTORE_ARCHIVE_ROUNDS=10
+outage         Archive  OutageTests KVSTORE_OUTAGE_SECONDS=300
+kubernetes     Archive  KubernetesRevertTests,KubernetesDecodingTests KVSTORE_KUBERNETES=1
+takeovers      Interop  TakeoverUnderLoadTests,LongTakeoverComparisonTests KVSTORE_TAKEOVERS=20
+takeover-size  Interop  TakeoverUnderLoadTests KVSTORE_TAKEOVER_MB=200
+export         Interop  LargeExportTests KVSTORE_EXPORT_KEYS=1000000
+differential   Interop  DifferentialTests,ServicesDifferentialTests KVSTORE_DIFFERENTIAL=20000
+membership     Interop  MembersDifferentialTests KVSTORE_DIFFERENTIAL=2000
+gateway        Interop  GatewayComparisonTests KVSTORE_GATEWAY=20000
+wine           wine
 TABLE
 }
 

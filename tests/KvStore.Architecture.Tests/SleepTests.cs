@@ -25,6 +25,10 @@ public sealed partial class SleepTests
             "when a fault begins and how long it lasts are the input of the test"
         ),
         ["tests/KvStore.Server.Tests/AutoStart/WipeRounds.cs"] = (1, "when each fault begins is the input of the test"),
+        ["tests/KvStore.Load.Tests/Floods/Condition.cs"] = (
+            3,
+            "when a stall begins and how long it lasts are the input of the test"
+        ),
         ["tests/KvStore.Faults/Waits.cs"] = (
             1,
             "how long a fault lasts, and the rate of calls, are the input of the run"

@@ -18,6 +18,8 @@ public sealed partial class TierTests
         "KVSTORE_FAULT_SERVER",
         "KVSTORE_FAULT_FLAGS",
         "KVSTORE_FAULT_KINDS",
+        "KVSTORE_LOAD_SERVER",
+        "KVSTORE_LOAD_BASELINE",
         "KVSTORE_HANGING_DISK",
         "KVSTORE_KUBERNETES_SOURCES",
     ];

@@ -1,0 +1,78 @@
+using KvStore.Benchmarks;
+using KvStore.Testing;
+
+namespace KvStore.Load.Tests;
+
+/// <summary>A row of <see cref="Conditions"/>: a fresh cluster, what hinders it, and who calls it.</summary>
+internal sealed record Condition(string Name)
+{
+    /// <summary>A server that adapts to its load has seen the normal state by then.</summary>
+    private static readonly TimeSpan _stallStart = TimeSpan.FromSeconds(3);
+
+    /// <summary>Short enough for the timeout of a quiet client.</summary>
+    private static readonly TimeSpan _stallLength = TimeSpan.FromSeconds(3);
+
+    public required CallerGroup[] Groups { get; init; }
+
+    public int Members { get; init; } = 3;
+
+    public int Seconds { get; init; } = 15;
+
+    public string[] Flags { get; init; } = [];
+
+    /// <summary>The keys that the store has before the calls begin.</summary>
+    public KeySpace? Stored { get; init; }
+
+    /// <summary>What each sync of each member takes longer.</summary>
+    public TimeSpan? SyncDelay { get; init; }
+
+    /// <summary>Impairs the links between the members.</summary>
+    public Action<FaultyLink>? Links { get; init; }
+
+    public Stall Stall { get; init; }
+
+    /// <summary>Some call must take this long, which proves that the disk or the link was slow.</summary>
+    public int LongestMillisMin { get; init; }
+
+    /// <summary>Whether the processors are the limit. If so, two servers cannot run at the same time.</summary>
+    public bool IsBusy => SyncDelay is null && Links is null && Stall == Stall.None;
+
+    public async Task<GroupResult[]> RunAsync(string program)
+    {
+        await using var links = Links is null ? null : new PeerLinks(Links);
+        using var cluster = await MeasuredCluster.StartAsync(program, Members, further: Flags, links: links);
+        if (Stored is not null)
+            await cluster.FillAsync(Stored);
+        using var slowSyncs = SyncDelay is { } delay ? await SlowSyncs.StartAsync(cluster.Processes, delay) : null;
+
+        var calls = Task.WhenAll(Groups.Select(group => group.RunAsync(cluster, TimeSpan.FromSeconds(Seconds))));
+        if (Stall != Stall.None)
+            await StallAsync(cluster.Processes);
+        return await calls;
+    }
+
+    private async Task StallAsync(IReadOnlyList<int> members)
+    {
+        await Task.Delay(_stallStart);
+        if (Stall == Stall.Disks)
+        {
+            using var hanging = await SlowSyncs.StartAsync(members, _stallLength);
+            await Task.Delay(_stallLength);
+        }
+        else
+        {
+            var follower = members[(int)Route.Follower];
+            ChildProcess.Signal(follower, ChildProcess.SignalStop);
+            await Task.Delay(_stallLength);
+            ChildProcess.Signal(follower, ChildProcess.SignalContinue);
+        }
+    }
+}
+
+/// <summary>What stands still once, for some seconds.</summary>
+internal enum Stall
+{
+    None,
+    Disks,
+    Follower,
+}

@@ -1,0 +1,161 @@
+using KvStore.Testing;
+using static KvStore.Load.Tests.CallerGroup;
+
+namespace KvStore.Load.Tests;
+
+/// <summary>The table of <see cref="BesideEtcdSoakTests"/>. etcd must be able to carry each row on two cores.</summary>
+internal static class Conditions
+{
+    /// <summary>Longer than the request timeout of 7 s, so that a call that never gets its turn fails.</summary>
+    private const int BusySeconds = 8;
+
+    public static IReadOnlyList<Condition> All { get; } =
+    [
+        // A cloud disk without credits. Several members of etcd would hold elections on such disks.
+        new("slow-disk")
+        {
+            Members = 1,
+            Seconds = 20,
+            SyncDelay = TimeSpan.FromMilliseconds(800),
+            LongestMillisMin = 800,
+            Groups =
+            [
+                Puts(callers: 5, bytes: 1 << 20) with
+                {
+                    PerSecond = 0.5,
+                },
+                Puts(callers: 50, bytes: 100) with
+                {
+                    PerSecond = 5,
+                },
+            ],
+        },
+        // These puts end in time only if each sync stores many of them.
+        new("slow-disks-many-writers")
+        {
+            SyncDelay = TimeSpan.FromMilliseconds(300),
+            LongestMillisMin = 300,
+            Groups = [Puts(callers: 300, bytes: 4_000) with { Connections = 3, Through = Route.AllMembers }, Quiet],
+        },
+        new("stalled-disk")
+        {
+            Members = 1,
+            Seconds = 12,
+            Stall = Stall.Disks,
+            LongestMillisMin = 2_000,
+            Groups = [Puts(callers: 1_000, bytes: 10_000) with { PerSecond = 200 }, Quiet],
+        },
+        new("stalled-follower")
+        {
+            Seconds = 10,
+            Stall = Stall.Follower,
+            LongestMillisMin = 2_000,
+            Groups =
+            [
+                Puts(callers: 600, bytes: 10_000) with
+                {
+                    PerSecond = 150,
+                    Connections = 3,
+                    Through = Route.AllMembers,
+                },
+                Quiet with
+                {
+                    Through = Route.Follower,
+                },
+            ],
+        },
+        new("far-sites")
+        {
+            Seconds = 10,
+            Links = static link => link.Set(LinkFault.Delays),
+            LongestMillisMin = 200,
+            Groups =
+            [
+                Puts(callers: 600, bytes: 1_000) with
+                {
+                    Through = Route.Follower,
+                },
+                Quiet with
+                {
+                    Through = Route.Follower,
+                },
+            ],
+        },
+        OnSlowLinks("bulk-writers", BulkWriters, Quiet),
+        OnSlowLinks("bulk-writers-at-the-leader", BulkWriters, Quiet with { Through = Route.Follower }),
+        OnSlowLinks(
+            "bulk-writers-at-a-follower",
+            BulkWriters with
+            {
+                Through = Route.Follower,
+            },
+            Quiet,
+            Quiet with
+            {
+                Through = Route.OtherFollower,
+            }
+        ),
+        OnSlowLinks("bulk-writers-on-one-connection", Puts(callers: 50, bytes: 100_000), Quiet),
+        // With equal shares for the connections, each put on the shared one would wait longer than the request timeout.
+        OnSlowLinks("uneven-bulk-writers", BulkWriters, Puts(callers: 16, bytes: 100_000), Quiet),
+        new("large-values-on-one-connection")
+        {
+            Members = 1,
+            Groups = [Puts(callers: 150, bytes: 1_000_000) with { Total = 450 }, Quiet],
+            Seconds = 4,
+        },
+        new("many-callers")
+        {
+            Seconds = BusySeconds,
+            Groups =
+            [
+                Puts(callers: 2_000, bytes: 256) with
+                {
+                    Connections = 6,
+                    Through = Route.AllMembers,
+                },
+                Reads(callers: 1_000) with
+                {
+                    Connections = 3,
+                    Through = Route.AllMembers,
+                },
+                Quiet,
+            ],
+        },
+        new("lists")
+        {
+            Members = 1,
+            Seconds = BusySeconds,
+            Stored = ListedKeys,
+            Groups = [Lists(callers: 50), Lists(callers: 50) with { Connections = 50 }, Quiet],
+        },
+        WithWatches("open-watches", new WatchStreamsWorkload(streams: 6_000, closesWatches: false)),
+        WithWatches("closed-watches", new WatchStreamsWorkload(streams: 6_000, closesWatches: true)),
+        WithLogins("logins", programs: 1_000, "--bcrypt-cost=5"),
+        WithLogins("costly-logins", programs: 200),
+    ];
+
+    /// <summary>On a <see cref="SlowLink"/>, each put takes 1.6 s, and nothing piles up.</summary>
+    public static CallerGroup BulkWriters => Puts(callers: 16, bytes: 200_000) with { Connections = 16 };
+
+    public static void SlowLink(FaultyLink link) => link.Limit(bytesPerSecond: 2_000_000);
+
+    private static Condition OnSlowLinks(string name, params CallerGroup[] groups) =>
+        new(name)
+        {
+            Links = SlowLink,
+            LongestMillisMin = 1_000,
+            Groups = groups,
+        };
+
+    private static Condition WithWatches(string name, WatchStreamsWorkload watches) =>
+        new(name) { Members = 1, Groups = [new(watches.Name, watches, Callers: 1) { Total = 1 }] };
+
+    private static Condition WithLogins(string name, int programs, params string[] flags) =>
+        new(name)
+        {
+            Members = 1,
+            Flags = flags,
+            Groups = [new("logins", new LoginWorkload(), programs) { Connections = programs, Total = programs }],
+        };
+}
