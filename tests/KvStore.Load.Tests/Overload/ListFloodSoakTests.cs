@@ -15,6 +15,8 @@ namespace KvStore.Load.Tests;
 public sealed class ListFloodSoakTests(ITestOutputHelper output)
 {
     private const int Members = 3;
+    private const int Connections = 21;
+    private const int Callers = 630;
 
     private static readonly string? _seconds = Environment.GetEnvironmentVariable("KVSTORE_LIST_FLOOD_SECONDS");
     private static readonly TimeSpan _probeInterval = TimeSpan.FromMilliseconds(100);
@@ -30,10 +32,12 @@ public sealed class ListFloodSoakTests(ITestOutputHelper output)
 
     public static bool IsAskedFor => _seconds is not null;
 
+    private static TimeSpan Duration => TimeSpan.FromSeconds(int.Parse(_seconds!, CultureInfo.InvariantCulture));
+
     [Fact(Skip = "set KVSTORE_LIST_FLOOD_SECONDS", SkipUnless = nameof(IsAskedFor))]
     public async Task WritesAndHealthChecks_InAFloodOfLists_GetThrough()
     {
-        using var cluster = await MeasuredCluster.StartAsync(Checkout.Server, Members, memoryBytes: 1L << 30);
+        using var cluster = await MeasuredCluster.StartAsync(LoadedPrograms.Server, Members, memoryBytes: 1L << 30);
         using var channels = new Channels(cluster, connections: Members, Members);
         for (var number = 0; number < _keys.Count; number++)
             await PutAsync(channels.All[0], number, _patient);
@@ -58,22 +62,44 @@ public sealed class ListFloodSoakTests(ITestOutputHelper output)
     }
 
     /// <summary>
+    /// A member that works on all lists at once, or only on those whose time is nearly up, finishes none of them.
+    /// </summary>
+    [Fact(Skip = "set KVSTORE_LIST_FLOOD_SECONDS", SkipUnless = nameof(IsAskedFor))]
+    public async Task SomeLists_OfAFloodWithTimeouts_FinishInTime()
+    {
+        using var cluster = await MeasuredCluster.StartAsync(LoadedPrograms.Server, Members, memoryBytes: 1L << 30);
+        await cluster.FillAsync(_keys);
+        var all = new RangeRequest { Key = _keys.Key(0), RangeEnd = _keys.End };
+        var flood = new CallerGroup("lists", new ListWorkload("list", all, _inTime), Callers)
+        {
+            Connections = Connections,
+            Through = Route.AllMembers,
+        };
+
+        var lists = await flood.RunAsync(cluster, Duration);
+
+        var doneBySecond = lists.Load.Timeline.Take((int)Duration.TotalSeconds).ToArray();
+        output.WriteLine($"- {lists}\n- done in each second: {string.Join(' ', doneBySecond)}");
+        var doneByPeriod = doneBySecond.Chunk(10).Select(static period => period.Sum());
+        doneByPeriod.Should().OnlyContain(static done => done > 0, "lists must finish in every ten seconds");
+    }
+
+    /// <summary>
     /// The lists have a process of their own, because their answers would hold up the probes in this one.
     /// </summary>
     private static Task<ProcessResult> FloodAsync(MeasuredCluster cluster)
     {
-        var duration = TimeSpan.FromSeconds(int.Parse(_seconds!, CultureInfo.InvariantCulture));
         string[] words =
         [
             .. CtlWords.At(string.Join(',', cluster.Urls)),
             "bench",
             "list",
             $"--key-prefix={_keys.Prefix}",
-            "--conns=21",
-            "--clients=630",
+            $"--conns={Connections}",
+            $"--clients={Callers}",
             $"--duration={_seconds}s",
         ];
-        return ChildProcess.RunAsync(Checkout.Ctl, words, limit: duration + TimeSpan.FromMinutes(2));
+        return ChildProcess.RunAsync(Checkout.Ctl, words, limit: Duration + TimeSpan.FromMinutes(2));
     }
 
     private static Task<PutResponse> PutAsync(GrpcChannel channel, int number, CallOptions options)

@@ -3,14 +3,14 @@ using KvStore.Benchmarks;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
-using KvStore.Testing;
 using static System.FormattableString;
 
 namespace KvStore.Load.Tests;
 
 /// <summary>
 /// Three members with mutual TLS get four times the puts that they carry, for KVSTORE_OVERLOAD_SECONDS. Leases, health
-/// checks, compactions, lists and a watch run beside the puts from the start, so the limit includes their cost.
+/// checks, compactions, lists, a watch and quiet clients run beside the puts from the start, so the limit includes
+/// their cost. The flooder is promised no rate and no latency.
 /// </summary>
 [Trait("Tier", "soak")]
 public sealed class OverloadSoakTests(ITestOutputHelper output)
@@ -19,14 +19,18 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private const int MemoryMegabytes = 1024;
     private const int Callers = 300;
     private const int StepSecondsMax = 10;
-    private const int SecondsToNormalMax = 5;
     private const int ListedKeys = 500;
 
+    /// <summary>The flooder's last puts may wait for the request timeout of 7 s. The members get 5 s more.</summary>
+    private const int SecondsToNormalMax = 12;
+
+    /// <summary>The last step must show three normal seconds in a row.</summary>
+    private const int ReturnSeconds = SecondsToNormalMax + 3;
+
     /// <summary>
-    /// How long the limit is measured. Ten seconds on a shared machine can be a third faster than its usual rate, and
-    /// would then overstate both the offered load and the rate that the cluster must keep.
+    /// How long the limit is measured. Ten seconds on a shared machine can be a third faster than its usual rate.
     /// </summary>
-    private const int LimitSecondsMax = 60;
+    private const int LimitSecondsMax = 20;
 
     /// <summary>
     /// From the overload on, a member may log this many warnings, and <see cref="LogLinesPerMinuteMax"/> more in each
@@ -55,16 +59,17 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
 
     private readonly PutLedger _ledger = new(_keys);
     private readonly List<string> _faults = [];
+    private readonly List<Task<GroupResult>> _quietRuns = [];
 
     public static bool IsAskedFor => _seconds is not null;
 
     private static int Seconds => int.Parse(_seconds!, CultureInfo.InvariantCulture);
 
     [Fact(Skip = "set KVSTORE_OVERLOAD_SECONDS", SkipUnless = nameof(IsAskedFor))]
-    public async Task Cluster_AtFourTimesItsLimit_LosesNothing_AndRecovers()
+    public async Task Cluster_AtFourTimesItsLimit_ServesQuietClients_LosesNothing_AndRecovers()
     {
         using var cluster = await MeasuredCluster.StartAsync(
-            Checkout.Server,
+            LoadedPrograms.Server,
             Members,
             memoryBytes: MemoryMegabytes * 1024L * 1024,
             further: ["--log-level", "warn"],
@@ -83,14 +88,19 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         );
 
         int[] linesBefore = [];
-        var steps = await StepsAsync(generator, () => linesBefore = [.. cluster.Logs.Select(static log => log.Length)]);
+        var steps = await StepsAsync(cluster, generator, () =>
+            linesBefore = [.. cluster.Logs.Select(static log => log.Length)]
+        );
+        var quietResults = await Task.WhenAll(_quietRuns);
 
         RepeatedCall[] calls = [compactions, lists, health];
         foreach (var call in calls)
             await call.DisposeAsync();
         await watch.CatchUpAsync(_delayMax);
-        Print(steps, [.. calls, watch]);
+        Print(steps, [.. calls, watch, .. quietResults]);
         CheckSteps(steps);
+        foreach (var quiet in quietResults)
+            Check(quiet.AllSucceeded, $"not all got through: {quiet}");
         Check(compactions is { Done: > 0, Failures.Count: 0 }, $"not all got through: {compactions}");
         Check(health is { Done: > 0, Failures.Count: 0 }, $"not all got through: {health}");
         Check(lists.LongestGap < _delayMax, $"starved: {lists}");
@@ -102,28 +112,50 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         Assert.True(_faults.Count == 0, string.Join('\n', _faults));
     }
 
-    private static async Task<StepResult[]> StepsAsync(OverloadGenerator generator, Action beforeOverload)
+    private async Task<StepResult[]> StepsAsync(
+        MeasuredCluster cluster,
+        OverloadGenerator generator,
+        Action beforeOverload
+    )
     {
-        var stepSeconds = Math.Min(Seconds, StepSecondsMax);
-        var limit = await generator.FindLimitAsync(Callers, Math.Min(Seconds, LimitSecondsMax));
+        var limitSeconds = Math.Min(Seconds, LimitSecondsMax);
+        StartQuietClients(cluster, "closed loop", limitSeconds);
+        var limit = await generator.FindLimitAsync(Callers, limitSeconds);
         var rate = limit.Step.DonePerSecond;
-        var half = await generator.OfferAndDrainAsync(new StepPlan("half", stepSeconds) { PerSecond = rate / 2 });
+
+        var halfSeconds = Math.Min(Seconds, StepSecondsMax);
+        StartQuietClients(cluster, "half", halfSeconds);
+        var half = await generator.OfferAndDrainAsync(new StepPlan("half", halfSeconds) { PerSecond = rate / 2 });
+
         beforeOverload();
+        StartQuietClients(cluster, "four times", Seconds);
         var overload = await generator.OfferAsync(new StepPlan("four times", Seconds) { PerSecond = 4 * rate });
-        return [limit, half, overload, await generator.ReturnToAsync(half, StepSecondsMax)];
+
+        StartQuietClients(cluster, "half again", ReturnSeconds);
+        return [limit, half, overload, await generator.ReturnToAsync(half, ReturnSeconds)];
+    }
+
+    private void StartQuietClients(MeasuredCluster cluster, string step, int seconds)
+    {
+        foreach (var route in (Route[])[Route.Leader, Route.Follower])
+        {
+            var quiet = CallerGroup.Quiet with { Name = $"{step}: quiet client", Through = route };
+            _quietRuns.Add(quiet.RunAsync(cluster, TimeSpan.FromSeconds(seconds)));
+        }
     }
 
     private void CheckSteps(StepResult[] steps)
     {
-        var limit = steps[0].Step.DonePerSecond;
         var overload = steps[2];
         var closes = steps.Sum(static result => result.Step.Closes.Values.Sum());
         var megabytes = steps.Max(static result => result.OwnMegabytes);
         Check(!overload.IsGeneratorBehind, $"the generator offered only {overload.OfferedShare:P0} of its rate");
-        Check(
-            overload.Step.DonePerSecond > limit / 2,
-            $"the puts fell from {limit:N0} to {overload.Step.DonePerSecond:N0} a second"
-        );
+        Check(overload.Step.DonePerSecond > 0, $"no put of the flood was done");
+        foreach (var (name, step) in steps[..2])
+            Check(step is { RefusedPerSecond: 0, Failed: 0 }, $"{name}: puts were refused or failed without a flood");
+        // The deadline of these puts is far beyond the request timeout, so each must be done or refused.
+        foreach (var (name, step) in steps[2..])
+            Check(step.Failed == 0, $"{name}: {step.Failed:N0} puts were neither done nor refused");
         Check(closes == 0, $"{closes} connections were closed");
         Check(megabytes < MemoryMegabytes, $"a member used {megabytes:N0} MiB of its {MemoryMegabytes:N0}");
         Check(steps[3].Step.SecondsToNormal <= SecondsToNormalMax, $"not back to normal within {SecondsToNormalMax} s");
