@@ -34,7 +34,7 @@ public sealed class Overload
     );
     public static readonly Overload LeaderTransfer = new(
         "leader_transfer",
-        "the leadership is already being moved; try again when that has ended"
+        "the leadership is being moved to another member; try again when that has ended"
     );
     public static readonly Overload Membership = new(
         "membership_changes",

@@ -250,6 +250,23 @@ public sealed class ThreeMemberTests
         Assert.All(target.Status.Peers, peer => peer.RecentlyActive.Should().BeTrue());
     }
 
+    [Fact]
+    public void MoveLeader_TwiceAtOnceToOneTarget_SucceedsTwice()
+    {
+        var cluster = TestCluster.Found(3, seed: 8);
+        var leader = cluster.Leader();
+        var target = cluster.Members.First(member => member != leader);
+        var other = cluster.Members.Last(member => member != leader);
+        RequestId MoveTo(MemberId member) =>
+            leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(member)));
+
+        RequestId[] moves = [MoveTo(target.Id), MoveTo(target.Id), MoveTo(other.Id)];
+
+        var errors = moves.Select(move => cluster.Await(leader, move).Error).ToList();
+        errors.Should().Equal(null, null, EtcdErrors.TooManyRequests);
+        cluster.Leader().Should().Be(target);
+    }
+
     /// <summary>R13: the target is gone; the caller is told, and the leader goes on.</summary>
     [Fact]
     public void MoveLeader_ToADeadMember_EndsWithItsError()

@@ -279,6 +279,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void OnTransferLeadership(RequestId id, MemberId target)
     {
+        if (_transfer.TryJoin(id, target))
+            return;
         if (_raft.Role != RaftRole.Leader)
             Refused(id, EtcdErrors.NotLeader);
         else if (_peers.Members.Find(target) is not { IsLearner: false })
@@ -294,7 +296,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _admission.Close(EtcdErrors.Stopped);
         _changes.FailAll(EtcdErrors.Stopped);
         _reads.FailAll(EtcdErrors.Stopped);
-        if (_transfer.Abandon() is { IsNone: false } transfer)
+        foreach (var transfer in _transfer.TakeRequests())
             Refused(transfer, EtcdErrors.Stopped);
         if (!_transfer.TryBeginStop(request, _now))
             EndStop(request);
@@ -310,12 +312,15 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         if (_transfer.Outcome(_now) is not { } outcome)
             return;
-        if (_transfer.IsForStop)
-            EndStop(outcome.Request);
-        else if (outcome.Done)
-            _replies.Complete(outcome.Request, Reply.Done(outcome.Request));
-        else
-            Refused(outcome.Request, EtcdErrors.LeaderTransferTimeout);
+        foreach (var request in outcome.Requests)
+        {
+            if (_transfer.IsForStop)
+                EndStop(request);
+            else if (outcome.Done)
+                _replies.Complete(request, Reply.Done(request));
+            else
+                Refused(request, EtcdErrors.LeaderTransferTimeout);
+        }
     }
 
     /// <summary>R15: drops a proposal that this member made as leader if it no longer leads in the same term.</summary>

@@ -4,25 +4,34 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Transfers leadership on purpose: because a client requested it (one at a time), or because this member is stopping
-/// (C17). Owned by the Consensus lane, which reports ticks and changes of the leader.
+/// Transfers leadership on purpose: because clients requested it (one target at a time), or because this member is
+/// stopping (C17). Owned by the Consensus lane, which reports ticks and changes of the leader.
 /// </summary>
 internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, MemberId self)
 {
     private readonly NodeOptions _options = options;
     private readonly RaftCore _raft = raft;
     private readonly MemberId _self = self;
-    private RequestId _request;
+    private readonly List<RequestId> _requests = [];
     private MemberId _target;
     private MemberId _successor;
     private Instant _until;
 
-    public bool IsUnderWay => !_request.IsNone;
+    public bool IsUnderWay => _requests.Count > 0;
 
     /// <summary>
     /// True if the last transfer began because this member is stopping. Any new leader then counts as success.
     /// </summary>
     public bool IsForStop => _target.IsNone;
+
+    /// <summary>Lets a request share the outcome of the transfer under way. False if that has another target.</summary>
+    public bool TryJoin(RequestId request, MemberId target)
+    {
+        if (_raft.Role != RaftRole.Leader || !IsUnderWay || IsForStop || target != _target)
+            return false;
+        _requests.Add(request);
+        return true;
+    }
 
     /// <summary>Starts a transfer for a client. False if raft refuses the target.</summary>
     public bool TryBegin(RequestId request, MemberId target, Instant now)
@@ -57,9 +66,9 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
     }
 
     /// <summary>
-    /// Returns the request to complete, and whether the transfer succeeded. Null while it is in progress.
+    /// Returns the requests to complete, and whether the transfer succeeded. Null while it is in progress.
     /// </summary>
-    public (RequestId Request, bool Done)? Outcome(Instant now)
+    public (RequestId[] Requests, bool Done)? Outcome(Instant now)
     {
         if (!IsUnderWay)
             return null;
@@ -67,24 +76,22 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
         var isThere = _target.IsNone ? !leader.IsNone && leader != _self : leader == _target;
         if (!isThere && now < _until)
             return null;
-        var request = _request;
-        _request = RequestId.None;
-        return (request, isThere);
+        return (TakeRequests(), isThere);
     }
 
     /// <summary>
-    /// Stops waiting for the transfer, and returns its request, if any. Raft may still complete the transfer.
+    /// Stops waiting for the transfer, and returns its requests. Raft may still complete the transfer.
     /// </summary>
-    public RequestId Abandon()
+    public RequestId[] TakeRequests()
     {
-        var request = _request;
-        _request = RequestId.None;
-        return request;
+        var requests = _requests.ToArray();
+        _requests.Clear();
+        return requests;
     }
 
     private void Begin(RequestId request, MemberId target, Instant until)
     {
-        _request = request;
+        _requests.Add(request);
         _target = target;
         _until = until;
     }
