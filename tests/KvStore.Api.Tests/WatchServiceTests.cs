@@ -140,6 +140,21 @@ public sealed class WatchServiceTests : IAsyncLifetime
         (await NextAsync(watch)).Events.Should().ContainSingle();
     }
 
+    [Fact]
+    public async Task Watch_HalfClosedWithoutWatchers_EndsAfterItsLastAnswer()
+    {
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        using var watch = Open();
+        await CreateAsync(watch, "k");
+        await watch.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest() });
+
+        await watch.CompleteAsync();
+
+        (await NextAsync(watch)).Created.Should().BeTrue();
+        (await NextAsync(watch)).Canceled.Should().BeTrue();
+        (await watch.MoveNextAsync(limit.Token)).Should().BeFalse();
+    }
+
     // W12
     [Fact]
     public async Task Watch_WhoseClientGoesAway_LeavesNothing()

@@ -36,6 +36,10 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
 
     public WatchCredit AskForCredit() => _credit.Ask();
 
+    public bool IsComplete { get; private set; }
+
+    public void Complete() => IsComplete = true;
+
     public bool IsGivenUp { get; private set; }
 
     public void GiveUp() => IsGivenUp = true;

@@ -22,6 +22,24 @@ public sealed class WatchLaneTests
         stream.ReadAll().Show().Should().Equal("0@2: created", "0@3: a=2@3", "0@5: a-@5");
     }
 
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(3, false)]
+    public void Stream_AfterItsLastRequest_IsCompleteIfACompactionEndsItsWatcher(long start, bool isComplete)
+    {
+        _fixture.Put("a", "1");
+        _fixture.Put("a", "2");
+        _fixture.Store.Compact(new Revision(3));
+        var stream = _fixture.OpenStream();
+        stream.Request("a", start: start);
+        _fixture.Post(WatchMessage.EndRequests(stream.Id));
+
+        _fixture.Run();
+
+        stream.ReadAll().Select(static response => response.Canceled).Should().Equal(false, isComplete);
+        stream.IsComplete.Should().Be(isComplete);
+    }
+
     [Fact]
     public void Create_InThePast_SendsHistoryFirst()
     {
@@ -358,6 +376,8 @@ public sealed class WatchLaneTests
         }
 
         public void Flush() { }
+
+        public void Complete() { }
 
         public WatchCredit AskForCredit() => default;
 

@@ -191,6 +191,8 @@ internal sealed class WatchClient(NodeRun run, int number)
 
         public void Flush() { }
 
+        public void Complete() { }
+
         public WatchCredit AskForCredit() => _credit.Ask();
 
         public void GiveUp() { }

@@ -23,6 +23,12 @@ public interface IWatchStreamSink
     void Flush();
 
     /// <summary>
+    /// Tells the sink that no frame can follow the flushed ones, because the stream has neither watchers nor further
+    /// requests. The sink sends its frames, and confirms the end with a CloseStream message.
+    /// </summary>
+    void Complete();
+
+    /// <summary>
     /// Returns the flow-control credit that the sink has collected for sent frames. The sink must post its next credit
     /// in a Credit message, because the lane may be waiting for it. After that it may collect again.
     /// </summary>

@@ -146,6 +146,9 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             case WatchMessageKind.RequestProgress:
                 RequestProgress(stream);
                 break;
+            case WatchMessageKind.EndRequests:
+                stream.EndRequests();
+                break;
             case WatchMessageKind.Credit:
                 stream.OnCreditMessage(message.Returned);
                 _unsynced.Wake(stream);
@@ -323,7 +326,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             Refuse(stream, current, EmptyRange);
         else if (request.WatchId != 0 && stream.Watchers.ContainsKey(request.WatchId))
             Refuse(stream, current, DuplicateId);
-        else if (_watchers >= _options.WatchersMax || _watcherBytes + BytesOf(range) > _options.WatcherBytesMax)
+        else if (_watcherBytes + BytesOf(range) > _options.WatcherBytesMax)
             stream.Send(new WatchFrame(WatchHead.NoWatcher, new(current) { Head = WatchHead.TooMany }));
         else
             Add(stream, request, range, current);

@@ -80,12 +80,6 @@ public sealed record WatchLaneOptions
     public TimeSpan ProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// The maximum number of watchers on one member (a guess; this many need about 1 GiB). etcd has no limit and runs
-    /// out of memory.
-    /// </summary>
-    public int WatchersMax { get; init; } = 2_000_000;
-
-    /// <summary>
     /// Adds jitter to progress notifications, and seeds the hash of watched keys, so that clients cannot force
     /// collisions.
     /// </summary>

@@ -69,6 +69,9 @@ public readonly record struct WatchMessage
     public static WatchMessage RequestProgress(WatchStreamId stream) =>
         new() { Kind = WatchMessageKind.RequestProgress, Stream = stream };
 
+    public static WatchMessage EndRequests(WatchStreamId stream) =>
+        new() { Kind = WatchMessageKind.EndRequests, Stream = stream };
+
     public static WatchMessage Credit(WatchStreamId stream, WatchCredit returned) =>
         new()
         {
@@ -116,6 +119,9 @@ public enum WatchMessageKind
 
     /// <summary>The client asks for the progress of its whole stream.</summary>
     RequestProgress,
+
+    /// <summary>The client has closed its side of the stream. The stream ends when it has no watcher left.</summary>
+    EndRequests,
 
     /// <summary>
     /// Returns flow-control credit that the lane has asked for: frames of the stream were sent to the client.

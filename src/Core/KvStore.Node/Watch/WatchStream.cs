@@ -24,6 +24,7 @@ internal sealed class WatchStream(
     private readonly Queue<(HeldRun Run, long End)> _runs = new();
     private int _pastRuns;
     private bool _isUnflushed;
+    private bool _haveRequestsEnded;
     private bool _hasTaken = true;
     private Instant _waitsSince;
     private int _framesInFlight;
@@ -108,6 +109,13 @@ internal sealed class WatchStream(
     {
         _isUnflushed = false;
         sink.Flush();
+        CompleteIfUnused();
+    }
+
+    public void EndRequests()
+    {
+        _haveRequestsEnded = true;
+        CompleteIfUnused();
     }
 
     /// <summary>
@@ -166,6 +174,14 @@ internal sealed class WatchStream(
         while (Watchers.ContainsKey(_nextId))
             _nextId++;
         return _nextId++;
+    }
+
+    // etcd keeps such a stream until its connection ends, and so leaks one for each watch that jetcd closes
+    // (https://github.com/etcd-io/etcd/issues/20484).
+    private void CompleteIfUnused()
+    {
+        if (_haveRequestsEnded && Watchers.Count == 0 && !_isUnflushed)
+            sink.Complete();
     }
 
     private void Return(WatchCredit credit)

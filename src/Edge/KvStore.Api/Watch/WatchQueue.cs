@@ -17,6 +17,7 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
     private ManualResetValueTaskSourceCore<bool> _arrival = new() { RunContinuationsAsynchronously = true };
     private KeptCredit _credit; // guarded by _lock
     private bool _isWaitedFor;
+    private bool _isComplete; // guarded by _lock
     private volatile bool _isClosed;
 
     public required Action EndCall { get; init; }
@@ -34,6 +35,16 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
         {
             lock (_lock)
                 return _flushed.Count;
+        }
+    }
+
+    /// <summary>True if the reader has read the stream's last frame. Only the reader may ask.</summary>
+    public bool IsDrained
+    {
+        get
+        {
+            lock (_lock)
+                return _isComplete && _taken.Count + _flushed.Count == 0;
         }
     }
 
@@ -65,6 +76,20 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
             _arrival.SetResult(true);
     }
 
+    public void Complete()
+    {
+        bool wakes;
+        lock (_lock)
+        {
+            _isComplete = true;
+            wakes = _isWaitedFor;
+            _isWaitedFor = false;
+        }
+
+        if (wakes)
+            _arrival.SetResult(true);
+    }
+
     public WatchCredit AskForCredit()
     {
         lock (_lock)
@@ -90,12 +115,12 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
         return _taken.TryDequeue(out frame);
     }
 
-    /// <summary>Completes when there are frames, or when the queue is closed. Only the reader may wait.</summary>
+    /// <summary>Completes when there are frames, or when none can follow. Only the reader may wait.</summary>
     public ValueTask WaitAsync()
     {
         lock (_lock)
         {
-            if (_taken.Count + _flushed.Count > 0 || _isClosed)
+            if (_taken.Count + _flushed.Count > 0 || _isComplete || _isClosed)
                 return ValueTask.CompletedTask;
             _arrival.Reset();
             _isWaitedFor = true;

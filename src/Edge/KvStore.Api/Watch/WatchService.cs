@@ -77,7 +77,7 @@ internal sealed class WatchService(
             .Token.UnsafeRegister(static q => ((WatchQueue)q!).Close(), queue)
             .ConfigureAwait(false);
         var first = await Task.WhenAny(reading, writing).ConfigureAwait(false);
-        if (first == writing || !reading.IsCompletedSuccessfully)
+        if (!first.IsCompletedSuccessfully)
             await ending.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(reading, writing).ConfigureAwait(false);
         ending.Token.ThrowIfCancellationRequested();
@@ -104,6 +104,12 @@ internal sealed class WatchService(
             while (queue.Count > options.WatchResponsesMax)
                 await Task.Delay(options.LaneRetryInterval, options.Time, cancellationToken).ConfigureAwait(false);
         }
+
+        // The body of a request to the JSON gateway ends even if its client is not done. As in etcd, the response stays
+        // open until that client leaves.
+        var isFromGrpcClient = call.Origin == call.Http;
+        if (isFromGrpcClient)
+            await _lane.PostAsync(WatchMessage.EndRequests(stream), cancellationToken).ConfigureAwait(false);
     }
 
     private async ValueTask<WatchMessage?> MessageAsync(GrpcCall call, WatchStreamId stream, WatchRequest request) =>

@@ -55,6 +55,8 @@ internal sealed class WatchWriter(
                 await (isUsual ? WriteAsync(frame) : WriteApartAsync(frame, cancellationToken)).ConfigureAwait(false);
             }
 
+            if (sent.Credit.Frames == 0 && queue.IsDrained)
+                return;
             if (sent.Credit.Frames == 0)
                 continue;
             sent.Measure(measures, options.Time.GetElapsedTime(started));
