@@ -163,9 +163,8 @@ public sealed class GrpcMiddleware
         // A zero timeout means that the caller has given up, so the request must have no effect, as in Go's server.
         if (call.Timeout == TimeSpan.Zero)
             return new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
-        if (call.Memory is { HasTooMuch: true } full)
+        if (call.Memory is { HasTooMuch: true })
         {
-            full.OnRefused();
             Options.OnConnectionFull?.Invoke();
             return RequestBudget.TooManyRequests;
         }
