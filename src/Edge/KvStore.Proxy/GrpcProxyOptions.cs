@@ -12,6 +12,9 @@ public sealed record GrpcProxyOptions
     /// <summary>Logs a fixed message and an error. Called on any thread; must not throw.</summary>
     public required Action<string, string> OnWarning { get; init; }
 
+    /// <summary>Called for each watcher that is refused for lack of memory. Any thread; must not throw.</summary>
+    public Action? OnTooManyWatchers { get; init; }
+
     /// <summary>The prefix of all keys. Empty: none.</summary>
     public string Namespace { get; init; } = "";
 
@@ -32,8 +35,8 @@ public sealed record GrpcProxyOptions
     public bool OrdersReads { get; init; }
 
     /// <summary>
-    /// Above this many open calls, another connection is opened. KvStore accepts 4,096 per connection; further calls
-    /// would queue behind watches and locks.
+    /// Above this many open calls, another connection is opened. By default, KvStore accepts at least 4,096 per
+    /// connection; further calls would queue behind watches and locks.
     /// </summary>
     public int CallsPerConnectionMax { get; init; } = 1000;
 

@@ -43,6 +43,9 @@ internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions o
         _responses.Writer.TryWrite(response);
     }
 
+    /// <summary>Ends <see cref="Responses"/> after the queued ones.</summary>
+    public void Complete() => _responses.Writer.Complete();
+
     public void OnSent(EncodedAnswer response) => Count(-SizeOf(response));
 
     public Task UntilRoomAsync(CancellationToken cancellationToken)

@@ -13,6 +13,7 @@ internal sealed class WatchClient(ResponseQueue queue)
 
     private readonly HashSet<ProxyWatcher> _awaitingProgress = [];
     private bool _asksAgain;
+    private bool _haveRequestsEnded;
     private long _nextId;
 
     public ResponseQueue Queue => queue;
@@ -27,8 +28,10 @@ internal sealed class WatchClient(ResponseQueue queue)
 
     public Signal HasPaused { get; } = new();
 
-    /// <summary>Fails with the error that ends the stream.</summary>
-    public TaskCompletionSource Failure { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    /// <summary>
+    /// Completes when the stream has neither watchers nor further requests, or fails with the error that ends it.
+    /// </summary>
+    public TaskCompletionSource Outcome { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>The last header from a member, for the responses that the proxy makes.</summary>
     public ResponseHeader Header { get; set; } = new();
@@ -52,6 +55,13 @@ internal sealed class WatchClient(ResponseQueue queue)
         Watchers.Remove(watcher.Id);
         Paused.Remove(watcher);
         OnProgress(watcher);
+        CompleteIfUnused();
+    }
+
+    public void EndRequests()
+    {
+        _haveRequestsEnded = true;
+        CompleteIfUnused();
     }
 
     public bool AwaitsProgress(ProxyWatcher watcher) => _awaitingProgress.Contains(watcher);
@@ -84,6 +94,15 @@ internal sealed class WatchClient(ResponseQueue queue)
     {
         watcher.ProgressMin = watcher.Next - 1;
         SendProgress(watcher.Id, watcher.ProgressMin);
+    }
+
+    private void CompleteIfUnused()
+    {
+        if (!_haveRequestsEnded || Watchers.Count > 0)
+            return;
+        Outcome.TrySetResult();
+        // Wake the task that resumes watchers, so that it sees the outcome and ends.
+        HasPaused.Set();
     }
 
     /// <summary>

@@ -55,42 +55,27 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     /// </summary>
     public Feed? Create(WatchClient client, WatchCreateRequest request, Topic topic, ResponseHeader created)
     {
+        string? reason;
         lock (_lock)
         {
-            if (RefusalOf(client, request, topic) is { } reason)
-            {
-                client.Queue.Add(
-                    new WatchResponse
-                    {
-                        Header = created,
-                        WatchId = WatchClient.NoWatcher,
-                        Created = true,
-                        Canceled = true,
-                        CancelReason = reason,
-                    }
-                );
-                return null;
-            }
-
-            var isFromNow = request.StartRevision == 0;
-            var watcher = new ProxyWatcher(request.WatchId != 0 ? request.WatchId : client.TakeId(), client, topic)
-            {
-                Next = isFromNow ? created.Revision + 1 : request.StartRevision,
-                ProgressMin = isFromNow ? created.Revision : request.StartRevision,
-            };
-            _watchers++;
-            _keyBytes += topic.Request.Length;
-            client.Add(watcher);
-            client.Queue.Add(
-                new WatchResponse
-                {
-                    Header = created,
-                    WatchId = watcher.Id,
-                    Created = true,
-                }
-            );
-            return Begin(watcher, created);
+            reason = RefusalOf(client, request, topic);
+            if (reason is null)
+                return Add(client, request, topic, created);
         }
+
+        if (reason == EtcdErrors.TooManyRequests.Text)
+            options.OnTooManyWatchers?.Invoke();
+        client.Queue.Add(
+            new WatchResponse
+            {
+                Header = created,
+                WatchId = WatchClient.NoWatcher,
+                Created = true,
+                Canceled = true,
+                CancelReason = reason,
+            }
+        );
+        return null;
     }
 
     /// <summary>The client's paused watchers, furthest behind first, so that none starves.</summary>
@@ -133,6 +118,12 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     {
         lock (_lock)
             client.RequestProgress();
+    }
+
+    public void EndRequests(WatchClient client)
+    {
+        lock (_lock)
+            client.EndRequests();
     }
 
     public void Close(WatchClient client)
@@ -215,7 +206,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
             foreach (var watcher in feed.Watchers.ToList())
             {
                 if (failure is not null)
-                    watcher.Client.Failure.TrySetException(failure);
+                    watcher.Client.Outcome.TrySetException(failure);
                 Pause(watcher);
             }
         }
@@ -228,6 +219,28 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         return _watchers >= options.WatchersMax || _keyBytes + topic.Request.Length > options.WatchKeyBytesMax
             ? EtcdErrors.TooManyRequests.Text
             : null;
+    }
+
+    private Feed? Add(WatchClient client, WatchCreateRequest request, Topic topic, ResponseHeader created)
+    {
+        var isFromNow = request.StartRevision == 0;
+        var watcher = new ProxyWatcher(request.WatchId != 0 ? request.WatchId : client.TakeId(), client, topic)
+        {
+            Next = isFromNow ? created.Revision + 1 : request.StartRevision,
+            ProgressMin = isFromNow ? created.Revision : request.StartRevision,
+        };
+        _watchers++;
+        _keyBytes += topic.Request.Length;
+        client.Add(watcher);
+        client.Queue.Add(
+            new WatchResponse
+            {
+                Header = created,
+                WatchId = watcher.Id,
+                Created = true,
+            }
+        );
+        return Begin(watcher, created);
     }
 
     private Feed? Begin(ProxyWatcher watcher, ResponseHeader created)

@@ -60,13 +60,14 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
             await StreamTasks
                 .RunAsync(
                     [
-                        client.Failure.Task.WaitAsync,
+                        client.Outcome.Task.WaitAsync,
                         ending => ResumeAsync(client, caller, ending),
                         ending => ReadAsync(client, caller, requests, ending),
                     ],
                     cancellationToken
                 )
                 .ConfigureAwait(false);
+            client.Queue.Complete();
         }
         finally
         {
@@ -99,6 +100,8 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
             else if (request.ProgressRequest is not null)
                 hub.RequestProgress(client);
         }
+
+        hub.EndRequests(client);
     }
 
     private async Task CreateAsync(
@@ -124,7 +127,7 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
 
     private async Task ResumeAsync(WatchClient client, CallerHeaders caller, CancellationToken ending)
     {
-        while (true)
+        while (!client.Outcome.Task.IsCompleted)
         {
             await client.HasPaused.WaitAsync(ending).ConfigureAwait(false);
             foreach (var watcher in hub.PausedOf(client))
