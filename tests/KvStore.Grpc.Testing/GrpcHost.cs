@@ -49,7 +49,7 @@ public sealed class GrpcHost : IAsyncDisposable
         var limits = kestrel ?? new GrpcKestrelOptions();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         if (onRefused is not null)
-            RefusalLog.AddTo(builder.Logging, limits.Time, (cause, _) => onRefused(cause));
+            RefusalLog.AddTo(builder.Logging, limits.Time, (cause, _) => onRefused(cause), static _ => { });
         builder
             .WebHost.UseKestrelCore()
             .ConfigureKestrel(options =>

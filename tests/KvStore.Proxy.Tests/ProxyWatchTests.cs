@@ -3,6 +3,39 @@ namespace KvStore.Proxy.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ProxyWatchTests(Members members)
 {
+    [Fact]
+    public async Task HalfClosedStream_EndsOnlyIfItHasNoWatcher()
+    {
+        var member = await members.EndpointAsync(Ours);
+        await using var proxy = await RunningProxy.GrpcAsync(member);
+        using var closed = proxy.Client.Watches();
+        using var live = proxy.Client.Watches();
+        await closed.CreateAsync("half-closed");
+        await live.CreateAsync("half-closed");
+        await closed.SendAsync(new WatchRequest { CancelRequest = new WatchCancelRequest() });
+
+        await live.Call.CompleteAsync();
+        await closed.Call.CompleteAsync();
+
+        (await closed.NextAsync()).Canceled.Should().BeTrue();
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        (await closed.Call.MoveNextAsync(limit.Token)).Should().BeFalse();
+        var revision = await proxy.Client.PutAsync("half-closed");
+        (await live.ReadUpToAsync(revision)).Should().Equal(revision);
+    }
+
+    [Fact]
+    public async Task Watcher_AboveTheLimit_IsLogged()
+    {
+        var member = await members.EndpointAsync(Ours);
+        await using var proxy = await RunningProxy.GrpcAsync(member, options => options with { WatchersMax = 0 });
+        using var stream = proxy.Client.Watches();
+
+        (await stream.CreateAsync("refused")).Canceled.Should().BeTrue();
+
+        proxy.Log.Should().Contain("too many requests; refused or ended a call");
+    }
+
     [Theory, InlineData(Ours), InlineData(Etcd)]
     public async Task Watches_BegunDuringWrites_ShareOneWatchAndGetEachEventOnce(string server)
     {

@@ -18,7 +18,8 @@ internal sealed class ClientListener : IAsyncDisposable
 
     public ClientListener(EtcdServices services, ReservedPorts ports)
     {
-        var limits = new GrpcKestrelOptions();
+        // This member has no memory budget, so it limits streams as little as etcd does.
+        var limits = new GrpcKestrelOptions { StreamsPerConnectionMax = int.MaxValue };
         var builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory }
         );

@@ -19,6 +19,10 @@ internal static class LimitsPage
     private static readonly ApiOptions _api = Defaults<ApiOptions>();
     private static readonly LoadShedder _shedder = new(_api.ElectionTimeout);
     private static readonly GrpcKestrelOptions _clients = new();
+    private static readonly MemoryBudget[] _budgets =
+    [
+        .. new long[] { 64, 128, 256, 1024, 2048, 8192 }.Select(BudgetOf),
+    ];
 
     public static string Write()
     {
@@ -27,11 +31,13 @@ internal static class LimitsPage
         page.Line(
             "These values hold with the default settings. A row names the [flag](flags.md) that changes its value, if there is one."
         );
-        page.Line("A small [memory budget](#memory) lowers the limits on sizes and on the number of clients.");
+        page.Line("The [memory budget](#memory) sets the limits on sizes and on the number of clients.");
         Section(page, "Requests", Requests());
         Section(page, "Leases and watches", LeasesAndWatches());
         Section(page, "Connections", Connections());
         AppendMemory(page);
+        AppendCounts(page);
+        AppendOverloads(page);
         Section(page, "Members", Members());
         Section(page, "Users and certificates", UsersAndCertificates());
         Section(
@@ -59,6 +65,14 @@ internal static class LimitsPage
 
     /// <summary>Options with their defaults. The required ones stay unset.</summary>
     private static T Defaults<T>() => Activator.CreateInstance<T>();
+
+    private static MemoryBudget BudgetOf(long mebibytes) =>
+        MemoryBudget.Of(mebibytes * MemoryBudget.Mebi, containerBytes: null, long.MaxValue);
+
+    private static NodeOptions NodeOf(MemoryBudget budget) => budget.Limit(_node, new EntryLimits());
+
+    private static DescriptorBudget DescriptorsOf(int files, MemoryBudget budget) =>
+        DescriptorBudget.Share(files, budget, Serilog.Core.Logger.None);
 
     private static (string, string)[] Requests() =>
         [
@@ -105,7 +119,6 @@ internal static class LimitsPage
                 "Interval at which the remaining time of a long lease is saved",
                 Time(Defaults<LessorOptions>().CheckpointInterval)
             ),
-            ("Watchers on one member", Count(_node.Watch.WatchersMax)),
             ("Time that a watch stream may stay unread while others wait for its memory", Time(_node.Watch.StallMax)),
         ];
 
@@ -113,16 +126,13 @@ internal static class LimitsPage
         [
             .. new[] { 1024, 65_536 }.Select(static files =>
                 (
-                    $"Client connections, with a limit of {Count(files)} open files",
-                    Count(DescriptorBudget.Share(files, Serilog.Core.Logger.None).Clients.Max)
+                    $"Client connections, with a limit of {Count(files)} open files and a budget of 1 GiB",
+                    Count(DescriptorsOf(files, BudgetOf(1024)).Clients.Max)
                 )
             ),
+            ("Connections to `--listen-peer-urls`", Count(Constant("Server.DescriptorBudget.PeerConnectionsMax"))),
             (
-                "Connections to `--listen-metrics-urls`",
-                Count(Constant("Server.DescriptorBudget.MetricsConnectionsMax"))
-            ),
-            (
-                "Calls and streams on one connection (`--max-concurrent-streams` can lower it)",
+                "Calls on one connection to the peer port, or to a port without gRPC; further ones wait",
                 Count(_clients.StreamsPerConnectionMax)
             ),
             ("Time for a TLS handshake", Time(_clients.HandshakeTimeout)),
@@ -133,18 +143,15 @@ internal static class LimitsPage
 
     private static void AppendMemory(MarkdownPage page)
     {
-        var budgets = new long[] { 64, 128, 256, 1024, 2048, 8192 }
-            .Select(static size => MemoryBudget.Of(size * MemoryBudget.Mebi, containerBytes: null, long.MaxValue))
-            .ToList();
-        string[] Row(string what, Func<MemoryBudget, long> bytes) =>
-            [what, .. budgets.Select(budget => Count(Mebibytes(bytes(budget))))];
+        static string[] Row(string what, Func<MemoryBudget, long> bytes) =>
+            [what, .. _budgets.Select(budget => Count(Mebibytes(bytes(budget))))];
 
         page.Heading("## Memory");
         page.Line(
             $"A member divides its budget (`--memory-bytes`, at least {Bytes(MemoryBudget.BytesMin)}) as follows. The values are in MiB."
         );
         page.Table(
-            ["Budget", .. budgets.Select(static budget => Bytes(budget.Bytes))],
+            ["Budget", .. _budgets.Select(static budget => Bytes(budget.Bytes))],
             [
                 Row("Cache of the store", static budget => budget.BlockCacheBytes),
                 Row("Each table of new writes", static budget => budget.WriteBufferBytes),
@@ -163,8 +170,88 @@ internal static class LimitsPage
                     budget.Limit(_node, new EntryLimits()).Watch.PassBytesMax
                 ),
                 Row("Changes on their way to the archive's queue on disk", static budget => budget.ArchiveRingBytes()),
+                Row("Connections and their calls, without keys", static budget => budget.ClientBytes(keyBytes: 0)),
+                Row("Connections and their calls, with the most keys", static budget =>
+                    budget.ClientBytes(budget.KeyBytes)
+                ),
+                Row("Watchers, at about 0.6 KiB each", static budget => NodeOf(budget).Watch.WatcherBytesMax),
+                Row("Uncommitted writes", static budget => NodeOf(budget).UncommittedBytesMax),
+                Row("Writes that wait for a leader", static budget => NodeOf(budget).HeldBytesMax),
             ]
         );
+    }
+
+    private static void AppendCounts(MarkdownPage page)
+    {
+        static string[] Row(string what, Func<MemoryBudget, int> count) =>
+            [what, .. _budgets.Select(budget => Count(count(budget)))];
+
+        page.Heading("## Counts that follow from the memory");
+        page.Line(
+            "A member or proxy that reaches one of these counts logs a line that begins with `too many`, with advice."
+        );
+        page.Line(
+            $"Each open call also takes {Bytes(ConnectionMemory.CallBytes)} of the memory for connections, which may run out first."
+        );
+        page.Table(
+            ["Budget", .. _budgets.Select(static budget => Bytes(budget.Bytes))],
+            [
+                Row(
+                    "Calls and streams on one gRPC connection (`--max-concurrent-streams`); further ones wait",
+                    static budget => budget.Streams()
+                ),
+                Row("Messages that wait for consensus", static budget => NodeOf(budget).ConsensusInboxMax),
+                Row("Reads that wait for a leader", static budget => NodeOf(budget).WaitingReadsMax),
+                Row("Writes that wait for a leader", static budget => NodeOf(budget).HeldProposalsMax),
+                Row("Valid simple tokens; the least recently used ones go first", static budget => budget.Tokens()),
+                Row("Connections to `--listen-metrics-urls`, with a limit of 65,536 open files", static budget =>
+                    DescriptorsOf(65_536, budget).Metrics.Max
+                ),
+                Row("Watchers of a gRPC proxy", static budget =>
+                    budget.Limit(Defaults<GrpcProxyOptions>()).WatchersMax
+                ),
+            ]
+        );
+    }
+
+    private static void AppendOverloads(MarkdownPage page)
+    {
+        var limits = OverloadLimits();
+        page.Heading("## Causes of too many requests");
+        page.Line(
+            "Clients get one error for all causes. The log and `kvstore_overload_refusals_total` name the cause."
+        );
+        page.Table(
+            ["Cause", "Limit", "Meaning and remedy"],
+            Overload.All.Select(overload => (string[])[$"`{overload.Cause}`", limits[overload], overload.Advice])
+        );
+    }
+
+    /// <summary>The limit behind each cause. A cause that is missing here fails the page.</summary>
+    private static Dictionary<Overload, string> OverloadLimits()
+    {
+        const string Share = "[a share of the memory](#memory)";
+        const string Counted = "[a count that follows from the memory](#counts-that-follow-from-the-memory)";
+        return new()
+        {
+            [Overload.Inbox] = Counted,
+            [Overload.SlowWrites] = "the writes that the cluster can do in time",
+            [Overload.Log] = Share,
+            [Overload.Apply] = $"{Count(_node.CommitApplyGapMax)} entries, as in etcd",
+            [Overload.HeldWrites] = Share,
+            [Overload.Reads] = Counted,
+            [Overload.LeaderTransfer] = "one target at a time, with any number of calls",
+            [Overload.Membership] = $"{Count(_node.MembershipChangesMax)} waiting changes",
+            [Overload.Hashes] = $"{Count(_node.WaitingHashesMax)} waiting calls",
+            [Overload.StoreCopies] = $"up to {Count(_node.StoreCopiesMax)} snapshots; further callers wait",
+            [Overload.Watchers] = Share,
+            [Overload.Passwords] = "the logins that may wait for their check",
+            [Overload.Top] = $"a wait of {Time(_api.RequestTimeout)}",
+            [Overload.Connections] = Share,
+            [Overload.Requests] = $"a wait of {Time(_api.RequestTimeout)} for memory",
+            [Overload.Responses] = $"a wait of {Time(_api.RequestTimeout)} for memory",
+            [Overload.SlowClient] = $"a delay of {Time(AnswerBudget.SlowAfter)}, while others wait for memory",
+        };
     }
 
     private static double Mebibytes(double bytes) =>
@@ -196,7 +283,6 @@ internal static class LimitsPage
                 "Logins that wait for their password check, before further ones get `too many requests`",
                 Count(Defaults<CallerSecurity>().PasswordsWaitingMax)
             ),
-            ("Valid simple tokens", Count(SimpleTokens.CountMaxDefault)),
             (
                 "Life of a simple token after its last use (`--auth-token-ttl`)",
                 Time(ServerOptions.AuthTokenTtlFlag.Default)
@@ -308,7 +394,7 @@ internal static class LimitsPage
         var proxy = Defaults<GrpcProxyOptions>();
         return
         [
-            ("Watchers of all clients", $"{Count(proxy.WatchersMax)}, with {Bytes(proxy.WatchKeyBytesMax)} of keys"),
+            ("Keys of all watchers; more with a large budget", Bytes(proxy.WatchKeyBytesMax)),
             ("Events that wait for one client, before its watchers pause", Bytes(proxy.WatchStreamBytesMax)),
             ("Events that wait for all clients, before watchers pause earlier", Bytes(proxy.WatchBytesMax)),
             (

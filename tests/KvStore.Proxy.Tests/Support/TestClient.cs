@@ -82,6 +82,8 @@ internal sealed class TestKeepAlives(DuplexCall<LeaseKeepAliveRequest, LeaseKeep
 
 internal sealed class TestWatches(DuplexCall<WatchRequest, WatchResponse> call) : IDisposable
 {
+    public DuplexCall<WatchRequest, WatchResponse> Call => call;
+
     public Task SendAsync(WatchRequest request) => call.WriteAsync(request);
 
     public async Task<WatchResponse> NextAsync()

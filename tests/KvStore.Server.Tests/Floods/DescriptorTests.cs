@@ -63,6 +63,7 @@ public sealed class DescriptorTests(ITestOutputHelper output)
             .ContainSingle(line => line.Contains("too many connections; new ones are closed", StringComparison.Ordinal))
             .Which;
         line.Should().Contain("\"open-files-limit\":1024");
+        line.Should().Contain("raise the open-files limit");
 
         // The closed connections freed file descriptors for new clients.
         using var limit = new CancellationTokenSource(Patience);

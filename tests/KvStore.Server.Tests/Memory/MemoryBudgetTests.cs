@@ -61,6 +61,20 @@ public sealed class MemoryBudgetTests
         (store.WaitingTablesMax, store.BuffersScans, node.StoreCopiesMax).Should().Be((tables, buffersScans, copies));
     }
 
+    [Theory]
+    [InlineData(128)]
+    [InlineData(65536)]
+    public void CallsThatFitTheMemory_MayAllWaitForALeader(long mebibytes)
+    {
+        var budget = new MemoryBudget { Bytes = mebibytes << 20, IsLimited = true };
+        var calls = (int)(budget.ClientBytes(keyBytes: 0) / ConnectionMemory.CallBytes);
+
+        var node = budget.Limit(new NodeOptions { DataDirectory = "data" }, new EntryLimits());
+
+        node.WaitingReadsMax.Should().BeGreaterThanOrEqualTo(calls);
+        node.HeldProposalsMax.Should().BeGreaterThanOrEqualTo(calls);
+    }
+
     [Fact]
     public void Start_WithMuchMemory_LoadsNoMoreOfTheLogThanRaftKeeps() =>
         MemoryBudget

@@ -65,7 +65,7 @@ internal static class CheckCommand
         MemberProcess.WarnOfSettings(options, report.Logger);
         // Skip the open-files check for a service, which gets its limit from its systemd unit.
         if (!isService)
-            report.Try(() => DescriptorBudget.Of(report.Logger));
+            report.Try(() => DescriptorBudget.Of(options.Memory, report.Logger));
         report.Try(() => new AuthSetup(options, report.Logger, TimeProvider.System).Dispose());
         var host = new HostCheck(options, isService ? ServiceUnit.OwnFile : null, report);
         var hasData = host.CheckData();

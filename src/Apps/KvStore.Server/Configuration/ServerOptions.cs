@@ -94,8 +94,8 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<ulong> MaxRequestBytesFlag = _limits.Uint("max-request-bytes", "1572864", "Maximum size of a client request in bytes.");
     public required int RequestBytesMax { get; init; }
 
-    public static readonly ServerFlag<ulong> MaxConcurrentStreamsFlag = _limits.Uint("max-concurrent-streams", "4294967295", "Maximum number of concurrent streams on a client connection.");
-    public required long ConcurrentStreamsMax { get; init; }
+    public static readonly ServerFlag<ulong> MaxConcurrentStreamsFlag = _limits.Uint("max-concurrent-streams", "4294967295", "Maximum number of concurrent streams on a client connection. By default, or with 0, it follows from the memory budget.");
+    public required int? ConcurrentStreamsMax { get; init; }
 
     public static readonly ServerFlag<TimeSpan> GrpcKeepaliveMinTimeFlag = _limits.Duration("grpc-keepalive-min-time", "5s", "Shortest time between a client's pings. Clients that ping more often are disconnected with \"too_many_pings\".");
     public required TimeSpan ClientPingTimeMin { get; init; }

@@ -476,11 +476,11 @@ internal static class ServerOptionsReader
         return (int)Math.Min(value, (ulong)max);
     }
 
-    /// <summary>As in Go's server, zero means the maximum of HTTP/2.</summary>
-    private static long ReadStreams(Settings settings)
+    /// <summary>Null if the flag sets no limit. In etcd, zero and the maximum of HTTP/2 both mean that.</summary>
+    private static int? ReadStreams(Settings settings)
     {
         var streams = settings.Get(MaxConcurrentStreamsFlag);
-        return streams is 0 or > uint.MaxValue ? uint.MaxValue : (long)streams;
+        return streams is 0 or >= uint.MaxValue ? null : (int)Math.Min(streams, int.MaxValue);
     }
 
     /// <summary>As in etcd, both interval and timeout get their defaults if either is zero or negative.</summary>

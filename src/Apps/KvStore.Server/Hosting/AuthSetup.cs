@@ -28,7 +28,7 @@ internal sealed class AuthSetup : IDisposable
         if (auth.SigningKey is { } key)
             _signed = new JwtTokens(key, time, auth.SignedLifetime);
         else
-            _simple = new SimpleTokens(time, auth.SimpleLifetime);
+            _simple = new SimpleTokens(time, auth.SimpleLifetime, options.Memory.Tokens()) { OnEvicted = OnEvicted };
         if (auth.BcryptCostIsCorrected)
             logger.Warn("invalid --bcrypt-cost; using the default", ("cost", auth.BcryptCost));
         Security = new CallerSecurity
@@ -61,6 +61,12 @@ internal sealed class AuthSetup : IDisposable
         _simple?.Dispose();
         _signed?.Dispose();
     }
+
+    private void OnEvicted() =>
+        _logger.Warn(
+            "too many simple tokens; the least recently used ones are no longer valid",
+            ("advice", "reuse tokens, lower --auth-token-ttl, or use JWTs with --auth-token")
+        );
 
     // The log lines are limited, because anyone who reaches the port can guess passwords.
     private void OnRefused(string user, AuthRefusalReason reason)

@@ -91,8 +91,10 @@ internal sealed class ClientListeners : IAsyncDisposable
             ClientPingTimeMin = flag == ClientUrls ? options.ClientPingTimeMin : null,
             KeepAliveInterval = options.KeepAliveInterval,
             KeepAliveTimeout = options.KeepAliveTimeout,
-            StreamsPerConnectionMax = (int)
-                Math.Min(options.ConcurrentStreamsMax, new GrpcKestrelOptions().StreamsPerConnectionMax),
+            // Only the gRPC port limits the calls that wait for a thread. Elsewhere the number of streams has to bound
+            // rapid resets, so it does not grow with the memory.
+            StreamsPerConnectionMax = options.ConcurrentStreamsMax
+                ?? (flag == ClientUrls ? options.Memory.Streams() : GrpcKestrelOptions.StreamsDefault),
         };
 
     public Task ShowMetricsAsync(StartProbes probes) =>

@@ -21,7 +21,16 @@ internal sealed record DescriptorBudget
     private const int StoreFilesMax = 1024;
 
     /// <summary>Enough for probes and one or two metrics collectors.</summary>
-    private const int MetricsConnectionsMax = 32;
+    private const int MetricsConnectionsMin = 32;
+
+    /// <summary>The metrics port gets 1/64 of the descriptors, if the memory allows as many connections.</summary>
+    private const int MetricsShare = 64;
+
+    /// <summary>
+    /// The memory for work that allows one connection to the metrics port. Nothing counts the memory of these
+    /// connections, so at 64 KiB each they may take only a sixteenth of it.
+    /// </summary>
+    private const long WorkBytesPerMetricsConnection = MemoryBudget.Mebi;
 
     /// <summary>Deleted files whose space is still being freed get 1/16 of the shared descriptors.</summary>
     private const int HeldFilesShare = 16;
@@ -52,14 +61,16 @@ internal sealed record DescriptorBudget
     public required ConnectionLimit Metrics { get; init; }
 
     /// <exception cref="StartException">The limit is too low.</exception>
-    public static DescriptorBudget Of(ILogger logger) =>
-        Share((long)Math.Min(ProcessFacts.DescriptorLimit, int.MaxValue), logger);
+    public static DescriptorBudget Of(MemoryBudget memory, ILogger logger) =>
+        Share((long)Math.Min(ProcessFacts.DescriptorLimit, int.MaxValue), memory, logger);
 
-    internal static DescriptorBudget Share(long limit, ILogger logger)
+    internal static DescriptorBudget Share(long limit, MemoryBudget memory, ILogger logger)
     {
         var known = limit > 0 ? limit : int.MaxValue;
+        var metricsFitting = Math.Min(known / MetricsShare, memory.WorkBytes / WorkBytesPerMetricsConnection);
+        var metrics = (int)Math.Max(MetricsConnectionsMin, metricsFitting);
         // With the common limit of 1,024, clients get more than a third of the descriptors.
-        var shared = Math.Max(0, known - Reserved - MetricsConnectionsMax);
+        var shared = Math.Max(0, known - Reserved - metrics);
         var store = (int)Math.Min(StoreFilesMax, shared / 4);
         var peers = (int)Math.Min(PeerConnectionsMax, shared / 8);
         var held = (int)Math.Min(StoreFilesMax, shared / HeldFilesShare);
@@ -76,20 +87,25 @@ internal sealed record DescriptorBudget
             Limit = limit,
             StoreFiles = store,
             HeldFiles = held,
-            Clients = Make("client", clients, limit, logger),
-            Peers = Make("peer", peers, limit, logger),
-            Metrics = Make("metrics", MetricsConnectionsMax, limit, logger),
+            Clients = Make("client", clients, "raise the open-files limit (ulimit -n, or LimitNOFILE in systemd)"),
+            Peers = Make("peer", peers, "let only members connect to --listen-peer-urls"),
+            Metrics = Make(
+                "metrics",
+                metrics,
+                "close unused connections, or raise the limits of open files and memory"
+            ),
         };
-    }
 
-    private static ConnectionLimit Make(string endpoint, int max, long limit, ILogger logger) =>
-        new(max, TimeProvider.System, refused =>
-            logger.Warn(
-                "too many connections; new ones are closed",
-                ("endpoint", endpoint),
-                ("connections-max", max),
-                ("refused", refused),
-                ("open-files-limit", limit)
-            )
-        );
+        ConnectionLimit Make(string endpoint, int max, string advice) =>
+            new(max, TimeProvider.System, refused =>
+                logger.Warn(
+                    "too many connections; new ones are closed",
+                    ("endpoint", endpoint),
+                    ("connections-max", max),
+                    ("refused", refused),
+                    ("open-files-limit", limit),
+                    ("advice", advice)
+                )
+            );
+    }
 }

@@ -42,9 +42,7 @@ internal static class Listeners
         builder.Logging.AddProvider(new SerilogLoggerProvider(logger));
         // If this logger is on at any level, the host creates an Activity and a log scope for every request.
         builder.Logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
-        RefusalLog.AddTo(builder.Logging, limits.Time, (cause, count) =>
-            logger.Warn("rejected HTTP request", ("listener", "--" + options.Flag), ("error", cause), ("count", count))
-        );
+        LogRefusals(builder.Logging, options, logger);
         builder.Services.Configure<HostOptions>(host =>
             host.ShutdownTimeout = options.IsForPeers ? StopTime : SnapshotTime
         );
@@ -129,6 +127,28 @@ internal static class Listeners
         }
 
         return groups;
+    }
+
+    private static void LogRefusals(ILoggingBuilder logging, ListenerOptions options, Serilog.ILogger logger)
+    {
+        var listener = "--" + options.Flag;
+        var advice = options.IsForPeers
+            ? "another member passes on calls faster than this one answers; check this member's disk and processors"
+            : "close unused watches, use more connections, or raise --max-concurrent-streams and the memory limit";
+        RefusalLog.AddTo(
+            logging,
+            options.Limits.Time,
+            onRefused: (cause, count) =>
+                logger.Warn("rejected HTTP request", ("listener", listener), ("error", cause), ("count", count)),
+            onStreamsUsedUp: count =>
+                logger.Warn(
+                    "too many streams on a connection; further calls wait in the client",
+                    ("listener", listener),
+                    ("streams-max", options.Limits.StreamsPerConnectionMax),
+                    ("advice", advice),
+                    ("count", count)
+                )
+        );
     }
 
     /// <summary>

@@ -14,7 +14,7 @@ internal sealed class ServerParts
         Options = options;
         Logger = logger;
         Sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, logger));
-        Descriptors = DescriptorBudget.Of(logger);
+        Descriptors = DescriptorBudget.Of(options.Memory, logger);
         Probes = new StartProbes(options, Sockets, Descriptors, logger);
         var refusals = ServiceLog.Refusals(logger, TimeProvider.System);
         Memory = new MemberMemory(options.Memory, refusals, logger);

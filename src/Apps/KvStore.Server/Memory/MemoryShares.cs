@@ -3,12 +3,14 @@ using KvStore.Api;
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.PeerTransport;
+using KvStore.Proxy;
 using KvStore.RocksDb;
 
 namespace KvStore.Server;
 
 /// <summary>
-/// Derives every byte limit from the memory budget, but never raises a limit above its default. The shares of
+/// Derives limits from the memory budget. Buffers shrink with a small budget, and never exceed their defaults. Counts
+/// that etcd does not limit grow with a large budget, and never fall below their defaults. The shares of
 /// <see cref="MemoryBudget.WorkBytes"/> add up to more than the whole, because each is a worst case, and a large
 /// request counts in several. The shares were tuned with overload tests (ADR 0045).
 /// </summary>
@@ -21,6 +23,9 @@ internal static class MemoryShares
     /// than writing it.
     /// </summary>
     private const long FirstTableBytes = 4 * Mebi;
+
+    /// <summary>An estimate for a watcher in the gRPC proxy, with its own stream to a member.</summary>
+    private const int ProxyWatcherBytes = 32 << 10;
 
     public static RocksStoreOptions Store(this MemoryBudget budget, BlockCache cache)
     {
@@ -56,6 +61,8 @@ internal static class MemoryShares
             // The archive needs one more copy of the store, for its full snapshots.
             StoreCopiesMax = budget.Snapshots() + (budget.HasArchive ? 1 : 0),
             SnapshotSendsMax = budget.IsSmall ? 1 : node.SnapshotSendsMax,
+            HeldProposalsMax = AtLeast(node.HeldProposalsMax, budget.Calls()),
+            WaitingReadsMax = AtLeast(node.WaitingReadsMax, budget.Calls()),
             ConsensusInboxMax = Part(node.ConsensusInboxMax, work / 4096),
             WatchInboxMax = Part(node.WatchInboxMax, work / 4096),
             Wal = node.Wal with
@@ -154,12 +161,36 @@ internal static class MemoryShares
     public static long ClientBytes(this MemoryBudget budget, long keyBytes) =>
         (budget.WorkBytes / 2) + (Math.Max(budget.KeyBytes - keyBytes, 0) / 4 * 3);
 
-    public static AnswerBudget Answers(this MemoryBudget budget, LoadRefusals refusals) =>
-        new(budget.WorkBytes / 4, TimeProvider.System)
+    /// <summary>
+    /// The streams of one connection. They fill three quarters of the memory that clients have when the keys use their
+    /// whole share. So a client that opens calls without end has to wait before its connection is closed for its size.
+    /// </summary>
+    public static int Streams(this MemoryBudget budget)
+    {
+        var bytes = budget.ClientBytes(budget.KeyBytes) / 4 * 3;
+        return AtLeast(GrpcKestrelOptions.StreamsDefault, bytes / ConnectionMemory.CallBytes);
+    }
+
+    /// <summary>How many simple tokens a member keeps.</summary>
+    public static int Tokens(this MemoryBudget budget)
+    {
+        var fitting = budget.WorkBytes / 8 / SimpleTokens.TokenBytes;
+        return (int)Math.Clamp(fitting, SimpleTokens.CountMaxDefault, SimpleTokens.CountMaxHighest);
+    }
+
+    /// <summary>The gRPC proxy stores no keys, so its watchers may take half of the heap.</summary>
+    public static GrpcProxyOptions Limit(this MemoryBudget budget, GrpcProxyOptions proxy) =>
+        proxy with
         {
-            OnRefused = () => refusals.Count(Overload.Responses),
-            OnEnded = () => refusals.Count(Overload.SlowClient),
+            WatchersMax = AtLeast(proxy.WatchersMax, budget.HeapBytes / 2 / ProxyWatcherBytes),
+            WatchKeyBytesMax = Math.Max(proxy.WatchKeyBytesMax, budget.HeapBytes / 32),
         };
+
+    public static AnswerBudget Answers(this MemoryBudget budget, LoadRefusals refusals) =>
+        AnswersOf(budget.WorkBytes / 4, refusals);
+
+    public static AnswerBudget ProxyAnswers(this MemoryBudget budget, LoadRefusals refusals) =>
+        AnswersOf(budget.Bytes / 5, refusals);
 
     public static RequestBudget Requests(this MemoryBudget budget, LoadRefusals refusals) =>
         new(
@@ -193,6 +224,18 @@ internal static class MemoryShares
 
     /// <summary>How many snapshots clients may download at once. Each needs a copy of the store and a scan.</summary>
     private static int Snapshots(this MemoryBudget budget) => budget.IsSmall ? 2 : NodeOptions.StoreCopiesDefault;
+
+    /// <summary>The most calls that all clients together can have open.</summary>
+    private static long Calls(this MemoryBudget budget) => budget.ClientBytes(keyBytes: 0) / ConnectionMemory.CallBytes;
+
+    private static AnswerBudget AnswersOf(long bytes, LoadRefusals refusals) =>
+        new(bytes, TimeProvider.System)
+        {
+            OnRefused = () => refusals.Count(Overload.Responses),
+            OnEnded = () => refusals.Count(Overload.SlowClient),
+        };
+
+    private static int AtLeast(int usual, long share) => (int)Math.Clamp(share, usual, int.MaxValue);
 
     private static int PowerOfTwoAtMost(long bytes) => 1 << BitOperations.Log2((ulong)bytes);
 

@@ -35,7 +35,7 @@ internal sealed class GatewayCommand : IProxyCommand
             {
                 Targets = targets,
                 RetryDelay = _line.Get(RetryDelay),
-                ConnectionsMax = DescriptorBudget.Of(logger).Clients.Max / 2,
+                ConnectionsMax = DescriptorBudget.Of(Hosting.Memory, logger).Clients.Max / 2,
                 OnDeactivated = (target, error) =>
                     logger.Warn("deactivated endpoint", ("address", target.Endpoint.Text), ("error", error)),
                 OnActivated = target => logger.Info("activated", ("address", target.Endpoint.Text)),

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
+using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Protocol;
@@ -60,21 +61,24 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         }
 
         TlsSetup.Check(Hosting, logger);
-        return GrpcProxySettings.ReadProxy(_line, [.. targets.Select(static target => target.Endpoint)], logger);
+        var proxy = GrpcProxySettings.ReadProxy(_line, [.. targets.Select(static target => target.Endpoint)], logger);
+        return Hosting.Memory.Limit(proxy);
     }
 
     public async Task ServeAsync(GrpcProxyOptions options, ILogger logger, Action onReady, CancellationToken stop)
     {
-        var descriptors = DescriptorBudget.Of(logger);
+        var descriptors = DescriptorBudget.Of(Hosting.Memory, logger);
         using var sockets = new ListenSockets(
             sharesPorts: false,
             new AnyAddress(_line.Get(Addresses.ListenIpv4Only), logger)
         );
         sockets.Bind(Addresses.ListenAddr.Name, Hosting.ListenClient);
         sockets.Bind(MetricsAddr.Name, Hosting.ListenMetrics);
-        var proxy = new GrpcProxy(options);
+        var refusals = ServiceLog.Refusals(logger, options.Time);
+        var proxy = new GrpcProxy(options with { OnTooManyWatchers = () => refusals.Count(Overload.Watchers) });
         var pages = new ProxyPages(proxy);
-        var calls = new GrpcMiddleware(proxy.Table, CallRules(proxy, options, logger));
+        var rules = CallRules(proxy, options, logger) with { Answers = Hosting.Memory.ProxyAnswers(refusals) };
+        var calls = new GrpcMiddleware(proxy.Table, rules);
         var open = new List<WebApplication>();
         try
         {
@@ -144,8 +148,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
             ClientPingTimeMin = Hosting.ClientPingTimeMin,
             KeepAliveInterval = Hosting.KeepAliveInterval,
             KeepAliveTimeout = Hosting.KeepAliveTimeout,
-            StreamsPerConnectionMax = (int)
-                Math.Min(Hosting.ConcurrentStreamsMax, new GrpcKestrelOptions().StreamsPerConnectionMax),
+            StreamsPerConnectionMax = Hosting.ConcurrentStreamsMax ?? Hosting.Memory.Streams(),
         };
 
     private GrpcMiddlewareOptions CallRules(GrpcProxy proxy, GrpcProxyOptions options, ILogger logger) =>

@@ -43,7 +43,7 @@ internal static class GrpcProxyFlags
     public static readonly ServerFlag<TimeSpan> KeepaliveMinTime = Clients.Duration("grpc-keepalive-min-time", "5s", "Shortest time between a client's pings. Clients that ping more often are disconnected.");
     public static readonly ServerFlag<TimeSpan> KeepaliveInterval = Clients.Duration("grpc-keepalive-interval", "2h0m0s", "Ping a client after this time without data.");
     public static readonly ServerFlag<TimeSpan> KeepaliveTimeout = Clients.Duration("grpc-keepalive-timeout", "20s", "Close the connection if a client does not answer a ping in this time.");
-    public static readonly ServerFlag<ulong> MaxStreams = Clients.Uint("max-concurrent-streams", "4294967295", "Maximum number of open calls on a connection. KvStore allows at most 4096.");
+    public static readonly ServerFlag<ulong> MaxStreams = Clients.Uint("max-concurrent-streams", "4294967295", "Maximum number of open calls on a connection. By default, or with 0, it follows from the memory.");
 
     private static readonly FlagGroup _monitoring = Flags.Group("Monitoring");
     public static readonly ServerFlag<string> MetricsAddr = _monitoring.Text("metrics-addr", "", "Further URL that serves only metrics and health, such as http://127.0.0.1:23791.");

@@ -17,9 +17,15 @@ namespace KvStore.Api;
 public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
 {
     /// <summary>
-    /// The most tokens kept: about 16 MiB. Each costs a 50 ms password check, so normal use stays far below.
+    /// The most tokens kept with little memory. Each costs a 50 ms password check, so only a long TTL leads to as many.
     /// </summary>
     public const int CountMaxDefault = 65_536;
+
+    /// <summary>The limit with much memory, because the Apply thread searches all tokens to evict some.</summary>
+    public const int CountMaxHighest = 1 << 20;
+
+    /// <summary>The approximate memory of one token.</summary>
+    public const int TokenBytes = 256;
 
     // A full table evicts 1/16 of its tokens at once, so that the search for the oldest is rare.
     private const int EvictedShare = 16;
@@ -39,6 +45,12 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
         _lifetime = (long)(lifetime.TotalSeconds * time.TimestampFrequency);
         _countMax = countMax;
     }
+
+    /// <summary>
+    /// Called on the Apply thread when valid tokens were evicted. Many go at once, so thousands of logins lie between
+    /// two calls.
+    /// </summary>
+    public Action? OnEvicted { get; init; }
 
     public bool AreAssignedByTheLog => true;
 
@@ -116,6 +128,7 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
             .ToList();
         foreach (var token in oldest)
             _tokens.TryRemove(token, out _);
+        OnEvicted?.Invoke();
     }
 
     private sealed class Token(string user)

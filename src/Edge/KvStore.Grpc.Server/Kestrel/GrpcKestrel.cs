@@ -33,7 +33,8 @@ public static class GrpcKestrel
         // No limit for the whole body, because each message has one. HTTP/1.1 handlers set their own limit.
         limits.MaxRequestBodySize = null;
 
-        limits.Http2.MaxStreamsPerConnection = options.StreamsPerConnectionMax;
+        // Kestrel derives other limits by multiplying this one, which must not overflow.
+        limits.Http2.MaxStreamsPerConnection = Math.Min(options.StreamsPerConnectionMax, int.MaxValue / 8);
         limits.Http2.InitialStreamWindowSize = options.StreamWindowBytes;
         limits.Http2.InitialConnectionWindowSize = options.ConnectionWindowBytes;
         // A single header above its limit ends the connection, but headers above the total limit only fail the call. So

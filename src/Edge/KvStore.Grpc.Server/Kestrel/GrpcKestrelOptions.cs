@@ -4,6 +4,12 @@ namespace KvStore.Grpc.Server;
 public sealed record GrpcKestrelOptions
 {
     /// <summary>
+    /// Enough for a port whose calls are short. It also bounds rapid resets (CVE-2023-44487) where
+    /// <see cref="CallsWaitingMax"/> does not apply, because a reset call counts until its handler has returned.
+    /// </summary>
+    public const int StreamsDefault = 4096;
+
+    /// <summary>
     /// Time limit for the TLS handshake, or for the first bytes without TLS. As in Go's net/http and etcd.
     /// </summary>
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(10);
@@ -15,11 +21,9 @@ public sealed record GrpcKestrelOptions
     public TimeSpan HeadersTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Maximum number of open calls per connection. etcd has no limit by default. Here the limit bounds rapid resets
-    /// (CVE-2023-44487), because a reset call counts until its handler has returned. Based on real clients: etcd's
-    /// benchmark runs 1,000 clients on one connection, and a Kubernetes API server has some hundred watches on one.
+    /// Maximum number of open calls per connection. Further calls wait in the client. etcd has no limit by default.
     /// </summary>
-    public int StreamsPerConnectionMax { get; init; } = 4096;
+    public int StreamsPerConnectionMax { get; init; } = StreamsDefault;
 
     /// <summary>Flow-control window for requests per stream. A request of 1 MiB needs one round trip.</summary>
     public int StreamWindowBytes { get; init; } = 1024 * 1024;

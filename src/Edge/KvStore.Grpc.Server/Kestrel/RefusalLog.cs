@@ -4,9 +4,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Reports why Kestrel itself has refused a request or ended a connection. No handler sees such a request, and Kestrel
-/// tells the cause only in its debug log. Each cause has a <see cref="LogThrottle"/> of its own, so that a frequent one
-/// does not hide the others. Any thread.
+/// Reports why Kestrel itself has refused a request or ended a connection, and when a connection has used up its
+/// streams. No handler sees these events, and Kestrel tells them only in its debug log. Each cause has a
+/// <see cref="LogThrottle"/> of its own, so that a frequent one does not hide the others. Any thread.
 /// </summary>
 public sealed class RefusalLog : ILoggerProvider, ILogger
 {
@@ -31,24 +31,33 @@ public sealed class RefusalLog : ILoggerProvider, ILogger
 
     private readonly TimeProvider _time;
     private readonly Action<string, long> _onRefused;
+    private readonly Action<long> _onStreamsUsedUp;
     private readonly Lock _lock = new();
     private readonly Dictionary<string, LogThrottle> _throttles = [];
     private readonly LogThrottle _shared;
+    private readonly LogThrottle _streamsUsedUp;
 
-    private RefusalLog(TimeProvider time, Action<string, long> onRefused)
+    private RefusalLog(TimeProvider time, Action<string, long> onRefused, Action<long> onStreamsUsedUp)
     {
         _time = time;
         _onRefused = onRefused;
+        _onStreamsUsedUp = onStreamsUsedUp;
         _shared = new LogThrottle(time);
+        _streamsUsedUp = new LogThrottle(time);
     }
 
     /// <summary>
     /// Adds this log to a web server. <paramref name="onRefused"/> is called with the cause, and the number of such
-    /// refusals so far.
+    /// refusals so far. <paramref name="onStreamsUsedUp"/> gets how often a connection has opened its last stream.
     /// </summary>
-    public static void AddTo(ILoggingBuilder logging, TimeProvider time, Action<string, long> onRefused)
+    public static void AddTo(
+        ILoggingBuilder logging,
+        TimeProvider time,
+        Action<string, long> onRefused,
+        Action<long> onStreamsUsedUp
+    )
     {
-        logging.AddProvider(new RefusalLog(time, onRefused));
+        logging.AddProvider(new RefusalLog(time, onRefused, onStreamsUsedUp));
         foreach (var category in _categories)
             logging.AddFilter<RefusalLog>(category, LogLevel.Debug);
     }
@@ -68,6 +77,9 @@ public sealed class RefusalLog : ILoggerProvider, ILogger
         Func<TState, Exception?, string> formatter
     )
     {
+        if (eventId.Name == "Http2MaxConcurrentStreamsReached" && _streamsUsedUp.ShouldLog(out var times))
+            _onStreamsUsedUp(times);
+
         var isRefusal = eventId.Name switch
         {
             "ConnectionBadRequest" or "Http2ConnectionError" or "Http2StreamError" or "HPackDecodingError" => true,

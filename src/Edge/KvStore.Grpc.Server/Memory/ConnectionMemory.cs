@@ -17,7 +17,7 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     internal const int UsualHeaderBytes = 1024;
 
     /// <summary>The memory of the objects for one HTTP/2 stream and its call, as measured with Watch calls.</summary>
-    private const int CallBytes = 10 << 10;
+    public const int CallBytes = 10 << 10;
 
     /// <summary>The web server keeps up to this many ended streams of a connection for later calls.</summary>
     private const int SpareCallsMax = 100;
