@@ -119,6 +119,10 @@ internal static class LimitsPage
                 "Interval at which the remaining time of a long lease is saved",
                 Time(Defaults<LessorOptions>().CheckpointInterval)
             ),
+            (
+                "Queries of the remaining time that a member handles at once; further ones wait",
+                Count(Constant("Api.LeaderLeases.QueriesAtOnceMax"))
+            ),
             ("Time that a watch stream may stay unread while others wait for its memory", Time(_node.Watch.StallMax)),
         ];
 
