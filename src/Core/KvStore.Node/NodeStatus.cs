@@ -199,6 +199,9 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
     /// <summary>The number of operations since the store was opened; for metrics.</summary>
     public ApplyCounts Counts { get; init; }
 
+    /// <summary>The sum of <see cref="WriteCost.OfEntry"/> for all entries applied since the start.</summary>
+    public long CostBytes { get; init; }
+
     public Mvcc.IndexMemory Index { get; init; }
 
     /// <summary>The memory that the leases take.</summary>

@@ -30,6 +30,8 @@ internal sealed class PublishedStore(OpenStore store)
 
     private ApplyCounts _countsOfReplacedStores;
 
+    private long _costBytes;
+
     public AppliedStatus Applied => _applied;
 
     public AuthTable Auth => _auth;
@@ -45,6 +47,9 @@ internal sealed class PublishedStore(OpenStore store)
     }
 
     public bool IsCurrent(LimitTable table) => ReferenceEquals(_announcedLimits, table);
+
+    /// <summary>Apply lane: counts an entry for <see cref="AppliedStatus.CostBytes"/>.</summary>
+    public void CountEntry(int commandBytes) => _costBytes += WriteCost.OfEntry(commandBytes);
 
     /// <summary>
     /// Apply lane: announces the new auth state and limits. Call this before readers can open a view of the applier's
@@ -78,6 +83,7 @@ internal sealed class PublishedStore(OpenStore store)
         _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes, applier.Leases.Count)
         {
             Counts = _countsOfReplacedStores.Plus(applier.Counts),
+            CostBytes = _costBytes,
             Index = writer.Memory,
             LeaseBytes = applier.Leases.MemoryBytes,
             LargestLeaseBytes = applier.Leases.LargestKeyBytes,

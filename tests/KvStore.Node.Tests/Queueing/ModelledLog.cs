@@ -1,0 +1,133 @@
+using KvStore.Primitives;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>
+/// The <see cref="WriteQueue"/>s of three members in front of a model of their log: a link of limited width, a
+/// distance, and a disk whose sync stores all that has arrived. Time advances in milliseconds.
+/// </summary>
+internal sealed class ModelledLog
+{
+    public const int Members = 3;
+
+    private static readonly TimeSpan _step = TimeSpan.FromMilliseconds(1);
+
+    private readonly WriteQueue[] _queues = [NewQueue(), NewQueue(), NewQueue()];
+    private readonly List<ModelledClient> _clients = [];
+    private readonly Dictionary<RequestId, (ModelledClient Client, Instant Began)> _calls = [];
+    private readonly Queue<(RequestId Id, Instant Arrival)> _sent = [];
+    private readonly List<RequestId> _syncing = [];
+    private Instant _now;
+    private Instant _linkFreeAt;
+    private Instant _syncEndsAt;
+    private long _appliedBytes;
+    private ulong _lastId;
+
+    public double MegabytesPerSecond { get; set; } = 20;
+
+    public int DistanceMillis { get; set; }
+
+    public int SyncMillis { get; set; } = 2;
+
+    private LogProgress Progress => new(_now, _appliedBytes);
+
+    public ModelledClient Add(ModelledClient client)
+    {
+        _clients.Add(client);
+        return client;
+    }
+
+    /// <summary>Forgets the clients' figures, and runs on. No call times out; its latency shows instead.</summary>
+    public void Run(double seconds)
+    {
+        _clients.ForEach(static client => client.LatencyMillis.Clear());
+        for (var end = _now + TimeSpan.FromSeconds(seconds); _now < end; _now += _step)
+        {
+            Sync();
+            foreach (var queue in _queues)
+            {
+                while (queue.HasNext(_now))
+                    Send(queue.TakeNext(Progress, out _).Proposal.Id);
+            }
+
+            foreach (var client in _clients)
+            {
+                for (var calls = client.TakeDueCalls(_step); calls > 0; calls--)
+                    Begin(client);
+            }
+        }
+    }
+
+    private static WriteQueue NewQueue() => new(new WriteWindow(32 << 20, TimeSpan.FromSeconds(7)), long.MaxValue);
+
+    private void Begin(ModelledClient client)
+    {
+        var id = new RequestId(++_lastId);
+        _calls.Add(id, (client, _now));
+        var queue = _queues[client.Member];
+        if (queue.TryAdmit(id, client.Cost, Progress))
+            Send(id);
+        else
+            queue.Add(Queued.Flow("client", _clients.IndexOf(client)), Queued.Write(id.Value, client.Cost));
+    }
+
+    private void Send(RequestId id)
+    {
+        var start = _linkFreeAt > _now ? _linkFreeAt : _now;
+        _linkFreeAt = start + TimeSpan.FromMicroseconds(_calls[id].Client.Cost / MegabytesPerSecond);
+        _sent.Enqueue((id, _linkFreeAt + TimeSpan.FromMilliseconds(DistanceMillis)));
+    }
+
+    private void Sync()
+    {
+        if (_now < _syncEndsAt)
+            return;
+        _appliedBytes += _syncing.Sum(id => _calls[id].Client.Cost);
+        foreach (var id in _syncing)
+        {
+            _calls.Remove(id, out var call);
+            _queues[call.Client.Member].OnApplied(id, Progress, Members);
+            call.Client.OnAnswer(_now - call.Began);
+        }
+
+        _syncing.Clear();
+        while (_sent.TryPeek(out var entry) && entry.Arrival <= _now)
+            _syncing.Add(_sent.Dequeue().Id);
+        if (_syncing.Count > 0)
+            _syncEndsAt = _now + TimeSpan.FromMilliseconds(SyncMillis);
+    }
+}
+
+/// <summary>A connection with callers that await their answers, or with calls on a fixed schedule.</summary>
+internal sealed class ModelledClient(int member, int valueBytes)
+{
+    private double _scheduled;
+    private int _open;
+
+    public int Member => member;
+
+    public long Cost => WriteCost.OfEntry(valueBytes);
+
+    public int Callers { get; init; }
+
+    public int CallsPerSecond { get; init; }
+
+    public List<double> LatencyMillis { get; } = [];
+
+    public double DoneMegabytes => LatencyMillis.Count * Cost / 1e6;
+
+    public int TakeDueCalls(TimeSpan passed)
+    {
+        _scheduled += CallsPerSecond * passed.TotalSeconds;
+        var calls = Math.Max((int)_scheduled, Callers - _open);
+        _scheduled %= 1;
+        _open += calls;
+        return calls;
+    }
+
+    public void OnAnswer(TimeSpan took)
+    {
+        _open--;
+        LatencyMillis.Add(took.TotalMilliseconds);
+    }
+}

@@ -1,0 +1,145 @@
+namespace KvStore.Node.Tests;
+
+public sealed class WriteWindowTests
+{
+    private const int SmallBytes = 200;
+
+    private readonly ModelledLog _log = new();
+
+    [Theory]
+    [InlineData(20, 0, 2, 10_000, 1, 100)]
+    [InlineData(20, 0, 2, 10_000, 3, 100)]
+    [InlineData(5, 0, 2, SmallBytes, 3, 300)]
+    [InlineData(2, 0, 2, 200_000, 1, 1000)]
+    [InlineData(2, 0, 2, 200_000, 3, 2500)]
+    [InlineData(2, 0, 2, 1_000_000, 1, 4000)]
+    [InlineData(0.3, 0, 2, 1000, 1, 1500)]
+    [InlineData(20, 100, 2, 10_000, 3, 600)]
+    [InlineData(20, 0, 100, 10_000, 3, 900)]
+    public void Flood_KeepsTheLogBusyAndShort(
+        double megabytesPerSecond,
+        int distanceMillis,
+        int syncMillis,
+        int valueBytes,
+        int floodedMembers,
+        int quietMillisMax
+    )
+    {
+        _log.MegabytesPerSecond = megabytesPerSecond;
+        _log.DistanceMillis = distanceMillis;
+        _log.SyncMillis = syncMillis;
+        ModelledClient[] quiet = [AddQuiet(member: 0), AddQuiet(member: 2)];
+        _log.Run(seconds: 2);
+        var flooders = Enumerable.Range(0, floodedMembers).Select(member => AddFlooder(member, valueBytes)).ToList();
+
+        _log.Run(seconds: 30);
+
+        quiet.Max(static client => client.LatencyMillis.Max()).Should().BeLessThan(quietMillisMax);
+        flooders.Sum(static client => client.DoneMegabytes).Should().BeGreaterThan(0.8 * 30 * megabytesPerSecond);
+    }
+
+    [Theory]
+    [InlineData(0, 10_000)]
+    [InlineData(1, 10_000)]
+    [InlineData(1, 1000)]
+    [InlineData(1, 100_000)]
+    public void SecondFlooder_AtAnyMember_GetsAShareWithinAFactorOfTwo(int member, int valueBytes)
+    {
+        var first = AddFlooder(member: 0, valueBytes: 10_000);
+        _log.Run(seconds: 3);
+        var second = AddFlooder(member, valueBytes);
+        _log.Run(seconds: 2);
+
+        _log.Run(seconds: 5);
+
+        (second.DoneMegabytes / first.DoneMegabytes).Should().BeInRange(0.5, 2);
+    }
+
+    /// <summary>Without a window, a write would take the distance and two syncs. A third sync is allowed.</summary>
+    [Theory]
+    [InlineData(800, 0, 700, SmallBytes)]
+    [InlineData(800, 0, 140, 10_000)]
+    [InlineData(800, 0, 1, 1_000_000)]
+    [InlineData(1500, 0, 100, SmallBytes)]
+    [InlineData(100, 0, 500, 10_000)]
+    [InlineData(2, 200, 500, 10_000)]
+    public void BusyCluster_WhoseCommitsBecomeSlow_KeepsUp(
+        int syncMillis,
+        int distanceMillis,
+        int callsPerSecond,
+        int valueBytes
+    )
+    {
+        _log.MegabytesPerSecond = 100;
+        var clients = Enumerable
+            .Range(0, ModelledLog.Members)
+            .Select(member => _log.Add(new ModelledClient(member, valueBytes) { CallsPerSecond = callsPerSecond }))
+            .ToList();
+        _log.Run(seconds: 2);
+        _log.SyncMillis = syncMillis;
+        _log.DistanceMillis = distanceMillis;
+
+        _log.Run(seconds: 20);
+
+        clients
+            .Max(static client => client.LatencyMillis.Max())
+            .Should()
+            .BeLessThan(3 * (syncMillis + distanceMillis) + 50);
+    }
+
+    [Theory]
+    [InlineData(4000, SmallBytes)]
+    [InlineData(16, 1_000_000)]
+    public void FirstWritesOfAMember_OnASlowDisk_EndWithinFiveSeconds(int callers, int valueBytes)
+    {
+        _log.MegabytesPerSecond = 100;
+        _log.SyncMillis = 800;
+        var client = _log.Add(new ModelledClient(member: 0, valueBytes) { Callers = callers });
+
+        _log.Run(seconds: 20);
+
+        client.LatencyMillis.Max().Should().BeLessThan(5000);
+    }
+
+    [Theory]
+    [InlineData(300)]
+    [InlineData(3000)]
+    public void Window_AfterAStallInAFlood_IsSmallAtOnce(int stallMillis)
+    {
+        var quiet = AddQuiet(member: 0);
+        AddFlooder(member: 0, valueBytes: 10_000);
+        _log.Run(seconds: 2);
+        _log.SyncMillis = stallMillis;
+        _log.Run(seconds: stallMillis / 1000.0);
+        _log.SyncMillis = 2;
+        _log.Run(seconds: 0.2);
+
+        _log.Run(seconds: 5);
+
+        quiet.LatencyMillis.Max().Should().BeLessThan(100);
+    }
+
+    [Fact]
+    public void Window_InALastingFlood_FollowsTheDiskInBothDirections()
+    {
+        var quiet = AddQuiet(member: 0);
+        var flooders = Enumerable.Range(0, ModelledLog.Members).Select(member => AddFlooder(member, 10_000)).ToList();
+        _log.Run(seconds: 2);
+
+        _log.SyncMillis = 100;
+        _log.Run(seconds: 5);
+        _log.Run(seconds: 5);
+        flooders.Sum(static client => client.DoneMegabytes).Should().BeGreaterThan(0.9 * 5 * _log.MegabytesPerSecond);
+
+        _log.SyncMillis = 2;
+        _log.Run(seconds: 30);
+        _log.Run(seconds: 5);
+        quiet.LatencyMillis.Max().Should().BeLessThan(100);
+    }
+
+    private ModelledClient AddQuiet(int member) =>
+        _log.Add(new ModelledClient(member, SmallBytes) { CallsPerSecond = 20 });
+
+    private ModelledClient AddFlooder(int member, int valueBytes) =>
+        _log.Add(new ModelledClient(member, valueBytes) { Callers = 4000 });
+}
