@@ -10,8 +10,8 @@ public sealed class TimeToLiveBurstTests
     [Fact]
     public async Task Queries_OnAFollower_AreAllAnswered_AndLeaveStreamsForRenewals()
     {
-        const int Queries = 2 * LeaderLeases.QueriesAtOnceMax;
-        await using var host = await ApiHost.StartAsync();
+        const int Queries = 2 * CallQueues.LeaseQueriesMax;
+        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = new FakeTimeProvider() });
         host.Member.Status = host.Member.Status with { Leader = new MemberId(0xB), Role = NodeRole.Follower };
         var answer = new TaskCompletionSource<ReadOnlyMemory<byte>>(TaskCreationOptions.RunContinuationsAsynchronously);
         var forwarded = 0;
@@ -35,7 +35,7 @@ public sealed class TimeToLiveBurstTests
         answer.SetResult(ReadOnlyMemory<byte>.Empty);
         await Task.WhenAll(calls);
 
-        forwardedAtOnce.Should().BeLessThanOrEqualTo(LeaderLeases.QueriesAtOnceMax);
+        forwardedAtOnce.Should().BeLessThanOrEqualTo(CallQueues.LeaseQueriesMax);
         forwarded.Should().Be(Queries);
     }
 }

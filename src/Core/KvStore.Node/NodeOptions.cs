@@ -81,8 +81,8 @@ public sealed record NodeOptions
     // Admission
 
     /// <summary>
-    /// The maximum number of committed entries that are not applied yet; the default is etcd's. Above it, proposals are
-    /// refused with "too many requests".
+    /// A member that stays this many committed entries behind reports a backlog (<see cref="Vitals"/>). etcd refuses
+    /// all writes above this number; here, the <see cref="WriteWindow"/> holds back only the busiest clients.
     /// </summary>
     public ulong CommitApplyGapMax { get; init; } = 5000;
 

@@ -14,7 +14,7 @@ public sealed class Overload
     );
     public static readonly Overload SlowWrites = new(
         "slow_writes",
-        "the member is overloaded, and refuses the writes that it cannot do in time; find the writers with `kvctl top`"
+        "a client sends more writes than its share allows in time; find it with `kvctl top`, and let it send fewer at once"
     );
     public static readonly Overload Log = new(
         "log_backlog",
@@ -22,7 +22,7 @@ public sealed class Overload
     );
     public static readonly Overload Apply = new(
         "apply_backlog",
-        "too many writes or lease calls wait to be applied; check this member's disk and processors"
+        "too many lease calls wait to be applied; check this member's disk and processors"
     );
     public static readonly Overload HeldWrites = new(
         "held_writes",
@@ -30,7 +30,7 @@ public sealed class Overload
     );
     public static readonly Overload Reads = new(
         "waiting_reads",
-        "too many reads or lease calls wait for the leader; check that there is one, and that it keeps up"
+        "too many reads or lease calls wait; check that there is a leader, and find the readers with `kvctl top`"
     );
     public static readonly Overload LeaderTransfer = new(
         "leader_transfer",

@@ -1,4 +1,5 @@
 using KvStore.Node;
+using KvStore.Primitives;
 using KvStore.StateMachine;
 
 namespace KvStore.Api;
@@ -57,6 +58,12 @@ public sealed record ApiOptions
     /// </summary>
     public int DiskReadsMax { get; init; } = Environment.ProcessorCount + 48;
 
+    /// <summary>
+    /// How many large lists run at once (<see cref="ListPermit"/>). Each mostly waits for its client, so several are
+    /// needed to keep a processor busy.
+    /// </summary>
+    public int ListsMax { get; init; } = 8 * Environment.ProcessorCount;
+
     /// <summary>--heartbeat-interval: the time between two ticks of the node.</summary>
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
@@ -109,4 +116,6 @@ public sealed record ApiOptions
     public LoadRefusals Refusals { get; init; } = new(TimeProvider.System, onRefused: null);
 
     public required TimeProvider Time { get; init; }
+
+    internal Instant Now => new(Time.GetElapsedTime(0).Ticks);
 }

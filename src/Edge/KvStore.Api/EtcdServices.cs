@@ -18,7 +18,6 @@ public sealed class EtcdServices : IDisposable
     private readonly CallRecorder? _recorder;
     private readonly TopService _top;
     private readonly QuotaGuard _quota;
-    private readonly PasswordHasher _passwords;
 
     /// <summary>
     /// The node must have been started with <paramref name="calls"/>, which gets its replies. The server owns the
@@ -62,8 +61,8 @@ public sealed class EtcdServices : IDisposable
         PeerCalls = new PeerCalls(leader, leases, Comparison.Answers, promotion, progress, NonVoter, fitting);
         Refusals = options.Refusals;
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
-        _passwords = new PasswordHasher(security, options.Refusals);
-        var reads = new KvReads(node, nodeCalls, headers, measures, options);
+        var queues = new CallQueues(nodeCalls.Writes, options, security);
+        var reads = new KvReads(node, nodeCalls, queues, headers, measures, options);
         var streams = new RangeStreams(node, reads, headers, measures, options);
         var kv = new KvService(
             node,
@@ -77,11 +76,11 @@ public sealed class EtcdServices : IDisposable
         );
         _recorder = calls.Stages is { } stages ? new CallRecorder(stages, nodeCalls.Identity, options) : null;
         var watch = new WatchService(node, nodeCalls, headers, _leaders, measures, _recorder, options);
-        var lease = new LeaseService(node, nodeCalls, leases, _leaders, quota, headers, options);
+        var lease = new LeaseService(node, nodeCalls, leases, queues, _leaders, quota, headers, options);
         var cluster = new ClusterService(node, nodeCalls, promotion, proposals, headers, measures);
         var membership = new MembershipService(node, nodeCalls, peers, proposals, progress, headers);
         var maintenance = new MaintenanceService(node, nodeCalls, quota, obstacles, headers, measures, options);
-        var auth = new AuthService(node, nodeCalls, _passwords, headers);
+        var auth = new AuthService(node, nodeCalls, new PasswordHasher(security, queues.Logins), headers);
         Table.MapGrpcService(KV.Descriptor, () => [kv.Bind()]);
         Table.MapGrpcService(Protocol.Etcd.Watch.Descriptor, () => [watch.Bind()]);
         Table.MapGrpcService(Protocol.Etcd.Lease.Descriptor, () =>
@@ -108,7 +107,7 @@ public sealed class EtcdServices : IDisposable
         );
         var serving = new HealthService(Table.HasService, node, _leaders, obstacles, options);
         Table.MapGrpcService(Protocol.Health.Health.Descriptor, () => [Protocol.Health.Health.BindService(serving)]);
-        _top = new TopService(node, nodeCalls, _recorder, headers, options);
+        _top = new TopService(node, nodeCalls, queues, _recorder, headers, options);
         Table.MapGrpcService(Protocol.Tops.Top.Descriptor, () => [Protocol.Tops.Top.BindService(_top)]);
         PrefixMetrics = new PrefixMetrics(node, options.Top);
         var health = new HealthCounts();
@@ -117,6 +116,7 @@ public sealed class EtcdServices : IDisposable
         Metrics = new MemberMetrics(
             node,
             calls,
+            queues,
             Table,
             security.Tokens,
             health,
@@ -168,6 +168,5 @@ public sealed class EtcdServices : IDisposable
         _leaders.Dispose();
         _leaderChanges.Dispose();
         _top.Dispose();
-        _passwords.Dispose();
     }
 }

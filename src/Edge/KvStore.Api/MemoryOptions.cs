@@ -18,6 +18,12 @@ public sealed record MemoryOptions
     /// <summary>Limit for the keys plus the memory needed to delete them all. Above it, NOSPACE is raised.</summary>
     public long WholeDeletionBytesMax { get; init; } = NoLimit;
 
+    /// <summary>Limit for the calls that wait in one of the <see cref="CallQueues"/>.</summary>
+    public long QueueBytesMax { get; init; } = NoLimit;
+
+    /// <summary>The largest <see cref="WriteWindow"/>. The windows of all members must fit the leader's log.</summary>
+    public long WindowBytesMax { get; init; } = 32 << 20;
+
     /// <summary>Memory limits above which a transaction or deletion is refused.</summary>
     public EntryLimits Entries { get; init; } = new();
 

@@ -62,6 +62,9 @@ public sealed class AnswerBudget
     /// <summary>Called once for each call that is ended because its client is stalled or slow. Must be quick.</summary>
     public Action? OnEnded { get; init; }
 
+    /// <summary>False switches off rules 1 and 3: a connection may use all, and loses only stalled calls.</summary>
+    internal bool LimitsConnections { get; init; } = true;
+
     public long HeldBytes => Volatile.Read(ref _heldBytes);
 
     /// <summary>Whether the budget is used up. Answers that cannot be refused may even exceed it.</summary>
@@ -201,7 +204,8 @@ public sealed class AnswerBudget
     private long Counted(long bytes) => Math.Min(bytes, _bytesMax - (_bytesMax / 4));
 
     private bool HasItsShare(Holder holder) =>
-        holder.Connection is { } connection
+        LimitsConnections
+        && holder.Connection is { } connection
         && _connectionBytes.TryGetValue(connection, out var bytes)
         && bytes >= _bytesMax - _heldBytes;
 
@@ -326,7 +330,7 @@ public sealed class AnswerBudget
     }
 
     private IEnumerable<HeldAnswer> SlowAnswers() =>
-        _held.Where(static answer => answer.Holder.Connection is not null && answer.Lag >= SlowAfter);
+        _held.Where(answer => LimitsConnections && answer.Holder.Connection is not null && answer.Lag >= SlowAfter);
 
     private sealed class Waiter
     {

@@ -57,8 +57,7 @@ public sealed class GrpcMiddleware
         var request = features.Find<IHttpRequestFeature>()!;
         if (!HttpProtocol.IsHttp2(request.Protocol))
             return PassOn(context, next);
-        var backlog = features.Find<CallBacklog>();
-        backlog?.OnBegun();
+        features.Find<CallBacklog>()?.OnBegun();
 
         // CONNECT has no path.
         var path = request.Path ?? "";
@@ -93,7 +92,6 @@ public sealed class GrpcMiddleware
                     Entry = outer is null ? entry : entry.Uncounted(),
                     Timeout = timeout,
                     Outer = outer,
-                    ReceivedAt = backlog?.Input?.ArrivedAt,
                     Memory = features.Find<ConnectionMemory>(),
                     HeaderBytes = headerBytes + TargetBytes(request),
                 }

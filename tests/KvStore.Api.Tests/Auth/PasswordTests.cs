@@ -237,19 +237,18 @@ public sealed class PasswordTests
     }
 
     [Fact]
-    public async Task ManyLogIns_WaitInLine_AndTooManyAreRefused()
+    public async Task LogInsOfAFleet_WaitInLine_AndAllSucceed()
     {
         using var passwords = new HeldPasswords();
         var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5))) with
         {
             PasswordsAtOnceMax = 1,
-            PasswordsWaitingMax = 2,
             Passwords = passwords,
         };
         await using var host = await AuthHost.StartAsync(security);
         passwords.MayGoOn.Reset();
         var calls = Enumerable
-            .Range(0, 40)
+            .Range(0, 400)
             .Select(_ =>
                 host.OutcomeAsync(
                     "nobody",
@@ -259,16 +258,14 @@ public sealed class PasswordTests
                 )
             )
             .ToList();
-        var outcomes = new List<string>();
-        await foreach (var call in Task.WhenEach(calls))
-        {
-            outcomes.Add(await call);
-            // One is at work and two wait: the others are refused meanwhile.
-            if (outcomes.Count == 37)
-                passwords.MayGoOn.Set();
-        }
+        const string Waiting = "kvstore_queue_calls{queue=\"logins\"}";
+        await Testing.Until.TrueAsync(() =>
+            calls.Exists(static call => call.IsCompleted) || host.Api.Metric(Waiting) == calls.Count - 1
+        );
 
-        outcomes.Should().Equal([.. Enumerable.Repeat("Unknown: etcdserver: too many requests", 37), "OK", "OK", "OK"]);
+        passwords.MayGoOn.Set();
+
+        (await Task.WhenAll(calls)).Should().AllBe("OK");
     }
 
     /// <summary>Real ones, whose checks wait until they may go on.</summary>

@@ -1,8 +1,6 @@
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
-using KvStore.Node;
-using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Lock;
@@ -18,7 +16,11 @@ public sealed class OverloadedLockTests
     [Fact]
     public async Task Waiter_ThatLeavesWhileWritesAreRefused_IsRemovedFromTheQueue()
     {
-        var options = new ApiOptions { Time = TimeProvider.System, SweepInterval = Timeout.InfiniteTimeSpan };
+        var options = new ApiOptions
+        {
+            Time = new FakeTimeProvider(),
+            Memory = new() { QueueBytesMax = 1 << 20 },
+        };
         var calls = new PendingCalls(options);
         await using var host = await ApiHost.ServeAsync(new InstantNode(calls), calls, options);
         using var events = await KeyEvents.OfAsync(host, "door/");
@@ -26,13 +28,16 @@ public sealed class OverloadedLockTests
         (await events.NextAsync()).Should().Be("PUT door/1");
         using var leaving = new CancellationTokenSource();
         var request = await RequestAsync(host, lease: 2);
+        var readsBefore = host.Member.Reads;
         var waiting = host.Channel.UnaryAsync(LockMethod, request.ToByteArray(), new CallOptions(), leaving.Token);
         (await events.NextAsync()).Should().Be("PUT door/2");
 
-        calls.Writes.Begin(LoadShedder.InFlightMin);
-        for (var now = default(Instant); !calls.Writes.IsShedding; now += LoadShedder.BurstTime)
-            calls.Writes.Tick(now);
-        var refusal = await host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "v"));
+        await Until.TrueAsync(() => host.Member.Reads > readsBefore && calls.Count == 0);
+        host.Member.HoldsReplies = true;
+        var large = KvServiceTests.Put("k", new string('v', 1 << 20));
+        var filling = host.CallAsync<PutResponse>("KV/Put", large);
+        await Until.TrueAsync(() => host.Member.HeldReplies == 1);
+        var refusal = await host.RefusalAsync("KV/Put", large);
         refusal.Should().Be(EtcdErrors.TooManyRequests.ToString());
         await leaving.CancelAsync();
 
@@ -40,6 +45,8 @@ public sealed class OverloadedLockTests
         await Until.TrueAsync(() => removal.IsCompleted || calls.FailedCommands > 1);
         calls.FailedCommands.Should().Be(1, "only the put is refused");
         (await removal).Should().Be("DELETE door/2");
+        host.Member.Release();
+        await filling;
         await Awaiting(() => waiting).Should().ThrowExactlyAsync<GrpcException>();
     }
 

@@ -59,7 +59,7 @@ public sealed class MemberMetricsTests : IAsyncLifetime
 
         var time = new FakeTimeProvider();
         using var calls = new PendingCalls(new ApiOptions { Time = time });
-        var write = calls.Begin(new RequestId(1), clientCall: null, isCommand: true, cost: 0).AsTask();
+        var write = calls.Begin(new RequestId(1), clientCall: null, isCommand: true).AsTask();
         var read = calls.Begin(new RequestId(2)).AsTask();
         time.Advance(TimeSpan.FromMinutes(1));
         calls.Expire();

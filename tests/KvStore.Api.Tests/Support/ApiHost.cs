@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using Google.Protobuf;
 using KvStore.Grpc;
@@ -168,6 +169,17 @@ internal sealed class ApiHost : IAsyncDisposable
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).Which;
+    }
+
+    /// <summary>The value of the member's metric with this name and these labels.</summary>
+    public double Metric(string series)
+    {
+        var page = new PrometheusText();
+        Services.Metrics.WriteTo(page);
+        var sample = page.ToString()
+            .Split('\n')
+            .Single(line => line.StartsWith(series + " ", StringComparison.Ordinal));
+        return double.Parse(sample[series.Length..], CultureInfo.InvariantCulture);
     }
 
     public static string Path(string method) => (method[0] == '/' ? "" : "/etcdserverpb.") + method;

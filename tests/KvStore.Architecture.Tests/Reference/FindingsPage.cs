@@ -104,6 +104,7 @@ internal static class FindingsPage
         [Ailment.LogSyncSlow] = (Warning, $"Of the log's syncs, {Slow("_logSyncs")}."),
         [Ailment.StoreWriteSlow] = (Warning, $"Of the writes to the store, {Slow("_storeWrites")}."),
         [Ailment.PeersSlow] = (Warning, $"Of the round trips to a member, {Slow("_links")}."),
+        [Ailment.CallsWait] = ("notice", $"A call has waited for its turn for {Time(Of("QueueChecks._waitMax"))}."),
         [Ailment.NoCompaction] = (
             "notice",
             $"There are {Count(Of("SpaceChecks.OldVersionsMax"))} old versions, or half of the quota is used, and there was no compaction yet. "

@@ -17,7 +17,6 @@ internal static class LimitsPage
 {
     private static readonly NodeOptions _node = Defaults<NodeOptions>();
     private static readonly ApiOptions _api = Defaults<ApiOptions>();
-    private static readonly LoadShedder _shedder = new(_api.ElectionTimeout);
     private static readonly GrpcKestrelOptions _clients = new();
     private static readonly MemoryBudget[] _budgets =
     [
@@ -93,17 +92,12 @@ internal static class LimitsPage
             ),
             ("Time until a request times out, which includes two election timeouts", Time(_api.RequestTimeout)),
             (
-                "Committed entries that a member has yet to apply, before writes get `too many requests`",
-                Count(_node.CommitApplyGapMax)
+                "Time that a write may wait for its turn; less with a shorter deadline",
+                Time(_api.RequestTimeout * QueuedWrite.TimeoutShare)
             ),
             (
-                "Time that most writes may be slow, or that those in flight may need, before a member sheds load",
-                Time(LoadShedder.BurstTime)
-            ),
-            ("Time above which a write is slow, which grows with `--election-timeout`", Time(_shedder.SlowLatency)),
-            (
-                "Time in which a member that sheds load aims to answer a write, which grows likewise",
-                Time(_shedder.LatencyTarget)
+                $"Lists above {Bytes(Constant("Api.ListPermit.BytesMin"))} that run at once, for each processor; further ones wait",
+                Count(_api.ListsMax / Environment.ProcessorCount)
             ),
             ("Snapshots that clients read from one member at once", Count(_node.StoreCopiesMax)),
         ];
@@ -121,7 +115,7 @@ internal static class LimitsPage
             ),
             (
                 "Queries of the remaining time that a member handles at once; further ones wait",
-                Count(Constant("Api.LeaderLeases.QueriesAtOnceMax"))
+                Count(Constant("Api.CallQueues.LeaseQueriesMax"))
             ),
             ("Time that a watch stream may stay unread while others wait for its memory", Time(_node.Watch.StallMax)),
         ];
@@ -179,6 +173,9 @@ internal static class LimitsPage
                     budget.ClientBytes(budget.KeyBytes)
                 ),
                 Row("Watchers, at about 0.6 KiB each", static budget => NodeOf(budget).Watch.WatcherBytesMax),
+                Row("Calls that wait for their turn, in each queue", static budget =>
+                    budget.Limit(_api, new EntryLimits()).Memory.QueueBytesMax
+                ),
                 Row("Uncommitted writes", static budget => NodeOf(budget).UncommittedBytesMax),
                 Row("Writes that wait for a leader", static budget => NodeOf(budget).HeldBytesMax),
             ]
@@ -235,24 +232,26 @@ internal static class LimitsPage
     private static Dictionary<Overload, string> OverloadLimits()
     {
         const string Share = "[a share of the memory](#memory)";
+        const string Queue = $"the call's timeout, or {Share}";
         const string Counted = "[a count that follows from the memory](#counts-that-follow-from-the-memory)";
         return new()
         {
             [Overload.Inbox] = Counted,
-            [Overload.SlowWrites] = "the writes that the cluster can do in time",
+            [Overload.SlowWrites] = Queue,
             [Overload.Log] = Share,
-            [Overload.Apply] = $"{Count(_node.CommitApplyGapMax)} entries, as in etcd",
+            [Overload.Apply] = $"{Count(_node.ApplyInboxMax)} waiting groups of calls",
             [Overload.HeldWrites] = Share,
-            [Overload.Reads] = Counted,
+            [Overload.Reads] = Queue,
             [Overload.LeaderTransfer] = "one target at a time, with any number of calls",
             [Overload.Membership] = $"{Count(_node.MembershipChangesMax)} waiting changes",
             [Overload.Hashes] = $"{Count(_node.WaitingHashesMax)} waiting calls",
             [Overload.StoreCopies] = $"up to {Count(_node.StoreCopiesMax)} snapshots; further callers wait",
             [Overload.Watchers] = Share,
-            [Overload.Passwords] = "the logins that may wait for their check",
+            [Overload.Passwords] = Queue,
             [Overload.Top] = $"a wait of {Time(_api.RequestTimeout)}",
             [Overload.Connections] = Share,
-            [Overload.Requests] = $"a wait of {Time(_api.RequestTimeout)} for memory",
+            [Overload.Requests] =
+                $"a wait of {Time(_api.RequestTimeout)} for memory, or {Bytes(_clients.ConnectionWindowBytes / 4 * 3)} of a connection's requests that wait unread",
             [Overload.Responses] = $"a wait of {Time(_api.RequestTimeout)} for memory",
             [Overload.SlowClient] = $"a delay of {Time(AnswerBudget.SlowAfter)}, while others wait for memory",
         };
@@ -283,10 +282,6 @@ internal static class LimitsPage
     private static (string, string)[] UsersAndCertificates() =>
         [
             ("Length of a password", Bytes(Constant("Api.PasswordHasher.BytesMax"))),
-            (
-                "Logins that wait for their password check, before further ones get `too many requests`",
-                Count(Defaults<CallerSecurity>().PasswordsWaitingMax)
-            ),
             (
                 "Life of a simple token after its last use (`--auth-token-ttl`)",
                 Time(ServerOptions.AuthTokenTtlFlag.Default)

@@ -78,6 +78,22 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
         string expected
     ) => Found(Sound(1) with { Metrics = Histogram(name, seconds, slow, all) }).Should().Be(expected);
 
+    [Theory]
+    [InlineData(0.4, "")]
+    [InlineData(0.6, "m1: writes wait up to 600 ms for their turn; 900 of them come from 127.0.0.2.")]
+    public void CallsThatWaitLong_AreAFinding_ThatNamesTheClient(double seconds, string expected)
+    {
+        var page = Page(
+            ("kvstore_queue_longest_wait_seconds{queue=\"writes\"}", seconds),
+            ("kvstore_queue_busiest_client_calls{client=\"127.0.0.3\",queue=\"reads\"}", 2),
+            ("kvstore_queue_busiest_client_calls{client=\"127.0.0.2\",queue=\"writes\"}", 900)
+        );
+
+        var findings = Judge(Sound(1) with { Metrics = page }).Findings;
+
+        string.Concat(findings.Select(static finding => finding.Text)).Should().Be(expected);
+    }
+
     [Fact]
     public void Disk_ThatHasJustBecomeSlow_IsFoundAfterAMillionFastSyncs()
     {

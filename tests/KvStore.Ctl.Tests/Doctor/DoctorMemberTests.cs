@@ -230,6 +230,38 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
     }
 
     [Fact]
+    public async Task Writes_ThatWaitForTheirTurn_AreAFinding_UntilTheyEnd()
+    {
+        using var disk = await HangingDisk.CreateAsync();
+        using var member = await StartAsync(NewMember(Checkout.Server).In(disk.Environment));
+        using var client = ClientOf(member);
+        using var stop = new CancellationTokenSource();
+        var value = new string('v', 100_000);
+        disk.HangLog();
+        var writers = Enumerable
+            .Range(0, 40)
+            .Select(async _ =>
+            {
+                while (!stop.IsCancellationRequested)
+                    await Task.WhenAny(client.Kv.PutAsync("key", value));
+            })
+            .ToList();
+
+        var found = await UntilAsync(
+            ["CallsWait"],
+            member.Endpoint,
+            Usual + ",MemberStalled,MemberSick",
+            "--command-timeout=2s"
+        );
+
+        found.TextOf("CallsWait").Should().MatchRegex(@"^single: writes wait up to .* come from 127\.0\.0\.1\.$");
+        await stop.CancelAsync();
+        disk.Release();
+        await Task.WhenAll(writers);
+        await UntilAsync([], member.Endpoint, Usual);
+    }
+
+    [Fact]
     public async Task Port_WithoutMetrics_IsNotChecked_AndOtherEndpointsAreFindings()
     {
         var ports = FreePorts.Take(2);

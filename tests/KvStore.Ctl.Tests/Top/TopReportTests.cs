@@ -77,6 +77,32 @@ public sealed class TopReportTests
     }
 
     [Fact]
+    public void WaitingClients_AreShownInTextAndJson()
+    {
+        var member = Member(1, seconds: 10, Row("/a/", 0, 0));
+        member.Answer!.Waiting.Add(
+            new WaitingRow
+            {
+                Queue = "writes",
+                Client = "127.0.0.2",
+                User = "bulk",
+                Calls = 4000,
+                LongestWaitMicros = 2_500_000,
+            }
+        );
+
+        var report = Report(null, member);
+
+        var row = JsonNode.Parse(TopJson.Of(report))!["waiting"]![0]!;
+        $"{row["queue"]} {row["client"]} {row["user"]} {row["calls"]} {row["longest_wait_ms"]}"
+            .Should()
+            .Be("writes 127.0.0.2 bulk 4000 2500");
+        string.Join('\n', TopText.Lines(report))
+            .Should()
+            .MatchRegex(@"\nWAITING CLIENT .*\n127.0.0.2 +4,000 +2,500 +writes .* bulk");
+    }
+
+    [Fact]
     public void NewWatchers_MakeARowBusy_AndHaveARateInTextAndJson()
     {
         var report = Report(

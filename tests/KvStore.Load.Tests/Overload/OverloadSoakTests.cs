@@ -21,8 +21,10 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private const int StepSecondsMax = 10;
     private const int ListedKeys = 500;
 
-    /// <summary>The flooder's last puts may wait for the request timeout of 7 s. The members get 5 s more.</summary>
-    private const int SecondsToNormalMax = 12;
+    /// <summary>
+    /// The flooder has up to 7 s of work queued, which takes 14 s beside its half load. The members get 5 s more.
+    /// </summary>
+    private const int SecondsToNormalMax = 19;
 
     /// <summary>The last step must show three normal seconds in a row.</summary>
     private const int ReturnSeconds = SecondsToNormalMax + 3;

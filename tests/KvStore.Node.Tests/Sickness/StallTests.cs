@@ -84,7 +84,7 @@ public sealed class StallTests
     }
 
     [Fact]
-    public void Member_ThatIsTooFarBehindToAcceptWrites_SaysSo()
+    public void Member_ThatIsFarBehind_SaysSo()
     {
         var (cluster, leader, followers) = SickMemberTests.Three(static options =>
             options with

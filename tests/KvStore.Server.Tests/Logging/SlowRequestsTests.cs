@@ -1,6 +1,6 @@
+using KvStore.Api;
 using KvStore.Grpc.Server;
 using KvStore.Node;
-using KvStore.Primitives;
 
 namespace KvStore.Server.Tests;
 
@@ -8,7 +8,9 @@ public sealed class SlowRequestsTests
 {
     private readonly LoggedLines _lines = new();
     private readonly FakeTimeProvider _time = new();
-    private readonly LoadShedder _shedder = new(electionTimeout: TimeSpan.FromSeconds(1));
+    private readonly LoadRefusals _refusals;
+
+    public SlowRequestsTests() => _refusals = new LoadRefusals(_time, onRefused: null);
 
     [Fact]
     public void ThousandsOfSlowRequests_AreAllCounted_AndFiveAreLoggedPerInterval() =>
@@ -20,38 +22,13 @@ public sealed class SlowRequestsTests
     public void LoweredLimit_LogsEveryRequest(int tookMillis) =>
         Apply(limit: TimeSpan.FromTicks(1), took: TimeSpan.FromMilliseconds(tookMillis)).Should().Be(1000);
 
-    /// <summary>A slow disk with few writers causes no refusal, so no other line reports its slow writes.</summary>
     [Fact]
-    public void SlowMember_ThatRefusesNoWrite_LogsSlowRequests()
+    public void Member_LogsNoSlowRequest_ForOneIntervalAfterItHasRefusedAWrite()
     {
-        StallWrites(inFlight: 1);
-        _shedder.Refuses(cost: 1, waited: TimeSpan.Zero, timeout: null).Should().BeFalse();
-        TickAt(seconds: 6);
+        _refusals.Count(Overload.SlowWrites);
 
-        Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(2 * 5);
+        Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(5);
     }
-
-    [Fact]
-    public void Member_LogsNoSlowRequest_OnlyWhileItRefusesWrites()
-    {
-        StallWrites(inFlight: LoadShedder.InFlightMin);
-        _shedder.Refuses(cost: 1, waited: TimeSpan.Zero, timeout: null).Should().BeTrue();
-        TickAt(seconds: 6);
-        Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(0);
-
-        TickAt(seconds: 9);
-        Apply(limit: TimeSpan.FromMilliseconds(100), took: TimeSpan.FromSeconds(1)).Should().Be(2 * 5);
-    }
-
-    private void StallWrites(int inFlight)
-    {
-        _shedder.Begin(inFlight);
-        TickAt(seconds: 0);
-        TickAt(seconds: 5);
-        _shedder.IsShedding.Should().BeTrue();
-    }
-
-    private void TickAt(int seconds) => _shedder.Tick(default(Instant) + TimeSpan.FromSeconds(seconds));
 
     /// <summary>
     /// Reports a thousand slow writes to the store in two intervals, and returns the number of log lines.
@@ -59,7 +36,7 @@ public sealed class SlowRequestsTests
     private int Apply(TimeSpan limit, TimeSpan took)
     {
         using var logger = _lines.CreateLogger();
-        var slow = new SlowRequests(limit, callLimit: TimeSpan.Zero, _shedder, _time, logger);
+        var slow = new SlowRequests(limit, callLimit: TimeSpan.Zero, _refusals, _time, logger);
         for (var i = 0; i < 1000; i++)
         {
             slow.OnStoreWritten(took);

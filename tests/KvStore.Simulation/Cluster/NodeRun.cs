@@ -50,7 +50,7 @@ public sealed class NodeRun
         Plan = FaultPlan.Of(World.Chance);
         Options = WithLittleMemory(DrawOptions(World.Chance)) with { TransferHold = Sites.TransferHold };
         Overload = isOverloaded ? new OverloadPhase(this, seed) : null;
-        Options = Overload?.Scale(Options) ?? Options;
+        Options = isOverloaded ? OverloadPhase.Scale(Options) : Options;
         Sites = new Sites(this, seed);
         Faults = NodeFaults.Of(World.Chance);
         _operator = new MembershipFaults(this);
@@ -178,7 +178,7 @@ public sealed class NodeRun
 
     internal void OnReply(NodeMember member, RequestId request, in Reply reply)
     {
-        if (Overload?.OnReply(request, reply) == true)
+        if (Overload?.OnReply(member.Id, request, reply) == true)
             return;
         if (!_operator.OnReply(request, reply) && !_sick.OnReply(request, reply))
             Clients.OnReply(member, request, reply);
@@ -235,6 +235,8 @@ public sealed class NodeRun
     {
         if (lane == "apply" && Overload?.TakeApplyTime(member) is { Ticks: > 0 } applying)
             return applying;
+        if (lane == "log" && Overload?.SlowSync is { Ticks: > 0 } sync)
+            return sync;
         if (_sick.LaneDelay(lane) is { } slow)
             return slow;
         if (lane == "log")

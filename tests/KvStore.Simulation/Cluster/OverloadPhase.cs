@@ -6,38 +6,33 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Offers a sound cluster two to four times the writes that its Apply lanes can do, and then half as many as they can.
-/// Each member has a <see cref="LoadShedder"/> in front of its node, as the services do. A run is about a hundred times
-/// slower than a real member, and its limits in entries are scaled down to match.
+/// A flooder offers a sound cluster two to four times the writes that its Apply lanes can do, through some or all
+/// members, and then half as many as they can. A quiet client writes all the time, through any member. In half of the
+/// runs, the disks are slow. Only the flooder's writes may be refused, and only those of the flood.
 /// </summary>
 internal sealed class OverloadPhase
 {
-    private const int InFlightMin = 3;
+    private const string Flooder = "flooder";
+    private const string QuietClient = "quiet client";
 
     /// <summary>The writes done in the measured time are at least this part of what the members can apply.</summary>
     private const double RateShareMin = 0.75;
 
-    private static readonly TimeSpan _latencyMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _quietInterval = TimeSpan.FromMilliseconds(400);
     private static readonly TimeSpan _compactionInterval = TimeSpan.FromSeconds(2);
-
-    /// <summary>The time until the members shed load, and have usually applied the backlog from before.</summary>
-    private static readonly TimeSpan _settlingTime = LoadShedder.BurstTime + TimeSpan.FromSeconds(5);
-
-    private static readonly TimeSpan _measuredTime = TimeSpan.FromSeconds(4);
-    private static readonly TimeSpan _recoveryTime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _stageTime = TimeSpan.FromSeconds(3);
 
     private readonly NodeRun _run;
-    private readonly Dictionary<MemberId, LoadShedder> _shedders = [];
-    private readonly Dictionary<RequestId, Action<Reply>> _calls = [];
+    private readonly Dictionary<MemberId, QueuedWrites> _queues = [];
+    private readonly Dictionary<(MemberId, RequestId), Action<Reply>> _calls = [];
     private readonly HashSet<RequestId> _refused = [];
     private readonly Dictionary<MemberId, int> _unpaidEntries = [];
     private SteadyClient? _steady;
     private Stage _stage;
-    private Instant _began;
     private double _load;
+    private int _floodedMembers;
     private int _doneWhileMeasured;
-    private int _evenPuts;
-    private bool _hasShed;
     private ulong _nextValue;
     private Revision _compacted;
 
@@ -49,26 +44,31 @@ internal sealed class OverloadPhase
 
     private enum Stage
     {
-        Settling,
+        Beginning,
         Measured,
-        Recovering,
+        Draining,
         Normal,
         Over,
     }
 
+    /// <summary>How long each sync takes; zero while the disks are fast.</summary>
+    public TimeSpan SlowSync { get; private set; }
+
     /// <summary>How long a member needs to apply one entry.</summary>
     private TimeSpan EntryTime { get; }
 
-    private SimulatedWorld World => _run.World;
+    private TimeSpan QuietLatencyMax => TimeSpan.FromSeconds(1) + (10 * SlowSync);
 
-    private bool IsOverloaded => _load > 1;
+    private SimulatedWorld World => _run.World;
 
     public static SeedReport NewReport() =>
         new(
             new Dictionary<string, int>
             {
-                ["a write was shed"] = 10_000,
-                ["a write was refused for a backlog"] = 5_000,
+                ["a write was refused for lack of time"] = 2_000,
+                ["a write was refused for lack of memory"] = 2_000,
+                [$"a write of the {QuietClient} waited for its turn"] = 500,
+                ["the disks were slow"] = 20,
                 ["a compaction got through an overload"] = 400,
                 ["a steady renewal succeeded"] = 500,
             },
@@ -76,52 +76,53 @@ internal sealed class OverloadPhase
         );
 
     /// <summary>
-    /// Scales the limits to the slow entries: as on a real member, the backlog lasts two seconds, and a batch
-    /// milliseconds.
+    /// Keeps the batches of the slow entries short. As on a real member, the log has room for the windows of all.
     /// </summary>
-    public NodeOptions Scale(NodeOptions options) =>
-        options with
+    public static NodeOptions Scale(NodeOptions options)
+    {
+        var usual = new NodeOptions { DataDirectory = options.DataDirectory };
+        return options with
         {
-            CommitApplyGapMax = (ulong)(TimeSpan.FromSeconds(2) / EntryTime),
             ApplyBatchMax = 1,
             ApplyBatchBytesMax = 1,
+            UncommittedBytesMax = usual.UncommittedBytesMax,
+            BacklogBytesMax = usual.BacklogBytesMax,
+            HeldBytesMax = usual.HeldBytesMax,
+            InflightBytesMax = usual.InflightBytesMax,
         };
+    }
 
     public void Run()
     {
         foreach (var member in _run.Active)
-            _shedders[member.Id] = new LoadShedder(_run.Options.ElectionTimeout, InFlightMin);
+            _queues[member.Id] = new QueuedWrites(_run, member, waitingMax: (int)World.Chance.Between(60, 300));
         var term = _run.Leader!.Node!.Status.Term;
         _steady = new SteadyClient(_run, _run.AnyMember());
         _steady.Begin(new LeaseId(1));
         _run.Must(() => !_steady.Lease.IsNone, "no lease is granted");
 
-        _began = World.Now;
-        _load = World.Chance.Between(2, 4);
-        Repeat(() => _run.Options.TickInterval, Tick);
-        Repeat(PauseBetweenPuts, Put);
-        Repeat(() => _compactionInterval, Compact);
-        Stay(Stage.Settling, _settlingTime);
-        AwaitBacklog();
-        Stay(Stage.Measured, _measuredTime);
+        BeginFlood();
+        Stay(Stage.Beginning);
+        Stay(Stage.Measured);
+        Drain();
         _load = 0.5;
-        Stay(Stage.Recovering, _recoveryTime);
-        Stay(Stage.Normal, TimeSpan.FromSeconds(1));
+        Stay(Stage.Normal);
         _stage = Stage.Over;
         _steady.Stop();
         _run.Must(() => _calls.Count == 0 && _steady.IsIdle, "a call gets no answer after an overload");
 
-        var doable = _measuredTime / EntryTime;
+        var doable = _stageTime / EntryTime;
         if (_doneWhileMeasured < RateShareMin * doable)
             World.Fail($"the overloaded cluster did {_doneWhileMeasured} writes, and can do {doable:F0}");
         if (_run.Active.Any(member => member.Node!.Status.Term != term))
             World.Fail("an overload has caused an election");
     }
 
-    public bool OnReply(RequestId request, in Reply reply)
+    public bool OnReply(MemberId member, RequestId request, in Reply reply)
     {
-        if (!_calls.Remove(request, out var then))
+        if (!_calls.Remove((member, request), out var then))
             return _steady?.OnReply(request, reply) ?? false;
+        _queues[member].OnReply(request, reply);
         then(reply);
         return true;
     }
@@ -129,6 +130,7 @@ internal sealed class OverloadPhase
     public void OnEntryApplied(MemberId member, RequestId request)
     {
         _unpaidEntries[member] = _unpaidEntries.GetValueOrDefault(member) + 1;
+        _queues.GetValueOrDefault(member)?.OnEntryApplied();
         if (_refused.Contains(request))
             World.Fail($"request {request} was refused, and member {member} has applied it");
     }
@@ -137,23 +139,39 @@ internal sealed class OverloadPhase
     public TimeSpan TakeApplyTime(MemberId member) =>
         _unpaidEntries.Remove(member, out var entries) ? entries * EntryTime : TimeSpan.Zero;
 
-    private void Stay(Stage stage, TimeSpan duration)
+    private void BeginFlood()
+    {
+        if (World.Chance.Below(2) == 0)
+        {
+            World.Sometimes("the disks were slow");
+            SlowSync = World.Between(EntryTime, _run.Options.ElectionTimeout / 5);
+        }
+
+        _load = World.Chance.Between(2, 4);
+        _floodedMembers = (int)World.Chance.Between(1, _run.Active.Count);
+        World.Note($"overload: through {_floodedMembers} members, entries of {EntryTime}, syncs of {SlowSync}");
+        foreach (var queue in _queues.Values)
+            Repeat(() => _run.Options.TickInterval, queue.Release);
+        Repeat(() => World.Between(TimeSpan.Zero, 2 * EntryTime / _load), Flood);
+        Repeat(() => _quietInterval, () => Put(QuietClient, _run.AnyMember()));
+        Repeat(() => _compactionInterval, Compact);
+    }
+
+    private void Stay(Stage stage)
     {
         _stage = stage;
         World.Note($"overload: {stage} at {_load} times the limit");
-        World.RunUntil(World.Now + duration);
+        World.RunUntil(World.Now + _stageTime);
     }
 
-    /// <summary>
-    /// If the followers reach their limit in bytes before the limit in entries, the backlog of the first seconds waits
-    /// uncommitted in the leader's log. Only the shedders then bound it.
-    /// </summary>
-    private void AwaitBacklog()
+    private void Drain()
     {
+        _stage = Stage.Draining;
+        var began = World.Now;
         var open = _calls.Keys.ToList();
-        _run.Must(() => !open.Exists(_calls.ContainsKey), "the backlog of a burst is never applied");
-        if (World.Now - _began > _settlingTime + LoadShedder.BurstTime)
-            World.Fail($"the backlog of a burst lasted {World.Now - _began}");
+        _run.Must(() => !open.Exists(_calls.ContainsKey), "the writes of a flood never end");
+        if (World.Now - began > _timeout + QuietLatencyMax)
+            World.Fail($"the writes of a flood lasted for another {World.Now - began}");
     }
 
     private void Repeat(Func<TimeSpan> pause, Action act) => World.After(pause(), () =>
@@ -164,56 +182,25 @@ internal sealed class OverloadPhase
             Repeat(pause, act);
         });
 
-    private void Tick()
+    private void Flood()
     {
-        foreach (var member in _run.Active)
-            _shedders[member.Id].Tick(member.Process!.Now);
+        if (_stage != Stage.Draining)
+            Put(Flooder, _run.Active[World.Chance.Below(_floodedMembers)]);
     }
 
-    /// <summary>
-    /// The puts of an overload arrive at random, and the others evenly. A put here stands for a hundred real ones, so
-    /// three at once would be a burst that the usual load of a real member does not have.
-    /// </summary>
-    private TimeSpan PauseBetweenPuts() =>
-        IsOverloaded ? World.Between(TimeSpan.Zero, 2 * EntryTime / _load) : EntryTime / _load;
-
-    private void Put()
+    private void Put(string client, NodeMember member)
     {
-        var member = IsOverloaded ? _run.AnyMember() : _run.Active[_evenPuts++ % _run.Active.Count];
-        var shedder = _shedders[member.Id];
-        if (shedder.Refuses(cost: 1, waited: TimeSpan.Zero, timeout: null))
-        {
-            OnShed();
-            return;
-        }
-
-        var write = new Write(World.Chance.Below(NodeClients.Keys), ++_nextValue, World.Now, _stage);
+        var write = new Write(client, World.Chance.Below(NodeClients.Keys), ++_nextValue, World.Now, _stage);
         var request = _run.Clients.History.Begin(isWrite: true);
-        shedder.Begin(cost: 1);
-        Propose(member, request, ClientCalls.Put(request, write.Key, write.Value, 0, default), reply =>
+        _calls[(member.Id, request)] = reply =>
         {
-            shedder.End(cost: 1, World.Now - write.Began, reply.Error);
             if (reply.Error is null)
                 OnDone(request, write, reply.Revision);
             else
                 OnFailed(request, write, reply.Error);
-        });
-    }
-
-    private void OnShed()
-    {
-        World.Sometimes("a write was shed");
-        if (!_hasShed && World.Now - _began < LoadShedder.BurstTime)
-        {
-            World.Sometimes("a long backlog was shed early");
-            // A member judges its backlog by a handful of writes here, so only LoadShedderTests holds the exact rule.
-            if (_calls.Count * EntryTime < _latencyMax)
-                World.Fail("a write of a burst was shed");
-        }
-
-        _hasShed = true;
-        if (_stage == Stage.Normal)
-            World.Fail("a write was shed long after the overload");
+        };
+        var command = ClientCalls.Put(request, write.Key, write.Value, 0, default);
+        _queues[member.Id].Propose(client, new Proposal(request, command), _timeout);
     }
 
     private void OnDone(RequestId request, Write write, Revision revision)
@@ -223,17 +210,16 @@ internal sealed class OverloadPhase
         if (_stage == Stage.Measured)
             _doneWhileMeasured++;
         var took = World.Now - write.Began;
-        if (write.Stage != Stage.Settling && took > _latencyMax)
-            World.Fail($"an accepted write took {took}");
+        if (write.Client == QuietClient && took > QuietLatencyMax)
+            World.Fail($"a write of the {QuietClient} took {took}, with syncs of {SlowSync}");
     }
 
     private void OnFailed(RequestId request, Write write, EtcdError error)
     {
         _run.Clients.History.Forget(request);
         _refused.Add(request);
-        World.Sometimes("a write was refused for a backlog");
-        if (error != EtcdErrors.TooManyRequests || write.Stage != Stage.Settling)
-            World.Fail($"a write failed with '{error}' in the stage {write.Stage}");
+        if (error != EtcdErrors.TooManyRequests || write.Client == QuietClient || write.Stage == Stage.Normal)
+            World.Fail($"a write of the {write.Client} failed with '{error}' in the stage {write.Stage}");
     }
 
     private void Compact()
@@ -243,23 +229,15 @@ internal sealed class OverloadPhase
             return;
         _compacted = revision;
         var request = new RequestId(World.Chance.NextUInt64() | (1UL << 63));
-        Propose(_run.AnyMember(), request, ClientCalls.Compact(request, revision), reply =>
+        var member = _run.AnyMember().Id;
+        _calls[(member, request)] = reply =>
         {
             World.Sometimes("a compaction got through an overload");
             if (reply.Error is not null)
                 World.Fail($"a compaction failed with '{reply.Error}'");
-        });
+        };
+        _queues[member].Send(new Proposal(request, ClientCalls.Compact(request, revision)));
     }
 
-    private void Propose(NodeMember member, RequestId request, byte[] command, Action<Reply> then)
-    {
-        _calls[request] = then;
-        member.Process!.Run(() =>
-        {
-            if (!member.Node!.TryPropose(request, command))
-                World.Fail($"the inbox of member {member.Id} is full");
-        });
-    }
-
-    private sealed record Write(int Key, ulong Value, Instant Began, Stage Stage);
+    private sealed record Write(string Client, int Key, ulong Value, Instant Began, Stage Stage);
 }

@@ -24,7 +24,7 @@ internal sealed class ServerParts
         var slow = new SlowRequests(
             options.SlowApplyWarning,
             options.SlowCallWarning,
-            Calls.Writes,
+            refusals,
             TimeProvider.System,
             logger
         );

@@ -1,7 +1,7 @@
 using System.Globalization;
+using KvStore.Api;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
-using KvStore.Node;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
 using Serilog;
@@ -17,7 +17,7 @@ namespace KvStore.Server;
 internal sealed class SlowRequests(
     TimeSpan applyLimit,
     TimeSpan callLimit,
-    LoadShedder shedder,
+    LoadRefusals refusals,
     TimeProvider time,
     ILogger logger
 )
@@ -81,7 +81,7 @@ internal sealed class SlowRequests(
     }
 
     private bool ShouldLog(LogThrottle lines, TimeSpan limit) =>
-        !shedder.IsRefusing && (limit < _throttledLimitMin || lines.ShouldLog(out _));
+        !refusals.IsRefusingWrites && (limit < _throttledLimitMin || lines.ShouldLog(out _));
 
     private void WarnOfApply(TimeSpan took, string prefix, string request, string response) =>
         logger.Warn(

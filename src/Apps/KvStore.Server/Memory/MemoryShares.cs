@@ -115,6 +115,8 @@ internal static class MemoryShares
                 // Only small budgets reserve memory for deleting all keys at once. In a larger budget, that reserve
                 // would take the room of millions of keys.
                 WholeDeletionBytesMax = budget.IsSmall ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
+                QueueBytesMax = budget.WorkBytes / 3,
+                WindowBytesMax = Math.Min(api.Memory.WindowBytesMax, budget.WorkBytes / 24),
                 Entries = entries,
                 // The piece size is a power of two, like the sizes of pooled arrays. About 80 range responses can be
                 // sent at once with a budget of 128 MiB, and at least 250 with 512 MiB or more.

@@ -117,7 +117,11 @@ internal sealed class Admission(
     {
         while (!MustWait && _held.TryPeek(out var proposal))
         {
-            var result = IsOutdated(proposal) || IsAbandoned(proposal) ? null : ToRaft(proposal);
+            var isAbandoned = IsAbandoned(proposal);
+            // The refusal frees the proposal's room in the write window.
+            if (isAbandoned)
+                Fail(proposal.Request, EtcdErrors.CallerCanceled);
+            var result = IsOutdated(proposal) || isAbandoned ? null : ToRaft(proposal);
             if (MustHold(result))
                 return;
             _held.Take();
@@ -154,16 +158,10 @@ internal sealed class Admission(
             return Closed;
         if (command.Length > _options.CommandBytesMax || !peers.CanTake(command.Length))
             return EtcdErrors.RequestTooLarge;
-        return Backlog() is { } backlog && !CompactionCommands.Include(command) ? backlog.Error : null;
-    }
-
-    private Overload? Backlog()
-    {
         // An overloaded leader refuses its own clients, to keep room for the commands of followers. A leader that only
         // waits to measure a transaction is not overloaded.
-        if (IsBackedUp && _txnWaitsAt is null)
-            return Overload.Log;
-        return _raft.CommitIndex > _raft.AppliedIndex + _options.CommitApplyGapMax ? Overload.Apply : null;
+        var isLogFull = IsBackedUp && _txnWaitsAt is null;
+        return isLogFull && !CompactionCommands.Include(command) ? Overload.Log.Error : null;
     }
 
     private void Offer(in HeldProposal proposal)

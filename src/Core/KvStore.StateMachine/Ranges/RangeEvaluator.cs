@@ -65,7 +65,7 @@ public static class RangeEvaluator
     /// True if the result needs sorting. That includes a sort target without a sort order, for which
     /// <see cref="IsKeyOrder"/> is also true.
     /// </summary>
-    internal static bool IsSorted(in RangeFields range) =>
+    public static bool IsSorted(in RangeFields range) =>
         range.SortTarget != SortTargets.Key || range.SortOrder == SortOrders.Descend;
 
     /// <summary>

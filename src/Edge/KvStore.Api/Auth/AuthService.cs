@@ -180,7 +180,7 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
         // An empty password becomes a random one that nobody knows. So it never allows a login, not even on an older
         // member or on an etcd that imports the users.
         var hashed = password.Length > 0 ? password : RandomNumberGenerator.GetHexString(UnknownPasswordLength);
-        var (error, hash) = await passwords.HashAsync(hashed, context.CancellationToken).ConfigureAwait(false);
+        var (error, hash) = await passwords.HashAsync(hashed, GrpcCall.Of(context)).ConfigureAwait(false);
         error.ThrowIfRefused();
         return Convert.ToBase64String(System.Text.Encoding.ASCII.GetBytes(hash));
     }

@@ -28,15 +28,10 @@ public sealed record CallerSecurity
     public int PasswordBytesMin { get; init; }
 
     /// <summary>
-    /// How many passwords are hashed or checked at the same time. Half of the processors stay free for other work.
+    /// How many passwords are hashed or checked at the same time. etcd uses all processors, so with fewer, a fleet
+    /// that logs in within its timeout there would not do so here.
     /// </summary>
-    public int PasswordsAtOnceMax { get; init; } = Math.Max(1, Environment.ProcessorCount / 2);
-
-    /// <summary>
-    /// How many passwords may wait for a check, about ten seconds of work. Above it, logins fail with "too many
-    /// requests".
-    /// </summary>
-    public int PasswordsWaitingMax { get; init; } = 256;
+    public int PasswordsAtOnceMax { get; init; } = Environment.ProcessorCount;
 
     /// <summary>
     /// Called when a login is refused, with the user (empty if not known) and the reason. It never gets a password or a

@@ -63,9 +63,7 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
         if (request.Password.Length == 0)
             return Refused(request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed);
         var hash = Encoding.UTF8.GetString(user.PasswordHash.Span);
-        var (error, matches) = await passwords
-            .MatchesAsync(request.Password, hash, call.CancellationToken)
-            .ConfigureAwait(false);
+        var (error, matches) = await passwords.MatchesAsync(request.Password, hash, call).ConfigureAwait(false);
         return error
             ?? (matches ? null : Refused(request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed));
     }

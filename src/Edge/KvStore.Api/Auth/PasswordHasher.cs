@@ -1,21 +1,18 @@
-using KvStore.Node;
+using KvStore.Grpc.Server;
 using KvStore.Protocol;
 
 namespace KvStore.Api;
 
 /// <summary>
-/// Hashes and checks passwords on other threads, a few at a time, so that password guessing does not slow down other
-/// calls.
+/// Hashes and checks passwords in turn, a few at a time. Each gets a thread of its own, because it would keep a thread
+/// of the pool from a thousand other calls.
 /// </summary>
-internal sealed class PasswordHasher(CallerSecurity security, LoadRefusals refusals) : IDisposable
+internal sealed class PasswordHasher(CallerSecurity security, FairPermits permits)
 {
     /// <summary>
     /// The longest password. bcrypt ignores further bytes, so longer passwords are refused with Go's bcrypt error.
     /// </summary>
     private const int BytesMax = 72;
-
-    private readonly SemaphoreSlim _permits = new(security.PasswordsAtOnceMax);
-    private int _waiting;
 
     /// <summary>Why a new password is refused; null if it is valid.</summary>
     public EtcdError? Check(string password)
@@ -28,60 +25,34 @@ internal sealed class PasswordHasher(CallerSecurity security, LoadRefusals refus
         return bytes < security.PasswordBytesMin ? EtcdErrors.PasswordTooShort : null;
     }
 
-    public async ValueTask<(EtcdError? Error, string Hash)> HashAsync(
-        string password,
-        CancellationToken cancellationToken
-    )
+    public async ValueTask<(EtcdError? Error, string Hash)> HashAsync(string password, GrpcCall call)
     {
-        var (error, hash) = await RunAsync(
-                () => security.Passwords.Hash(password, security.BcryptCost),
-                cancellationToken
-            )
+        var (error, hash) = await RunAsync(() => security.Passwords.Hash(password, security.BcryptCost), call)
             .ConfigureAwait(false);
         return (error, hash ?? "");
     }
 
-    public async ValueTask<(EtcdError? Error, bool Matches)> MatchesAsync(
-        string password,
-        string hash,
-        CancellationToken cancellationToken
-    )
+    public async ValueTask<(EtcdError? Error, bool Matches)> MatchesAsync(string password, string hash, GrpcCall call)
     {
         if (password.Contains('\0', StringComparison.Ordinal))
             return (null, false);
-        return await RunAsync(() => security.Passwords.Matches(password, hash), cancellationToken)
-            .ConfigureAwait(false);
+        return await RunAsync(() => security.Passwords.Matches(password, hash), call).ConfigureAwait(false);
     }
 
-    public void Dispose() => _permits.Dispose();
-
-    private async ValueTask<(EtcdError? Error, T? Result)> RunAsync<T>(
-        Func<T> work,
-        CancellationToken cancellationToken
-    )
+    private async ValueTask<(EtcdError? Error, T? Result)> RunAsync<T>(Func<T> work, GrpcCall call)
     {
-        if (Interlocked.Increment(ref _waiting) > security.PasswordsWaitingMax + security.PasswordsAtOnceMax)
-        {
-            Interlocked.Decrement(ref _waiting);
-            refusals.Count(Overload.Passwords);
-            return (EtcdErrors.TooManyRequests, default);
-        }
-
+        if (await permits.TakeAsync(EtcdCall.Of(call), cost: 1).ConfigureAwait(false) is { } refused)
+            return (refused, default);
         try
         {
-            await _permits.WaitAsync(cancellationToken).ConfigureAwait(false);
-            try
-            {
-                return (null, await Task.Run(work, cancellationToken).ConfigureAwait(false));
-            }
-            finally
-            {
-                _permits.Release();
-            }
+            const TaskCreationOptions OwnThread =
+                TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously;
+            var running = Task.Factory.StartNew(work, call.CancellationToken, OwnThread, TaskScheduler.Default);
+            return (null, await running.ConfigureAwait(false));
         }
         finally
         {
-            Interlocked.Decrement(ref _waiting);
+            permits.Release();
         }
     }
 }

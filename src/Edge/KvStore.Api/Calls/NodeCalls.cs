@@ -20,8 +20,6 @@ public sealed class NodeCalls
 
     private readonly IKvNode _node;
     private readonly PendingCalls _calls;
-    private readonly ProposalGroups _proposals;
-    private readonly WriteAdmission _admission;
     private readonly RequestIds _ids;
     private readonly IPeerCalls _peers;
     private readonly ApiOptions _options;
@@ -39,24 +37,27 @@ public sealed class NodeCalls
     {
         _node = node;
         _calls = calls;
-        _proposals = new ProposalGroups(node, calls);
-        _admission = new WriteAdmission(node, calls.Writes);
+        Writes = new WriteAdmission(node, calls, options);
         _merges = new StoreMerges(node, calls);
         _ids = ids;
         _peers = peers;
         _options = options;
         Identity = new CallerIdentity(node, security, call => AskAsync(call, NodeRequest.ReadIndex));
+        calls.Writes = Writes;
         calls.TimeoutError = TimeoutError;
         options.Audit?.Identity = Identity;
     }
 
     internal CallerIdentity Identity { get; }
 
+    internal WriteAdmission Writes { get; }
+
     /// <summary>True while a client waits until compacted data is physically removed.</summary>
     internal bool IsSweepAwaited => Volatile.Read(ref _sweepWaiters) > 0;
 
     /// <summary>
     /// Proposes a request on behalf of the caller. The client's bytes are copied only once on their way into the log.
+    /// Afterwards, read them only through <see cref="GrpcCall.Request"/>.
     /// </summary>
     public ValueTask<Reply> ProposeAsync(GrpcCall call, CommandKind kind, ReadOnlySpan<byte> request)
     {
@@ -82,9 +83,8 @@ public sealed class NodeCalls
 
     private ValueTask<Reply> Propose(GrpcCall? call, in Caller caller, CommandKind kind, ReadOnlySpan<byte> request)
     {
-        var cost = call is null ? 0 : WriteAdmission.CostOf(kind, request);
-        if (cost > 0 && _admission.Refusal(call!, kind, request) is { } refusal)
-            return Refused(_calls.Refuse(refusal));
+        if (call?.RemainingTime == TimeSpan.Zero)
+            return Refused(_calls.Refuse(EtcdErrors.CallerDeadlineExceeded));
         var id = _ids.Next();
         var command = new ByteWriter(request.Length + CommandHeadBytesMax + (caller.IsNone ? 0 : CallerBytes));
         CommandWriter.Write(command, id, Encode(caller), kind, request);
@@ -92,8 +92,14 @@ public sealed class NodeCalls
             return Refused(EtcdErrors.RequestTooLarge);
         _options.Audit?.OnProposing(call, id, kind);
         call?.MayHaveEffect = true;
-        var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: true, cost);
-        _proposals.Propose(new Proposal(id, command.WrittenMemory));
+        var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: true);
+        var isQueued = Writes.Propose((EtcdCall?)call, new Proposal(id, command.WrittenMemory), kind, request);
+        // Writes must not wait inside their connection's flow-control window, which the renewals of leases share.
+        if (kind is CommandKind.Put or CommandKind.DeleteRange or CommandKind.Txn)
+            call?.MoveRequestTo(command.WrittenMemory[^request.Length..]);
+        // A queued write must not take effect long after its caller has left.
+        if (isQueued)
+            return AwaitUnlessCanceledAsync(call!, id, reply);
         var isPhysical =
             kind == CommandKind.Compaction
             && CompactionFields.TryRead(request, out var compaction)
@@ -122,7 +128,7 @@ public sealed class NodeCalls
             call.MayHaveEffect = true;
         }
 
-        var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: false, cost: 0);
+        var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: false);
         if (!_node.TryAsk(id, request))
             _calls.Fail(id, Overload.Inbox.Error);
         return request is NodeRequest.AwaitSweepRequest
@@ -199,8 +205,7 @@ public sealed class NodeCalls
             static state =>
             {
                 var (calls, call, id) = ((PendingCalls, GrpcCall, RequestId))state!;
-                var isExpired = call.RemainingTime == TimeSpan.Zero;
-                calls.Fail(id, isExpired ? EtcdErrors.CallerDeadlineExceeded : EtcdErrors.CallerCanceled);
+                calls.Fail(id, EtcdCall.Of(call).CancellationError);
             },
             (_calls, call, id)
         );

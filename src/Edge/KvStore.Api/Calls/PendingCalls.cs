@@ -28,7 +28,6 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public PendingCalls(ApiOptions options)
     {
         _options = options;
-        Writes = new LoadShedder(options.ElectionTimeout);
         Stages = options.Top.BufferBytes > 0 ? new StageClock(options.Time) : null;
         for (var i = 0; i < Stripes; i++)
             _stripes[i] = new Stripe();
@@ -48,10 +47,8 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// <summary>Times the stages of calls for `kvctl top`. Null if recording is off.</summary>
     public StageClock? Stages { get; }
 
-    /// <summary>
-    /// Measures the clients' writes in this table, and decides which new ones an overloaded member refuses.
-    /// </summary>
-    public LoadShedder Writes { get; }
+    /// <summary>Is told how each command ends. Set once, before the first call.</summary>
+    internal WriteAdmission? Writes { get; set; }
 
     public int Count => _stripes.Sum(stripe => stripe.Count);
 
@@ -63,24 +60,15 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// <summary>
     /// Adds a call to the table. Do this before sending the request to the node, or the reply may be missed.
     /// </summary>
-    public ValueTask<Reply> Begin(RequestId request) => Begin(request, clientCall: null, isCommand: false, cost: 0);
+    public ValueTask<Reply> Begin(RequestId request) => Begin(request, clientCall: null, isCommand: false);
 
     /// <summary>
     /// Like <see cref="Begin(RequestId)"/>. The reply also sets the client call's <see cref="EtcdCall.Timestamps"/>.
-    /// A client's call with a <paramref name="cost"/> above zero counts in <see cref="Writes"/>.
     /// </summary>
-    internal ValueTask<Reply> Begin(RequestId request, EtcdCall? clientCall, bool isCommand, int cost)
+    internal ValueTask<Reply> Begin(RequestId request, EtcdCall? clientCall, bool isCommand)
     {
         var now = _options.Time.GetTimestamp();
-        var limit = (_options.RequestTimeout + _options.TimeoutSlack).TotalSeconds;
-        var call = new PendingCall(request, now, now + (long)(limit * _options.Time.TimestampFrequency))
-        {
-            ClientCall = clientCall,
-            IsCommand = isCommand,
-            Cost = cost,
-        };
-        if (cost > 0)
-            Writes.Begin(cost);
+        var call = new PendingCall(request, now, DeadlineFrom(now)) { ClientCall = clientCall, IsCommand = isCommand };
         StripeOf(request).Add(call);
         return call.Reply;
     }
@@ -89,19 +77,25 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     internal EtcdError Refuse(EtcdError error)
     {
         Interlocked.Increment(ref _failedCommands);
-        CountIfOverload(error);
         return error;
     }
 
     public void Complete(RequestId request, in Reply reply)
     {
-        if (StripeOf(request).TryRemove(request, out var call))
+        StripeOf(request).TryRemove(request, out var call);
+        // Only the state machine's replies have a revision, whether the command has succeeded or not.
+        if (call is null || call.IsCommand)
+            Writes?.OnReply(request, isApplied: reply.Revision > Revision.Zero);
+        if (call is not null)
             Complete(call, reply);
     }
 
+    internal void RestartTimeout(RequestId request) =>
+        StripeOf(request).SetDeadline(request, DeadlineFrom(_options.Time.GetTimestamp()));
+
     public void Prolong(RequestId request)
     {
-        StripeOf(request).Prolong(request);
+        StripeOf(request).SetDeadline(request, long.MaxValue);
         // Fail the call if the server is stopping. If the stop begins after this check, EndProlonged fails it.
         if (_isEnding)
             Fail(request, EtcdErrors.Stopped);
@@ -140,7 +134,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public void Dispose() => _sweep.Dispose();
 
     /// <summary>
-    /// Fails the timed-out calls, and lets <see cref="Writes"/> start or stop shedding load. Runs every
+    /// Fails the timed-out calls, and lets <see cref="Writes"/> release those whose turn has come. Runs every
     /// <see cref="ApiOptions.SweepInterval"/>, and when the owner calls it. Thread-safe.
     /// </summary>
     public void Expire()
@@ -151,32 +145,40 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         foreach (var stripe in _stripes)
             stripe.Remove(static (call, now) => call.Deadline <= now, now, _expired);
         foreach (var call in _expired)
-            Fail(call, TimeoutError(call.Started));
+        {
+            var hadNoTurn = Writes?.Withdraw(call.Request) == true;
+            Fail(call, hadNoTurn ? Overload.SlowWrites.Error : TimeoutError(call.Started));
+        }
+
         _expired.Clear();
-        Writes.Tick(new Instant(_options.Time.GetElapsedTime(0, now).Ticks));
+        Writes?.OnTick();
         Volatile.Write(ref _isSweeping, 0);
     }
 
     private void Fail(PendingCall call, EtcdError error)
     {
         if (call.IsCommand)
+        {
             Interlocked.Increment(ref _failedCommands);
+            Writes?.Withdraw(call.Request);
+            if (error.OverloadCause is not null)
+                Writes?.OnReply(call.Request, isApplied: false);
+        }
+
         Complete(call, new Reply { Request = call.Request, Error = error });
     }
 
     private void Complete(PendingCall call, in Reply reply)
     {
-        if (reply.Error is { } error)
-            CountIfOverload(error);
-        if (call.Cost > 0)
-            Writes.End(call.Cost, call.ClientCall!.QueueTime + call.ClientCall.Elapsed, reply.Error);
+        if (reply.Error is { } error && Overload.Of(error) is { } overload)
+            _options.Refusals.Count(overload);
         call.Complete(reply, Stages);
     }
 
-    private void CountIfOverload(EtcdError error)
+    private long DeadlineFrom(long timestamp)
     {
-        if (Overload.Of(error) is { } overload)
-            _options.Refusals.Count(overload);
+        var limit = _options.RequestTimeout + _options.TimeoutSlack;
+        return timestamp + (long)(limit.TotalSeconds * _options.Time.TimestampFrequency);
     }
 
     private Stripe StripeOf(RequestId request) => _stripes[request.Value % Stripes];
@@ -225,12 +227,12 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
                 return _calls.Remove(request, out call);
         }
 
-        public void Prolong(RequestId request)
+        public void SetDeadline(RequestId request, long deadline)
         {
             lock (_lock)
             {
                 if (_calls.TryGetValue(request, out var call))
-                    call.Prolong();
+                    call.Deadline = deadline;
             }
         }
 
@@ -264,7 +266,7 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
     public RequestId Request => request;
 
     /// <summary>The timestamp at which the call times out; long.MaxValue if its timeout was lifted.</summary>
-    public long Deadline { get; private set; } = deadline;
+    public long Deadline { get; set; } = deadline;
 
     public long Started => started;
 
@@ -272,12 +274,7 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
 
     public bool IsCommand { get; init; }
 
-    /// <summary>What the call counts in <see cref="PendingCalls.Writes"/>; zero if it does not count.</summary>
-    public int Cost { get; init; }
-
     public ValueTask<Reply> Reply => new(this, _source.Version);
-
-    public void Prolong() => Deadline = long.MaxValue;
 
     public void Complete(in Reply reply, StageClock? stages)
     {

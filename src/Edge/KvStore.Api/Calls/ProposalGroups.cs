@@ -30,8 +30,8 @@ internal sealed class ProposalGroups(
     public const int WaitingWorkMin = 4;
 
     /// <summary>
-    /// The most commands per group. Measured with three members: a limit of 64 cost a tenth more CPU time, and limits
-    /// above this one gained nothing.
+    /// An open group is sent at this many commands. Measured with three members: a limit of 64 cost a tenth more CPU
+    /// time, and limits above this one gained nothing.
     /// </summary>
     public const int CommandsMax = 128;
 
@@ -65,6 +65,21 @@ internal sealed class ProposalGroups(
             Add(proposal);
         else if (!node.TryPropose(proposal.Id, proposal.Command))
             calls.Fail(proposal.Id, Overload.Inbox.Error);
+    }
+
+    /// <summary>Sends commands that have waited together, without a further wait.</summary>
+    public void ProposeGroup(List<Proposal> proposals)
+    {
+        if (proposals.Count == 0)
+            return;
+        Proposal[]? toSend;
+        lock (_lock)
+        {
+            _open.AddRange(proposals);
+            _hasUnsent = true;
+            toSend = Close();
+        }
+        SendFrom(toSend);
     }
 
     void IThreadPoolWorkItem.Execute()

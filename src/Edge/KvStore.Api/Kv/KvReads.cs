@@ -16,6 +16,7 @@ namespace KvStore.Api;
 internal sealed class KvReads(
     IKvNode node,
     NodeCalls calls,
+    CallQueues queues,
     ResponseHeaders headers,
     ServiceMeasures measures,
     ApiOptions options
@@ -24,7 +25,8 @@ internal sealed class KvReads(
     /// <summary>The largest message that gRPC's libraries accept.</summary>
     private const int MessageBytesMax = int.MaxValue;
 
-    private readonly DiskReadPermits _diskPermits = new(options);
+    /// <summary>The work of a read is unknown before it runs, so each turn in the store counts the same.</summary>
+    private const int TurnCost = 1;
 
     public ReadAuthorizer Authorizer { get; } = new(node, calls.Identity);
 
@@ -49,6 +51,8 @@ internal sealed class KvReads(
         measures.OnRead(read.Reads);
         if (read.Error == EtcdErrors.ResponseTooLarge)
         {
+            if (await BeginListAsync(call, kind, request).ConfigureAwait(false) is { } refused)
+                return context.Refuse(refused);
             // An in-process caller, such as the JSON gateway, buffers the whole response, so pieces would save no
             // memory.
             var hasPieces = kind == ReadKind.Range && call.Origin == call.Http && RangePieces.CanAnswer(request.Span);
@@ -79,6 +83,20 @@ internal sealed class KvReads(
             _ => calls.AskAsync(call, NodeRequest.ReadIndex),
         };
 
+    /// <summary>Waits for a <see cref="ListPermit"/> if the response is large. Null on success.</summary>
+    public async ValueTask<EtcdError?> BeginListAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
+    {
+        var bytes =
+            kind == ReadKind.Range ? ReadCost.BytesOfRange(node, request.Span) : BytesToBuild(kind, request.Span);
+        if (bytes < ListPermit.BytesMin)
+            return null;
+        var cost = Math.Min(bytes, ListPermit.CostMax);
+        var refused = await queues.Lists.TakeAsync(EtcdCall.Of(call), cost).ConfigureAwait(false);
+        if (refused is null)
+            EtcdCall.Of(call).ListPermit = new ListPermit(queues.Lists, options.Time);
+        return refused;
+    }
+
     /// <summary>Reserves memory for this many bytes of the response, waiting if necessary. Null on success.</summary>
     public async ValueTask<EtcdError?> HoldAsync(GrpcCall call, long bytes) =>
         call.CanHoldAnswer(bytes)
@@ -88,15 +106,16 @@ internal sealed class KvReads(
 
     public async ValueTask<EtcdError?> ReadWithPermitAsync(GrpcCall call, Func<EtcdError?> read)
     {
-        if (!await _diskPermits.TakeAsync(call).ConfigureAwait(false))
-            return EtcdErrors.Timeout;
+        if (await queues.Reads.TakeAsync(EtcdCall.Of(call), TurnCost).ConfigureAwait(false) is { } refused)
+            return refused;
         try
         {
+            EtcdCall.Of(call).ListPermit?.OnProgress();
             return RefusalAsCorrupt() ?? read();
         }
         finally
         {
-            _diskPermits.Release();
+            queues.Reads.Release();
         }
     }
 
@@ -201,10 +220,28 @@ internal sealed class KvReads(
         };
     }
 
-    private ValueTask<Read> BuildAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, int bytesMax) =>
-        _diskPermits.TryTake()
-            ? new(BuildWithPermit(kind, request.Span, bytesMax))
-            : BuildWithoutPermitAsync(call, kind, request, bytesMax);
+    private ValueTask<Read> BuildAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, int bytesMax)
+    {
+        var isQuick = bytesMax <= GrpcCall.SmallAnswerBytes && !ReadCost.MayScan(kind, request.Span);
+        if (isQuick && queues.Reads.TryTake())
+            return new(BuildWithPermit(kind, request.Span, bytesMax));
+        // If all permits are taken, the disk is slow or hangs, and a turn may never come.
+        var triesMemory = isQuick || queues.Reads.AreAllTaken;
+        return triesMemory && BuildFromMemory(kind, request.Span, bytesMax) is { } cached
+            ? new(cached)
+            : BuildInTurnAsync(call, kind, request, bytesMax);
+    }
+
+    private async ValueTask<Read> BuildInTurnAsync(
+        GrpcCall call,
+        ReadKind kind,
+        ReadOnlyMemory<byte> request,
+        int bytesMax
+    )
+    {
+        var refused = await queues.Reads.TakeAsync(EtcdCall.Of(call), TurnCost).ConfigureAwait(false);
+        return refused is null ? BuildWithPermit(kind, request.Span, bytesMax) : new Read(refused);
+    }
 
     private Read BuildWithPermit(ReadKind kind, ReadOnlySpan<byte> request, int bytesMax)
     {
@@ -214,30 +251,20 @@ internal sealed class KvReads(
         }
         finally
         {
-            _diskPermits.Release();
+            queues.Reads.Release();
         }
     }
 
-    /// <summary>
-    /// No permit is free, so the disk is slow or hangs. Tries to answer from memory, and waits for a permit only if
-    /// that fails.
-    /// </summary>
-    private async ValueTask<Read> BuildWithoutPermitAsync(
-        GrpcCall call,
-        ReadKind kind,
-        ReadOnlyMemory<byte> request,
-        int bytesMax
-    )
+    /// <summary>Null if the read needs the disk.</summary>
+    private Read? BuildFromMemory(ReadKind kind, ReadOnlySpan<byte> request, int bytesMax)
     {
         try
         {
-            return Build(kind, request.Span, bytesMax, mayUseDisk: false);
+            return Build(kind, request, bytesMax, mayUseDisk: false);
         }
         catch (StorageException missed) when (missed.Failure == StorageFailure.NotInMemory)
         {
-            return await _diskPermits.TakeAsync(call).ConfigureAwait(false)
-                ? BuildWithPermit(kind, request.Span, bytesMax)
-                : new Read(EtcdErrors.Timeout);
+            return null;
         }
     }
 

@@ -35,6 +35,7 @@ internal sealed class RangeStreams(
             .Authorizer.AuthorizeAsync(call, ReadKind.Range, request.Bytes)
             .ConfigureAwait(false);
         authorization.Error.ThrowIfRefused();
+        (await reads.BeginListAsync(call, ReadKind.Range, request.Bytes).ConfigureAwait(false)).ThrowIfRefused();
         (await reads.HoldAsync(call, ChunkBytesOf(request.Bytes.Span)).ConfigureAwait(false)).ThrowIfRefused();
         measures.OnRead(1);
         await WriteStreamAsync(call, authorization, request.Bytes, stream!, responses).ConfigureAwait(false);

@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using System.Threading.Channels;
 using Google.Protobuf;
 using KvStore.Node;
 using KvStore.Platform;
@@ -21,18 +20,9 @@ internal sealed class LeaderLeases
     public const string KeepAlivesMethod = "lease/keepalives";
     public const string TimeToLiveMethod = "lease/timetolive";
 
-    /// <summary>
-    /// How many queries of the remaining time go to the leader at once; further ones wait here. One client may have
-    /// more calls open than the connection to the leader has streams, and renewals must not queue behind them.
-    /// </summary>
-    public const int QueriesAtOnceMax = 512;
-
     private readonly NodeCalls _calls;
     private readonly LeaderCalls _leader;
     private readonly RenewalGroups _groups;
-
-    // Holds one item for each query under way. Unlike a semaphore, it needs no disposal while calls may still end.
-    private readonly Channel<bool> _queries = Channel.CreateBounded<bool>(QueriesAtOnceMax);
     private long _renewals;
 
     public LeaderLeases(NodeCalls calls, LeaderCalls leader, ApiOptions options)
@@ -79,29 +69,18 @@ internal sealed class LeaderLeases
         );
 
     /// <summary>The reply's body is a LeaseTimeToLiveResponse.</summary>
-    public async ValueTask<Reply> TimeToLiveAsync(
+    public ValueTask<Reply> TimeToLiveAsync(
         LeaseTimeToLiveRequest request,
-        Caller caller,
+        in Caller caller,
         CancellationToken cancellationToken
-    )
-    {
-        await _queries.Writer.WriteAsync(true, cancellationToken).ConfigureAwait(false);
-        try
-        {
-            var reply = _leader.AskAsync(
-                TimeToLiveMethod,
-                Question(request.ID, request.Keys, caller),
-                static question => question.ToByteArray(),
-                TimeToLiveAsync,
-                cancellationToken
-            );
-            return await reply.ConfigureAwait(false);
-        }
-        finally
-        {
-            _queries.Reader.TryRead(out _);
-        }
-    }
+    ) =>
+        _leader.AskAsync(
+            TimeToLiveMethod,
+            Question(request.ID, request.Keys, caller),
+            static question => question.ToByteArray(),
+            TimeToLiveAsync,
+            cancellationToken
+        );
 
     /// <summary>
     /// Answers as the leader if the caller is authorized. On another member the error is "not leader".

@@ -17,6 +17,7 @@ internal sealed class LeaseService(
     IKvNode node,
     NodeCalls calls,
     LeaderLeases leader,
+    CallQueues queues,
     LeaderMonitor leaders,
     QuotaGuard quota,
     ResponseHeaders headers,
@@ -81,7 +82,7 @@ internal sealed class LeaseService(
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
-        var reply = await AskWithinBudgetAsync(call, () =>
+        var reply = await AskInTurnAsync(call, () =>
                 leader.TimeToLiveAsync(request, identity.Caller, context.CancellationToken)
             )
             .ConfigureAwait(false);
@@ -89,6 +90,19 @@ internal sealed class LeaseService(
         response.Header = headers.Current();
         response.ID = request.ID;
         return response;
+    }
+
+    private async ValueTask<Reply> AskInTurnAsync(GrpcCall call, Func<ValueTask<Reply>> ask)
+    {
+        (await queues.LeaseQueries.TakeAsync(EtcdCall.Of(call), cost: 1).ConfigureAwait(false)).ThrowIfRefused();
+        try
+        {
+            return await AskWithinBudgetAsync(call, ask).ConfigureAwait(false);
+        }
+        finally
+        {
+            queues.LeaseQueries.Release();
+        }
     }
 
     public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)

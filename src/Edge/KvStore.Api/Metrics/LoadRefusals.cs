@@ -11,14 +11,23 @@ namespace KvStore.Api;
 public sealed class LoadRefusals(TimeProvider time, Action<Overload, long>? onRefused)
 {
     private const string Metric = "kvstore_overload_refusals_total";
+    private const long Never = long.MinValue;
 
     private readonly Dictionary<Overload, LogThrottle> _counts = Overload.All.ToDictionary(
         static cause => cause,
         _ => new LogThrottle(time)
     );
 
+    private long _writeRefusedAt = Never;
+
+    /// <summary>True if the queue of writes has refused a call within the last interval of the log.</summary>
+    public bool IsRefusingWrites =>
+        Volatile.Read(ref _writeRefusedAt) is not Never and var at && time.GetElapsedTime(at) < LogThrottle.Interval;
+
     public void Count(Overload cause)
     {
+        if (cause == Overload.SlowWrites)
+            Volatile.Write(ref _writeRefusedAt, time.GetTimestamp());
         if (_counts[cause].ShouldLog(out var count))
             onRefused?.Invoke(cause, count);
     }

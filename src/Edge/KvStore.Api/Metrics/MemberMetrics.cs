@@ -18,6 +18,7 @@ public sealed class MemberMetrics
     private readonly BackgroundRead<StrongBox<long>> _fileBytes;
     private readonly IKvNode _node;
     private readonly PendingCalls _calls;
+    private readonly CallQueues _queues;
     private readonly GrpcServiceTable _table;
     private readonly ICallerTokens _tokens;
     private readonly HealthCounts _health;
@@ -28,6 +29,7 @@ public sealed class MemberMetrics
     internal MemberMetrics(
         IKvNode node,
         PendingCalls calls,
+        CallQueues queues,
         GrpcServiceTable table,
         ICallerTokens tokens,
         HealthCounts health,
@@ -39,6 +41,7 @@ public sealed class MemberMetrics
         _fileBytes = new(_ => new(node.Sizes.TotalBytes), _sizeTimeout) { Last = new(0) };
         _node = node;
         _calls = calls;
+        _queues = queues;
         _table = table;
         _tokens = tokens;
         _health = health;
@@ -58,6 +61,7 @@ public sealed class MemberMetrics
         WriteStore(text);
         WriteLeases(text);
         WriteWatch(text);
+        _queues.WriteTo(text);
         _limits.WriteTo(text);
         _health.WriteTo(text);
         _measures.WriteTo(text);

@@ -12,6 +12,7 @@ namespace KvStore.Api;
 internal sealed class TopService(
     IKvNode node,
     NodeCalls calls,
+    CallQueues queues,
     CallRecorder? recorder,
     ResponseHeaders headers,
     ApiOptions options
@@ -88,6 +89,7 @@ internal sealed class TopService(
                 ? 0
                 : Math.Max(1, (long)options.Time.GetElapsedTime(from, now).TotalMicroseconds);
             response.Slowest.AddRange(slowest);
+            response.Waiting.AddRange(queues.Rows().Take(options.Top.RowsMax));
             response.Members.AddRange(node.Status.Members.Select(static member => member.ToMessage()));
             return response;
         }

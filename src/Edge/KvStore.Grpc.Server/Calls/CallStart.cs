@@ -22,9 +22,6 @@ public readonly struct CallStart
 
     internal GrpcCall? Outer { get; init; }
 
-    /// <summary>The timestamp at which the call's first bytes arrived, roughly; null if it is unknown.</summary>
-    internal long? ReceivedAt { get; init; }
-
     internal ConnectionMemory? Memory { get; init; }
 
     /// <summary>The total length of all header names and values.</summary>

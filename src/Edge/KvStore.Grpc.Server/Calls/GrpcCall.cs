@@ -56,9 +56,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         Outer = start.Outer;
         Memory = start.Memory;
         HeaderBytes = start.HeaderBytes;
-        var time = start.Middleware.Options.Time;
-        _arrived = time.GetTimestamp();
-        QueueTime = time.GetElapsedTime(start.ReceivedAt ?? _arrived, _arrived);
+        _arrived = start.Middleware.Options.Time.GetTimestamp();
     }
 
     public static GrpcStatus OutcomeUnknown { get; } =
@@ -117,12 +115,6 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// The duration of the call for logs and metrics, without the time in <see cref="DelayAnswerAsync"/>.
     /// </summary>
     public TimeSpan Elapsed => _middleware.Options.Time.GetElapsedTime(_arrived);
-
-    /// <summary>
-    /// How long the call waited to be read and for a thread, before <see cref="Elapsed"/> began. It is an estimate, so
-    /// the deadline does not count it.
-    /// </summary>
-    public TimeSpan QueueTime { get; }
 
     /// <summary>The timestamp at which the call began, plus the time in <see cref="DelayAnswerAsync"/>.</summary>
     public long Arrived => _arrived;
@@ -334,6 +326,12 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         _arrived += _middleware.Options.Time.GetTimestamp() - begun;
     }
 
+    /// <summary>
+    /// Replaces the request of a unary call by a copy that the handler has made, and frees the request's part of the
+    /// flow-control window. The handler's <see cref="EncodedRequest"/> is no longer valid.
+    /// </summary>
+    public void MoveRequestTo(ReadOnlyMemory<byte> copy) => _request!.MoveTo(copy);
+
     public static GrpcCall Of(ServerCallContext context) =>
         (GrpcCall)context.GetHttpContext().Features.Find<IHttpRequestLifetimeFeature>()!;
 
@@ -441,8 +439,12 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             var exception => StatusOf(exception),
         };
 
+    /// <summary>Called once, when the answer has been written or the call has failed.</summary>
+    protected virtual void OnEnded() { }
+
     internal void Release()
     {
+        OnEnded();
         _clock?.Dispose();
         if (Answer is null)
             return;

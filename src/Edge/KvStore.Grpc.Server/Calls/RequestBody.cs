@@ -85,6 +85,13 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         OpenWindow();
     }
 
+    /// <summary>As <see cref="Detach"/>, with the caller's copy. A large message stays counted in its budget.</summary>
+    public void MoveTo(ReadOnlyMemory<byte> copy)
+    {
+        ReplaceMessage(copy);
+        OpenWindow();
+    }
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ReadResult> ReadMoreAsync(CancellationToken cancellationToken)
     {
@@ -249,11 +256,16 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
 
     private void ReturnRented()
     {
+        ReplaceMessage(default);
+        EndHold();
+    }
+
+    private void ReplaceMessage(ReadOnlyMemory<byte> message)
+    {
         if (_rented is not null)
             LargeArrays.Pool.Return(_rented);
         _rented = null;
-        Message = default;
-        EndHold();
+        Message = message;
     }
 
     private void GiveBack()

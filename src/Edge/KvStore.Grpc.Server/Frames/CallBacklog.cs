@@ -36,9 +36,6 @@ internal sealed class CallBacklog(int max, TimeProvider time)
     /// </summary>
     public ConnectionMemory? Memory { get; init; }
 
-    /// <summary>Tells when the connection's bytes arrived; null if the port does not record that.</summary>
-    public TimedInput? Input { get; init; }
-
     /// <summary>Counts the work items that wait for a thread, of all connections.</summary>
     public Func<long> PendingWork { get; init; } = static () => ThreadPool.PendingWorkItemCount;
 

@@ -34,7 +34,6 @@ internal sealed class ClientGuard : IDuplexPipe
         var backlog = new CallBacklog(options.CallsWaitingMax, options.Time)
         {
             Memory = connection.Features.Get<ConnectionMemory>(),
-            Input = connection.Features.Get<TimedInput>(),
         };
         connection.Features.Set(backlog);
         var answers = new FramedAnswers();

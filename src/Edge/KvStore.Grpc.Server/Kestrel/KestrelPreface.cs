@@ -21,7 +21,6 @@ internal static class KestrelPreface
     public static void Use(ListenOptions listen, GrpcKestrelOptions options)
     {
         listen.Protocols = HttpProtocols.Http1AndHttp2;
-        TimedInput.Use(listen, options);
         listen.Use(next => connection => RunAsync(connection, options, next));
     }
 

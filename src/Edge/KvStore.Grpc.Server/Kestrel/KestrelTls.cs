@@ -19,7 +19,6 @@ internal static class KestrelTls
         listen.Protocols = HttpProtocols.Http1AndHttp2;
         var handshake = new TlsHandshake(tls, options);
         handshake.Prepare();
-        TimedInput.Use(listen, options);
         listen.Use(next =>
             connection =>
                 takesClearText

@@ -38,7 +38,8 @@ public sealed class RequestBudget(
     /// </summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(7);
 
-    private readonly AnswerBudget _budget = new(bytesMax, time) { OnEnded = onEnded };
+    // Only a few requests of a connection can wait, so a quota for connections would refuse requests that fit.
+    private readonly AnswerBudget _budget = new(bytesMax, time) { OnEnded = onEnded, LimitsConnections = false };
 
     /// <summary>etcd's error, with the code that its server sends.</summary>
     public static GrpcStatus TooManyRequests { get; } = new(StatusCode.Unknown, "etcdserver: too many requests");
@@ -53,9 +54,7 @@ public sealed class RequestBudget(
     {
         if (bytes > requestBytesMax)
             throw new GrpcException(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory);
-        return _budget.TryTake(Copies * bytes, new Holder(http.Abort, Connection: null)) is { } held
-            ? new HeldRequest(_budget, held)
-            : null;
+        return _budget.TryTake(Copies * bytes, HolderOf(http)) is { } held ? new HeldRequest(_budget, held) : null;
     }
 
     /// <summary>Waits until the request fits. Its connection must have a <see cref="ConnectionMemory"/>.</summary>
@@ -73,7 +72,7 @@ public sealed class RequestBudget(
                 connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
             if (mayWait)
             {
-                var holder = new Holder(http.Abort, Connection: null);
+                var holder = HolderOf(http);
                 var held = await _budget
                     .TakeAsync(Copies * bytes, holder, _waitMax, cancellationToken)
                     .ConfigureAwait(false);
@@ -89,4 +88,6 @@ public sealed class RequestBudget(
             connection.AddWaiting(-unread);
         }
     }
+
+    private static Holder HolderOf(HttpContext http) => new(http.Abort, http.Connection.Id);
 }

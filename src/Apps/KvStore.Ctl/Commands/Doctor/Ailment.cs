@@ -42,6 +42,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment LogSyncSlow = new(nameof(LogSyncSlow));
     public static readonly Ailment StoreWriteSlow = new(nameof(StoreWriteSlow));
     public static readonly Ailment PeersSlow = new(nameof(PeersSlow));
+    public static readonly Ailment CallsWait = new(nameof(CallsWait));
     public static readonly Ailment NoCompaction = new(nameof(NoCompaction));
     public static readonly Ailment EvenVoters = new(nameof(EvenVoters));
     public static readonly Ailment ZoneHasMajority = new(nameof(ZoneHasMajority));
@@ -85,6 +86,7 @@ internal sealed record Ailment(string Name)
         LogSyncSlow,
         StoreWriteSlow,
         PeersSlow,
+        CallsWait,
         NoCompaction,
         EvenVoters,
         ZoneHasMajority,

@@ -25,6 +25,7 @@ internal static class TopJson
             WriteList(json, "users", report.Users, WriteLine);
             WriteList(json, "clients", report.Clients, WriteLine);
             WriteList(json, "slowest", report.Slowest, WriteCall);
+            WriteList(json, "waiting", report.Waiting, WriteWaiting);
             json.WriteEndObject();
         }
 
@@ -104,6 +105,16 @@ internal static class TopJson
         foreach (var (name, micros) in TopCall.StageNames.Zip(slow.StageMicros))
             WriteRounded(json, name, micros / 1e3);
         json.WriteEndObject();
+    }
+
+    private static void WriteWaiting(Utf8JsonWriter json, TopWaiting waiting)
+    {
+        json.WriteString("member", waiting.Member);
+        json.WriteString("queue", waiting.Row.Queue);
+        json.WriteString("client", waiting.Row.Client);
+        json.WriteString("user", TopText.Escaped(waiting.Row.User));
+        json.WriteNumber("calls", waiting.Row.Calls);
+        WriteRounded(json, "longest_wait_ms", waiting.Row.LongestWaitMicros / 1e3);
     }
 
     private static void WriteTime(Utf8JsonWriter json, DateTimeOffset time) =>

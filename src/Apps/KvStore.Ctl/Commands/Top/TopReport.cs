@@ -36,6 +36,12 @@ internal sealed class TopReport
         Prefixes = Sorted(_prefixes);
         Users = Sorted(Sum(static answer => answer.Users));
         Clients = Sorted(Sum(static answer => answer.Clients));
+        var waiting =
+            from member in answered
+            from row in member.Answer!.Waiting
+            orderby row.Calls descending
+            select new TopWaiting(member.Name, row);
+        Waiting = [.. waiting.Take(RowsMax)];
         // Each member reports its ten slowest calls, so only the overall top ten are certain.
         Slowest =
         [
@@ -72,6 +78,8 @@ internal sealed class TopReport
     public IReadOnlyList<TopLine> Users { get; }
 
     public IReadOnlyList<TopLine> Clients { get; }
+
+    public IReadOnlyList<TopWaiting> Waiting { get; }
 
     public IReadOnlyList<TopCall> Slowest { get; }
 
@@ -140,6 +148,9 @@ internal sealed record TopMember(string Endpoint)
 
     public double WindowSeconds => (Answer?.WindowMicros ?? 0) / 1e6;
 }
+
+/// <summary>A client's waiting calls, with the name of the member at which they wait.</summary>
+internal sealed record TopWaiting(string Member, WaitingRow Row);
 
 /// <summary>A slow call, with the name of the member that served it.</summary>
 internal sealed record TopCall(string Member, SlowCall Call)

@@ -33,6 +33,10 @@ internal static class TopText
                 .. report.Clients.Select(static line => CallerCells("(socket)", line)),
             ],
             [
+                ["WAITING CLIENT", "CALLS", "LONGEST/ms", "QUEUE", "MEMBER", "USER"],
+                .. report.Waiting.Select(WaitingCells),
+            ],
+            [
                 [
                     "SLOWEST CALLS, ms",
                     "TOTAL",
@@ -110,6 +114,16 @@ internal static class TopText
             Bytes(line.WrittenBytes.PerSecond),
             Bytes(line.ReadBytes.PerSecond),
             Number(line.NewWatchers.PerSecond),
+        ];
+
+    private static string[] WaitingCells(TopWaiting waiting) =>
+        [
+            waiting.Row.Client.Length == 0 ? "(socket)" : Escaped(waiting.Row.Client),
+            Number(waiting.Row.Calls),
+            Number(waiting.Row.LongestWaitMicros / 1e3),
+            Escaped(waiting.Row.Queue),
+            Escaped(waiting.Member),
+            Escaped(waiting.Row.User),
         ];
 
     private static string[] CallCells(TopCall slow) =>

@@ -31,7 +31,7 @@ internal static class HealthChecks
 
     /// <summary>
     /// A member is reported if more than this many entries that were committed at the previous reading are still not
-    /// applied. At 5,000 unapplied entries, a member refuses writes.
+    /// applied. At 5,000 unapplied entries, etcd refuses writes.
     /// </summary>
     private const ulong EntriesBehindMax = 1000;
 

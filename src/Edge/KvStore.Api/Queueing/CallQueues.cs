@@ -1,0 +1,80 @@
+using KvStore.Node;
+using KvStore.Protocol.Tops;
+
+namespace KvStore.Api;
+
+/// <summary>The queues in which calls wait for their turn (ADR 0076), and who waits in them. Thread-safe.</summary>
+internal sealed class CallQueues(WriteAdmission writes, ApiOptions options, CallerSecurity security)
+{
+    /// <summary>An eighth of the streams of the connection to the leader, which renewals also need.</summary>
+    public const int LeaseQueriesMax = 512;
+
+    /// <summary>
+    /// A read holds a permit while it uses the store. It may block a pool thread on the disk, so without the limit, a
+    /// hung store would stop all calls, health checks and peers.
+    /// </summary>
+    public FairPermits Reads { get; } =
+        new(options.DiskReadsMax, Overload.Reads, options) { WaitMax = options.RequestTimeout };
+
+    /// <summary>See <see cref="ListPermit"/>. As in etcd, only the caller's deadline limits a list's time.</summary>
+    public FairPermits Lists { get; } = new(options.ListsMax, Overload.Reads, options) { TimeoutShare = 7.0 / 8 };
+
+    /// <summary>Limits the passwords that are checked at once. Only the caller's deadline limits the wait.</summary>
+    public FairPermits Logins { get; } =
+        new(security.PasswordsAtOnceMax, Overload.Passwords, options) { TimeoutShare = QueuedWrite.TimeoutShare };
+
+    /// <summary>Limits the queries of a lease's remaining time that go to the leader at once.</summary>
+    public FairPermits LeaseQueries { get; } =
+        new(LeaseQueriesMax, Overload.Reads, options) { WaitMax = options.RequestTimeout };
+
+    /// <summary>The rows for `kvctl top`, with most calls first.</summary>
+    public IEnumerable<WaitingRow> Rows() =>
+        from queue in Waiting()
+        from client in queue.Clients
+        orderby client.Calls descending
+        select new WaitingRow
+        {
+            Queue = queue.Name,
+            Client = client.Name.Address,
+            User = client.Name.User,
+            Calls = client.Calls,
+            LongestWaitMicros = (long)client.LongestWait.TotalMicroseconds,
+        };
+
+    public void WriteTo(PrometheusText text)
+    {
+        const string Calls = "kvstore_queue_calls";
+        const string LongestWait = "kvstore_queue_longest_wait_seconds";
+        const string Busiest = "kvstore_queue_busiest_client_calls";
+        var queues = Array.ConvertAll(Waiting(), static queue =>
+            (Label: PrometheusText.Label("queue", queue.Name), queue.Clients)
+        );
+        text.Family(Calls);
+        foreach (var (label, clients) in queues)
+            text.Sample(Calls, label, clients.Sum(static client => client.Calls));
+        text.Family(LongestWait);
+        foreach (var (label, clients) in queues)
+            text.Sample(
+                LongestWait,
+                label,
+                clients.DefaultIfEmpty().Max(static client => client.LongestWait.TotalSeconds)
+            );
+        text.Family(Busiest);
+        foreach (var (label, clients) in queues.Where(static queue => queue.Clients.Count > 0))
+        {
+            var busiest = clients.MaxBy(static client => client.Calls);
+            text.Sample(Busiest, $"{PrometheusText.Label("client", busiest.Name.Address)},{label}", busiest.Calls);
+        }
+
+        text.Only("kvstore_write_window_bytes", writes.WindowBytes);
+    }
+
+    private (string Name, List<WaitingClient> Clients)[] Waiting() =>
+        [
+            ("writes", writes.Clients()),
+            ("reads", Reads.Clients()),
+            ("lists", Lists.Clients()),
+            ("logins", Logins.Clients()),
+            ("lease queries", LeaseQueries.Clients()),
+        ];
+}

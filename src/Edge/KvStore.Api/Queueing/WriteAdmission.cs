@@ -1,0 +1,185 @@
+using KvStore.Node;
+using KvStore.Primitives;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Passes commands to the node, and those of ordinary clients through the <see cref="WriteQueue"/>. A work item of the
+/// thread pool releases the waiting writes, so that all whose turn has come meanwhile leave as a group. Thread-safe.
+/// </summary>
+internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOptions options) : IThreadPoolWorkItem
+{
+    private readonly Lock _lock = new();
+    private readonly ProposalGroups _proposals = new(node, calls);
+    private readonly WriteQueue _queue = new(
+        new WriteWindow(options.Memory.WindowBytesMax, options.RequestTimeout),
+        options.Memory.QueueBytesMax
+    );
+
+    // True while the work item is queued or runs. No write is admitted directly then, or it could overtake the group.
+    private bool _isReleasing;
+
+    public long WindowBytes
+    {
+        get
+        {
+            lock (_lock)
+                return _queue.Window.BytesAt(options.Now);
+        }
+    }
+
+    private LogProgress Progress => new(options.Now, node.Applied.CostBytes);
+
+    /// <summary>The proposal must already be in <see cref="PendingCalls"/>, which gets any refusal.</summary>
+    /// <returns>True if the command waits for its turn.</returns>
+    public bool Propose(EtcdCall? call, in Proposal proposal, CommandKind kind, ReadOnlySpan<byte> request)
+    {
+        if (call is null || !TakesTurns(call, kind, request))
+        {
+            _proposals.Propose(proposal);
+            return false;
+        }
+
+        var cost = WriteCost.OfEntry(proposal.Command.Length) + WriteCost.OfRanges(node, kind, request);
+        bool isAdmitted;
+        lock (_lock)
+            isAdmitted = !_isReleasing && _queue.TryAdmit(proposal.Id, cost, Progress);
+        if (isAdmitted)
+            _proposals.Propose(proposal);
+        else
+            Enqueue(call, proposal, cost, WriteTarget.Of(kind, request));
+        return !isAdmitted;
+    }
+
+    /// <summary>Call this when the node has applied or refused a command, even if no caller waits for it.</summary>
+    public void OnReply(RequestId request, bool isApplied)
+    {
+        lock (_lock)
+        {
+            if (!_queue.IsAdmitted(request))
+                return;
+            var progress = Progress;
+            if (isApplied)
+                _queue.OnApplied(request, progress, node.Status.Members.Count);
+            else
+                _queue.OnRefused(request);
+            ScheduleRelease(progress.Now);
+        }
+    }
+
+    /// <summary>Call this when a command's caller stops waiting.</summary>
+    /// <returns>True if the command never got its turn, because other writes came first.</returns>
+    public bool Withdraw(RequestId request)
+    {
+        lock (_lock)
+            return _queue.Withdraw(request) is { } write && _queue.HasMovedSince(write.Since);
+    }
+
+    public void OnTick()
+    {
+        lock (_lock)
+            ScheduleRelease(options.Now);
+    }
+
+    public List<WaitingClient> Clients()
+    {
+        lock (_lock)
+            return _queue.Clients(options.Now);
+    }
+
+    void IThreadPoolWorkItem.Execute()
+    {
+        try
+        {
+            Release();
+        }
+        catch (OutOfMemoryException)
+        {
+            // The member survives a full heap. The calls that were taken from the queue time out.
+        }
+
+        lock (_lock)
+        {
+            _isReleasing = false;
+            ScheduleRelease(options.Now);
+        }
+    }
+
+    /// <summary>
+    /// False for the commands of operators and for compactions. Also false when the member removes a waiter that has
+    /// left a lock's queue: nobody would retry that removal, and the waiter's key would block the lock.
+    /// </summary>
+    private static bool TakesTurns(EtcdCall call, CommandKind kind, ReadOnlySpan<byte> request) =>
+        kind switch
+        {
+            CommandKind.Put or CommandKind.DeleteRange or CommandKind.LeaseGrant or CommandKind.LeaseRevoke => true,
+            CommandKind.Txn => call.Outer is not EtcdCall { IsUndoing: true }
+                && !CompactionCommands.Include(kind, request),
+            _ => false,
+        };
+
+    private void Enqueue(EtcdCall call, in Proposal proposal, long cost, WriteTarget target)
+    {
+        var now = options.Now;
+        var timeout = call.RemainingTime is { } left && left < options.RequestTimeout ? left : options.RequestTimeout;
+        var write = new QueuedWrite
+        {
+            Proposal = proposal,
+            Cost = cost,
+            Since = now,
+            LatestTurn = now + (timeout * QueuedWrite.TimeoutShare),
+            RequestBytes = proposal.Command.Length,
+            KeyHash = target.KeyHash,
+            IsRemoval = target.IsRemoval,
+        };
+        var flow = call.Flow;
+        lock (_lock)
+        {
+            _queue.Add(flow, write);
+            ScheduleRelease(now);
+        }
+
+        while (Evict() is { } evicted)
+            calls.Fail(evicted.Proposal.Id, Overload.SlowWrites.Error);
+    }
+
+    private QueuedWrite? Evict()
+    {
+        lock (_lock)
+            return _queue.TryEvict(out var write) ? write : null;
+    }
+
+    // Call this under the lock.
+    private void ScheduleRelease(Instant now)
+    {
+        if (_isReleasing || !_queue.HasNext(now))
+            return;
+        ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        _isReleasing = true;
+    }
+
+    private void Release()
+    {
+        var admitted = new List<Proposal>();
+        var late = new List<Proposal>();
+        var delayed = new List<RequestId>();
+        lock (_lock)
+        {
+            var progress = Progress;
+            while (_queue.HasNext(progress.Now))
+            {
+                var write = _queue.TakeNext(progress, out var isLate);
+                (isLate ? late : admitted).Add(write.Proposal);
+                if (!isLate && _queue.HasMovedSince(write.Since))
+                    delayed.Add(write.Proposal.Id);
+            }
+        }
+
+        // The wait behind other writes must not turn into a timeout in the log, whose outcome would be unknown.
+        delayed.ForEach(calls.RestartTimeout);
+        _proposals.ProposeGroup(admitted);
+        foreach (var proposal in late)
+            calls.Fail(proposal.Id, Overload.SlowWrites.Error);
+    }
+}

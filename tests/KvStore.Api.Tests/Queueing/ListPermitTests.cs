@@ -1,0 +1,90 @@
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
+using KvStore.Testing;
+
+namespace KvStore.Api.Tests;
+
+/// <summary>The member runs one large list at a time, and a client has paused in the middle of one.</summary>
+public sealed class ListPermitTests : IAsyncLifetime
+{
+    private const int Keys = 100;
+
+    private static readonly RangeRequest _list = new()
+    {
+        Key = ByteString.CopyFromUtf8("k"),
+        RangeEnd = ByteString.CopyFromUtf8("l"),
+    };
+
+    private readonly FakeTimeProvider _time = new();
+    private ApiHost _host = null!;
+    private PausedCall _begun = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _host = await ApiHost.StartAsync(new ApiOptions { Time = _time, ListsMax = 1 });
+        for (var key = 0; key < Keys; key++)
+            _host.Member.Apply(CommandKind.Put, KvServiceTests.Put($"k{key}", new string('v', 20_000)));
+        _begun = await PausedCall.BeginAsync(_host, "KV/Range", _list);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _begun.Dispose();
+        await _host.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task LargeList_WaitsUntilTheBegunListHasEnded()
+    {
+        var next = await QueueListAsync();
+
+        (await _begun.FinishAsync()).Should().NotBeNull();
+
+        (await next).Kvs.Should().HaveCount(Keys);
+    }
+
+    [Fact]
+    public async Task LargeList_DoesNotWaitForASlowClient()
+    {
+        var next = await QueueListAsync();
+
+        _time.Advance(TimeSpan.FromMilliseconds(100));
+
+        (await next).Kvs.Should().HaveCount(Keys);
+        (await _begun.FinishAsync()).Should().NotBeNull();
+    }
+
+    [Fact]
+    public async Task SmallPage_DoesNotWait()
+    {
+        var page = await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest(_list) { Limit = 20 });
+
+        page.Kvs.Should().HaveCount(20);
+    }
+
+    [Fact]
+    public void List_OfASteadyReader_LosesItsPermitAfterTwoSeconds()
+    {
+        var permits = new FairPermits(count: 1, Node.Overload.Reads, new ApiOptions { Time = _time });
+        permits.TryTake().Should().BeTrue();
+        using var permit = new ListPermit(permits, _time);
+        var millis = 0;
+
+        for (; permits.AreAllTaken && millis < 10_000; millis += 50)
+        {
+            permit.OnProgress();
+            _time.Advance(TimeSpan.FromMilliseconds(50));
+        }
+
+        millis.Should().Be(2050);
+    }
+
+    private async Task<Task<RangeResponse>> QueueListAsync()
+    {
+        var call = _host.CallAsync<RangeResponse>("KV/Range", _list);
+        await Until.TrueAsync(() => call.IsCompleted || _host.Metric("kvstore_queue_calls{queue=\"lists\"}") == 1);
+        call.IsCompleted.Should().BeFalse();
+        return call;
+    }
+}

@@ -1,0 +1,271 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Node;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Tops;
+using KvStore.StateMachine;
+using KvStore.Testing;
+
+namespace KvStore.Api.Tests;
+
+/// <summary>
+/// The node holds its replies, and a first write fills the window. So further writes wait until the test releases the
+/// replies, and their revisions then show their order.
+/// </summary>
+public sealed class WriteAdmissionTests : IAsyncLifetime
+{
+    private const int BulkBytes = 30_000;
+    private const int QueueBytes = 8 << 20;
+
+    private readonly FakeTimeProvider _time = new();
+    private readonly List<string> _causes = [];
+    private ApiHost _host = null!;
+    private GrpcChannel _quiet = null!;
+    private Task<long> _first = null!;
+
+    private double Waiting => _host.Metric("kvstore_queue_calls{queue=\"writes\"}");
+
+    public async ValueTask InitializeAsync()
+    {
+        var options = new ApiOptions
+        {
+            Time = _time,
+            SweepInterval = Timeout.InfiniteTimeSpan,
+            Refusals = new LoadRefusals(_time, (overload, _) => _causes.Add(overload.Cause)),
+            Memory = new() { QueueBytesMax = QueueBytes },
+        };
+        _host = await ApiHost.StartAsync(options);
+        _quiet = new GrpcChannel(_host.Http.BaseAddress!.OriginalString, new GrpcChannelOptions { RepeatsMax = 0 });
+        _host.Member.HoldsReplies = true;
+        _first = WriteAsync(_host.Channel, "KV/Put", Put("first", 1 << 20));
+        await Until.TrueAsync(() => _host.Member.HeldReplies == 1);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _host.Member.Release();
+        await _first;
+        _quiet.Dispose();
+        await _host.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task SmallWrite_OfAnotherConnection_PassesTheBulk_AndNothingIsRefused()
+    {
+        var bulk = await QueueBulkAsync(calls: 20);
+        _time.Advance(TimeSpan.FromMilliseconds(400));
+        var small = await QueueAsync(_quiet, "KV/Put", Put("leader", 400));
+        _time.Advance(TimeSpan.FromSeconds(6));
+
+        _host.Member.Release();
+
+        (await small).Should().Be(await _first + 1);
+        (await Task.WhenAll(bulk)).Should().BeInAscendingOrder();
+        _causes.Should().BeEmpty();
+    }
+
+    [Theory]
+    [InlineData("KV/DeleteRange")]
+    [InlineData("KV/Txn")]
+    [InlineData("/v3lockpb.Lock/Unlock")]
+    public async Task ReleaseOfALock_PassesTheWritesOfItsOwnConnection(string method)
+    {
+        var bulk = await QueueBulkAsync(calls: 5);
+        var delete = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("first") };
+        // An UnlockRequest has the same encoding as this deletion.
+        IMessage request = method == "KV/Txn" ? Txn("first", new RequestOp { RequestDeleteRange = delete }) : delete;
+        var release = await QueueAsync(_host.Channel, method, request);
+
+        _host.Member.Release();
+
+        (await release).Should().BeLessThan((await Task.WhenAll(bulk)).Min());
+    }
+
+    [Fact]
+    public async Task Removal_DoesNotOvertakeThePutOfItsKey()
+    {
+        await QueueBulkAsync(calls: 5);
+        var put = await QueueAsync(_host.Channel, "KV/Txn", Txn("lock", new RequestOp { RequestPut = Put("lock", 1) }));
+        var delete = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("lock") };
+        var removal = await QueueAsync(_host.Channel, "KV/DeleteRange", delete);
+
+        _host.Member.Release();
+
+        (await removal).Should().Be(await put + 1);
+    }
+
+    [Fact]
+    public async Task Deletion_OfManyKeys_CostsMoreThanALargerPut()
+    {
+        for (var key = 0; key < 100; key++)
+            _host.Member.Apply(CommandKind.Put, Put($"k{key}", 1));
+        var all = new DeleteRangeRequest
+        {
+            Key = ByteString.CopyFromUtf8("k"),
+            RangeEnd = ByteString.CopyFromUtf8("l"),
+        };
+        var deletion = await QueueAsync(_host.Channel, "KV/DeleteRange", all);
+        var put = await QueueAsync(_quiet, "KV/Put", Put("small", 1000));
+
+        _host.Member.Release();
+
+        (await put).Should().BeLessThan(await deletion);
+    }
+
+    [Fact]
+    public async Task WaitingWrites_LeaveTheFlowControlWindowOpen()
+    {
+        var bulk = Enumerable
+            .Range(0, 190)
+            .Select(_ => WriteAsync(_host.Channel, "KV/Put", Put("bulk", BulkBytes)))
+            .ToList();
+        await Until.TrueAsync(() => Waiting == bulk.Count);
+
+        var read = new RangeRequest
+        {
+            Key = ByteString.CopyFromUtf8("first"),
+            Serializable = true,
+            CountOnly = true,
+        };
+        (await _host.CallAsync<RangeResponse>("KV/Range", read)).Count.Should().Be(1);
+
+        _host.Member.Release();
+        await Task.WhenAll(bulk);
+    }
+
+    [Fact]
+    public async Task Compactions_DoNotWait()
+    {
+        var mark = WriteAsync(_quiet, "KV/Txn", Txn("compact_rev_key", new RequestOp { RequestPut = Put("k", 1) }));
+        var compaction = WriteAsync(_quiet, "KV/Compact", new CompactionRequest { Revision = 2 });
+
+        await Until.TrueAsync(() => _host.Member.HeldReplies + Waiting == 3);
+
+        Waiting.Should().Be(0);
+        _host.Member.Release();
+        await Task.WhenAll(mark, compaction);
+    }
+
+    [Fact]
+    public async Task Write_WhoseTimeIsUpAtItsTurn_IsRefusedWithoutEffect()
+    {
+        var late = await QueueAsync(_quiet, "KV/Put", Put("late", 1));
+        _time.Advance(TimeSpan.FromSeconds(6.6));
+
+        _host.Member.Release();
+
+        await ShouldBeRefusedAsync(late);
+        _host.Member.Proposals.Should().Be(1);
+    }
+
+    [Fact]
+    public async Task FullQueue_RefusesFromTheLongestFlow()
+    {
+        var large = new List<Task<long>>();
+        for (var call = 0; call < 8; call++)
+            large.Add(await QueueAsync(_host.Channel, "KV/Put", Put("large", 1_000_000)));
+
+        var other = WriteAsync(_quiet, "KV/Put", Put("other", 500_000));
+
+        await ShouldBeRefusedAsync(large[^1]);
+        _host.Member.Release();
+        await Task.WhenAll([other, .. large[..^1]]);
+        _host.Member.Proposals.Should().Be(1 + large.Count);
+    }
+
+    [Fact]
+    public async Task CancelledWrite_LeavesTheQueue()
+    {
+        using var leaving = new CancellationTokenSource();
+        var call = _quiet.UnaryAsync(
+            ApiHost.Path("KV/Put"),
+            Put("k", 1).ToByteArray(),
+            new CallOptions(),
+            leaving.Token
+        );
+        await Until.TrueAsync(() => Waiting == 1);
+
+        await leaving.CancelAsync();
+
+        await Until.TrueAsync(() => Waiting == 0);
+        await Awaiting(() => call).Should().ThrowExactlyAsync<GrpcException>();
+        _host.Member.Proposals.Should().Be(1);
+    }
+
+    [Fact]
+    public async Task MetricsAndTop_ShowWhoWaits()
+    {
+        var bulk = await QueueBulkAsync(calls: 3);
+        _time.Advance(TimeSpan.FromSeconds(2));
+
+        var request = new TopRequest
+        {
+            Delimiter = ByteString.CopyFromUtf8("/"),
+            Depth = 1,
+            WindowSeconds = 10,
+        };
+        var top = await _host.CallAsync<TopResponse>(TopService.Path, request);
+
+        top.Waiting.Should()
+            .Equal(
+                new WaitingRow
+                {
+                    Queue = "writes",
+                    Client = "127.0.0.1",
+                    Calls = 3,
+                    LongestWaitMicros = 2_000_000,
+                }
+            );
+        _host.Metric("kvstore_queue_longest_wait_seconds{queue=\"writes\"}").Should().Be(2);
+        _host.Metric("kvstore_queue_busiest_client_calls{client=\"127.0.0.1\",queue=\"writes\"}").Should().Be(3);
+        _host.Member.Release();
+        await Task.WhenAll(bulk);
+    }
+
+    private static PutRequest Put(string key, int bytes) => KvServiceTests.Put(key, new string('v', bytes));
+
+    /// <summary>A transaction whose comparison of the key always holds.</summary>
+    private static TxnRequest Txn(string key, RequestOp op)
+    {
+        var compare = new Compare
+        {
+            Key = ByteString.CopyFromUtf8(key),
+            Result = Compare.Types.CompareResult.Less,
+            Version = 9,
+        };
+        return new TxnRequest { Compare = { compare }, Success = { op } };
+    }
+
+    /// <summary>Returns the revision from the header, which is the first field of every response.</summary>
+    private static async Task<long> WriteAsync(GrpcChannel channel, string method, IMessage request)
+    {
+        var answer = await channel.UnaryAsync(ApiHost.Path(method), request.ToByteArray(), new CallOptions());
+        return CompactionResponse.Parser.ParseFrom(answer.Span).Header.Revision;
+    }
+
+    /// <summary>Begins a write, and returns it once it waits.</summary>
+    private async Task<Task<long>> QueueAsync(GrpcChannel channel, string method, IMessage request)
+    {
+        var before = Waiting;
+        var call = WriteAsync(channel, method, request);
+        await Until.TrueAsync(() => Waiting > before || call.IsCompleted);
+        return call;
+    }
+
+    private async Task<List<Task<long>>> QueueBulkAsync(int calls)
+    {
+        var bulk = new List<Task<long>>();
+        while (bulk.Count < calls)
+            bulk.Add(await QueueAsync(_host.Channel, "KV/Put", Put("bulk", BulkBytes)));
+        return bulk;
+    }
+
+    private async Task ShouldBeRefusedAsync(Task call)
+    {
+        var refusal = await Awaiting(() => call).Should().ThrowExactlyAsync<GrpcException>();
+        refusal.Which.Status.ToString().Should().Be(EtcdErrors.TooManyRequests.ToString());
+        _causes.Should().Equal("slow_writes");
+    }
+}

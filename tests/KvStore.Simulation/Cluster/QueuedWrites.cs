@@ -1,0 +1,86 @@
+using KvStore.Node;
+using KvStore.Primitives;
+using KvStore.Protocol;
+using KvStore.StateMachine;
+
+namespace KvStore.Simulation;
+
+/// <summary>
+/// The <see cref="WriteQueue"/> in front of a simulated member, driven as the services drive it. A simulated entry
+/// takes as long as a real one of 200 kB, so each counts as that much.
+/// </summary>
+internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMax)
+{
+    private const long EntryCost = 200_000;
+
+    private readonly WriteQueue _queue = new(
+        new WriteWindow(32 << 20, run.Options.RequestTimeout),
+        waitingMax * QueuedCall.OverheadBytes
+    );
+    private long _appliedBytes;
+
+    private LogProgress Progress => new(member.Process!.Now, _appliedBytes);
+
+    public void Propose(string client, Proposal proposal, TimeSpan timeout)
+    {
+        var progress = Progress;
+        if (_queue.TryAdmit(proposal.Id, EntryCost, progress))
+        {
+            Send(proposal);
+            return;
+        }
+
+        run.World.Sometimes($"a write of the {client} waited for its turn");
+        var write = new QueuedWrite
+        {
+            Proposal = proposal,
+            Cost = EntryCost,
+            Since = progress.Now,
+            LatestTurn = progress.Now + (timeout * QueuedWrite.TimeoutShare),
+            RequestBytes = 0,
+            KeyHash = 0,
+            IsRemoval = false,
+        };
+        _queue.Add(new Flow(new ClientName(client, ""), ""), write);
+        while (_queue.TryEvict(out var evicted))
+            Refuse(evicted.Proposal.Id, "memory");
+    }
+
+    public void Send(Proposal proposal) =>
+        member.Process!.Run(() =>
+        {
+            if (!member.Node!.TryPropose(proposal.Id, proposal.Command))
+                run.World.Fail($"the inbox of member {member.Id} is full");
+        });
+
+    public void OnEntryApplied() => _appliedBytes += EntryCost;
+
+    public void OnReply(RequestId request, in Reply reply)
+    {
+        if (!_queue.IsAdmitted(request))
+            return;
+        if (reply.Error is null)
+            _queue.OnApplied(request, Progress, run.Active.Count);
+        else
+            _queue.OnRefused(request);
+        run.World.After(TimeSpan.Zero, Release);
+    }
+
+    public void Release()
+    {
+        while (_queue.HasNext(Progress.Now))
+        {
+            var proposal = _queue.TakeNext(Progress, out var isLate).Proposal;
+            if (isLate)
+                Refuse(proposal.Id, "time");
+            else
+                Send(proposal);
+        }
+    }
+
+    private void Refuse(RequestId request, string lack)
+    {
+        run.World.Sometimes($"a write was refused for lack of {lack}");
+        run.OnReply(member, request, Reply.Refused(request, EtcdErrors.TooManyRequests));
+    }
+}
