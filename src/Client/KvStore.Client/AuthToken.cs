@@ -1,4 +1,5 @@
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
@@ -166,7 +167,7 @@ internal sealed class AuthToken(CallSender sender)
         {
             // Only the client's disposal causes the other two exceptions, and each caller reports the disposal itself.
             var failure = ended as GrpcException ?? new GrpcException(StatusCode.Canceled, GrpcTexts.Canceled);
-            var isOutage = failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
+            var isOutage = failure.IsOutage();
             return OutcomeOf(token: null, failure, isRefused: !isOutage || failure is SecretUnavailableException);
         }
     }

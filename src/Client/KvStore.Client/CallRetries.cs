@@ -91,7 +91,7 @@ internal sealed class CallRetries(
             return _refusals > 1 && _refusals % endpoints == 0
                 ? LongTimes.Pause(sender.Options.ResumePause)
                 : TimeSpan.Zero;
-        if (failure.Code != StatusCode.Unavailable || failure.Message == CallSender.NotForLearners)
+        if (failure.Code != StatusCode.Unavailable || failure.IsOfLearner())
             return null;
         if (failure.NeverSent)
         {
@@ -110,7 +110,7 @@ internal sealed class CallRetries(
             : TimeSpan.Zero;
     }
 
-    private bool IsLeaderless(GrpcException failure) => requiresLeader && LeaderNeeds.IsRefusal(failure);
+    private bool IsLeaderless(GrpcException failure) => requiresLeader && failure.IsLeaderless();
 
     /// <summary>
     /// Whether to retry with a new auth token. With one endpoint this is allowed once per call, but repeatedly after

@@ -16,8 +16,6 @@ internal sealed class CallSender : IDisposable
     /// <summary>Limits the retries of a refused call, as in etcd's client.</summary>
     public const int RefusalsMax = 100;
 
-    public const string NotForLearners = "etcdserver: rpc not supported for learner";
-
     private const string LogInPath = "/etcdserverpb.Auth/Authenticate";
 
     private readonly GrpcChannel _channel;
@@ -261,8 +259,8 @@ internal sealed class CallSender : IDisposable
                     // for ever.
                     var isStatusOfServer =
                         failure is { Code: StatusCode.Unavailable, InnerException: null }
-                        && failure.Message != NotForLearners
-                        && !(requiresLeader && LeaderNeeds.IsRefusal(failure));
+                        && !failure.IsOfLearner()
+                        && !(requiresLeader && failure.IsLeaderless());
                     var isDown = failure.NeverSent && !MayStillConnect(failure, started);
                     if (hasBegun || isStatusOfServer || (isDown && _options.CallTimeout is null))
                         throw Reachability.Explained(failure);
@@ -346,7 +344,7 @@ internal sealed class CallSender : IDisposable
     /// <param name="refused">The error.</param>
     /// <param name="refusals">This call's refusals so far. Limited, because all endpoints may be learners.</param>
     public bool MayTryNext(GrpcException refused, ref int refusals) =>
-        refused.Message == NotForLearners && HasSeveralEndpoints && ++refusals < RefusalsMax;
+        refused.IsOfLearner() && HasSeveralEndpoints && ++refusals < RefusalsMax;
 
     /// <summary>The time that a call has left, at least zero. Null: no limit.</summary>
     public TimeSpan? Remaining(long started, TimeSpan? timeout) =>
@@ -416,8 +414,7 @@ internal sealed class CallSender : IDisposable
                 catch (GrpcException failure)
                 {
                     observed?.EndAttempt(failure);
-                    var isLeaderless = requiresLeader && LeaderNeeds.IsRefusal(failure);
-                    if (kind != CallKind.Read && !isLeaderless && !WriteOutcomes.IsRefusal(failure, request))
+                    if (kind != CallKind.Read && WriteOutcomes.IsInDoubt(failure, request, requiresLeader))
                     {
                         isInDoubt = true;
                         onDoubt?.Invoke();
@@ -462,10 +459,7 @@ internal sealed class CallSender : IDisposable
     private void Report(string path, Exception failure, ObservedCall? observed)
     {
         // A refusal is an answer that the caller may expect, so only outages and failed log-ins are warnings.
-        var isOutage =
-            failure
-            is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded }
-                or GrpcException { IsOfLogIn: true };
+        var isOutage = failure is GrpcException failed && (failed.IsOutage() || failed.IsOfLogIn);
         Telemetry.Log.CallFailed(isOutage ? LogLevel.Warning : LogLevel.Debug, path, WithEndpoint(failure));
         observed?.End(failure);
     }

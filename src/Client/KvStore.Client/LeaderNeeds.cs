@@ -1,6 +1,4 @@
 using Google.Protobuf;
-using KvStore.Grpc;
-using KvStore.Protocol;
 using KvStore.Protocol.Election;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Lock;
@@ -29,14 +27,6 @@ internal static class LeaderNeeds
             LockRequest or CampaignRequest => false,
             _ => true,
         };
-
-    /// <summary>
-    /// Whether a member says that it has no leader, or a replica that it has stopped serving. This proves that a write
-    /// had no effect only if the write carried the header.
-    /// </summary>
-    public static bool IsRefusal(GrpcException failure) =>
-        failure.Code == StatusCode.Unavailable
-        && (failure.Status.Message == EtcdErrors.NoLeader.Text || failure.RefusalReason() == RefusalReasons.Suspended);
 
     /// <summary>
     /// Whether the caller asked for serializable reads only. Servers also answer a transaction without operations from

@@ -1,9 +1,9 @@
 using KvStore.Grpc;
-using KvStore.Protocol;
+using KvStore.Grpc.Client;
 
 namespace KvStore.Client;
 
-/// <summary>Classifies errors as transient or permanent. All retry loops share this one rule.</summary>
+/// <summary>Classifies errors as transient or permanent, by the rules of the client's own retries.</summary>
 public static class PassingErrors
 {
     /// <summary>
@@ -14,9 +14,7 @@ public static class PassingErrors
     public static bool IsTransient(this GrpcException failure)
     {
         ArgumentNullException.ThrowIfNull(failure);
-        // Canceled comes from the server here: a caller's own cancellation throws OperationCanceledException.
-        return failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled
-            || IsBusy(failure);
+        return failure.MayPass();
     }
 
     /// <summary>The earlier name of <see cref="IsTransient"/>. Both give the same result.</summary>
@@ -27,17 +25,5 @@ public static class PassingErrors
     /// etcd's client.
     /// </summary>
     public static bool MayResume(this GrpcException failure) =>
-        failure.IsTransient() || failure.NeverSent || failure.Code == StatusCode.Internal;
-
-    /// <summary>
-    /// The error's code, or null if it has none. A newer server may send a code that <see cref="RefusalReasons"/>
-    /// lacks.
-    /// </summary>
-    internal static string? RefusalReason(this GrpcException failure) =>
-        RefusalReasons.Of(failure.Trailers[RefusalReasons.Trailer], failure.Status.Message);
-
-    private static bool IsBusy(GrpcException failure) =>
-        failure.Status.Message == EtcdErrors.TooManyRequests.Text
-        || failure.Status.Message == EtcdErrors.ProposalDropped.Text
-        || failure.RefusalReason() is RefusalReasons.RateLimit or RefusalReasons.AuditLogBehind;
+        failure.IsTransient() || failure.NeverSent || failure.IsOfMember();
 }

@@ -4,3 +4,9 @@ using System.Runtime.CompilerServices;
 
 // The gateway dials members with internals that users of this package do not need.
 [assembly: InternalsVisibleTo("KvStore.Proxy")]
+
+// These share the table of failures, which is no part of the package's API.
+[assembly: InternalsVisibleTo("KvStore.Client")]
+[assembly: InternalsVisibleTo("KvStore.Client.Extensions")]
+[assembly: InternalsVisibleTo("KvStore.Load")]
+[assembly: InternalsVisibleTo("kvctl")]

@@ -1,4 +1,5 @@
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -90,8 +91,7 @@ internal static class DelCommand
     }
 
     private static bool IsUnanswered(GrpcException failure) =>
-        failure is { NeverSent: false, IsOfLogIn: false }
-        && (failure.Code == StatusCode.DeadlineExceeded || failure.Status.Message == Protocol.EtcdErrors.Timeout.Text);
+        failure.IsOutage() && !failure.IsLeaderless() && failure.Outcome() == FailureOutcome.Unknown;
 
     private static async Task<DeleteRangeResponse> DeleteInBatchesAsync(
         Invocation call,

@@ -1,6 +1,6 @@
 using KvStore.Client;
 using KvStore.Grpc;
-using KvStore.Protocol;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -64,7 +64,7 @@ internal sealed class LongCall(KvClient client)
             if (list.Members.Any(static member => member.ID == 0))
                 await ProbeThroughProxyAsync(ending);
         }
-        catch (GrpcException refused) when (!IsOutage(refused) && !refused.IsOfLogIn)
+        catch (GrpcException refused) when (IsAnswer(refused))
         {
             // A refusal also proves that the member runs.
         }
@@ -79,7 +79,6 @@ internal sealed class LongCall(KvClient client)
             await client.Maintenance.StatusAsync(ending);
     }
 
-    private static bool IsOutage(GrpcException failure) =>
-        failure.Code is StatusCode.DeadlineExceeded or StatusCode.Unavailable
-        && failure.Status.Message != EtcdErrors.NotSupportedForLearner.Text;
+    private static bool IsAnswer(GrpcException failure) =>
+        !failure.IsOfLogIn && (failure.IsOfLearner() || !failure.IsOutage());
 }

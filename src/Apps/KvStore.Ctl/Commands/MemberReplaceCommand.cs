@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Memberships;
 
@@ -268,6 +269,5 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     /// promoted.
     /// </summary>
     private bool MayRetry(GrpcException unanswered) =>
-        !call.Stopping.IsCancellationRequested
-        && (unanswered.IsTransient() || unanswered.Message == "etcdserver: rpc not supported for learner");
+        !call.Stopping.IsCancellationRequested && (unanswered.IsTransient() || unanswered.IsOfLearner());
 }

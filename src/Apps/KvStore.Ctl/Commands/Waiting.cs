@@ -65,28 +65,17 @@ internal static class Waiting
     public static async Task ReleaseAsync(KvClient client, Session session, CancellationToken limit)
     {
         await session.OrphanAsync();
-        for (var attemptTimeout = client.Options.SilenceTimeout!.Value; ; await Task.Delay(_releaseBackoff, limit))
+        while (true)
         {
-            // Limit each attempt: etcd loses a write that a follower forwarded to a frozen leader, and reports that
-            // only after --command-timeout.
-            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit);
-            attempt.CancelAfter(LongTimes.Limit(attemptTimeout));
             try
             {
-                await client.Lease.RevokeAsync(session.Lease, attempt.Token);
+                await client.Lease.RevokeIdempotentAsync(session.Lease).WaitAsync(limit);
                 return;
-            }
-            catch (GrpcException gone) when (gone.Code == StatusCode.NotFound)
-            {
-                return;
-            }
-            catch (OperationCanceledException) when (!limit.IsCancellationRequested)
-            {
-                attemptTimeout *= 2;
             }
             catch (GrpcException unknown) when (unknown.IsTransient())
             {
                 // Revoking twice does no harm.
+                await Task.Delay(_releaseBackoff, limit);
             }
         }
     }

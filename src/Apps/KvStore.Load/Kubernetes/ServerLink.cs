@@ -83,7 +83,7 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
     /// </summary>
     public void OnFailed(int member, GrpcException failure)
     {
-        if (failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded)
+        if (failure.IsOutage())
             Interlocked.CompareExchange(ref _member, (member + 1) % Members, member);
     }
 }

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Primitives;
 using Microsoft.Extensions.Caching.Distributed;
 
@@ -156,7 +157,7 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         {
             // Revoke the new lease, which also deletes the value if it was written. In an outage, do not make the
             // caller wait again.
-            var isOutage = failed is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded };
+            var isOutage = failed is GrpcException failure && failure.IsOutage();
             await RevokeAsync(lease, isOutage ? new CancellationToken(canceled: true) : token).ConfigureAwait(false);
             throw;
         }

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
@@ -342,8 +343,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             catch (GrpcException transient)
                 when (transient.IsTransient() && (outlastsTimeout || transient.Code != StatusCode.DeadlineExceeded))
             {
-                var isOutage = transient.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
-                if (WriteOutcomes.MayPersist(transient) || !isOutage)
+                if (WriteOutcomes.MayPersist(transient) || !transient.IsOutage())
                     persistentFailures++;
                 if (persistentFailures > PersistentRetriesMax)
                     throw;

@@ -1,4 +1,5 @@
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 
 namespace KvStore.Client;
 
@@ -50,8 +51,7 @@ public static class ExpiringKeys
             {
                 // The lease has expired, and the put was refused, so the put can be sent again.
             }
-            catch (GrpcException refused)
-                when (refused.Code is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded))
+            catch (GrpcException refused) when (!refused.IsOutage())
             {
                 // Only the lease of a refused put is revoked. After an unknown outcome, that could delete the key.
                 await client

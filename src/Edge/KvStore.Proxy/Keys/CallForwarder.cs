@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;

@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Proxy;

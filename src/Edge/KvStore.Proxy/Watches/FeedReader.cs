@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
@@ -102,7 +103,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
                 // A caller that requires a leader must hear that there is none.
                 if (caller.RequiresLeader && failure.Is(EtcdErrors.NoLeader))
                     throw;
-                if (!failure.IsOfMember() && failure.Code != StatusCode.DeadlineExceeded)
+                if (!failure.IsOfMember() && !failure.IsOutage())
                     return null;
             }
 

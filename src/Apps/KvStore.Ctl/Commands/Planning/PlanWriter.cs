@@ -1,5 +1,6 @@
 using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
@@ -68,7 +69,9 @@ internal sealed class PlanWriter(
         }
         catch (GrpcException refused)
             when (batch.Count > 1
-                && (IsTooLarge(refused) || IsTooFast(refused) || refused.Status.Message == EtcdErrors.TooManyOps.Text)
+                && (
+                    IsTooLarge(refused) || refused.IsRateLimit() || refused.Status.Message == EtcdErrors.TooManyOps.Text
+                )
             )
         {
             _keysMax = batch.Count / 2;
@@ -107,7 +110,8 @@ internal sealed class PlanWriter(
             {
                 return await client.Kv.TxnAsync(TxnOf(batch), stopping);
             }
-            catch (GrpcException refused) when (IsTooFast(refused) && (batch.Count == 1 || waits < WaitsBeforeHalving))
+            catch (GrpcException refused)
+                when (refused.IsRateLimit() && (batch.Count == 1 || waits < WaitsBeforeHalving))
             {
                 await Task.Delay(_rateLimitBackoff, stopping);
             }
@@ -154,12 +158,6 @@ internal sealed class PlanWriter(
                 || refused.Status.Message.StartsWith("grpc: received message larger than max", StringComparison.Ordinal)
             )
         );
-
-    /// <summary>
-    /// Whether a prefix's write rate or byte rate limit refused the write, which then changed nothing.
-    /// </summary>
-    private static bool IsTooFast(GrpcException refused) =>
-        RefusalReasons.Of(refused.Trailers[RefusalReasons.Trailer], refused.Status.Message) == RefusalReasons.RateLimit;
 
     private static TxnRequest TxnOf(List<PlannedStep> steps)
     {

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -80,8 +81,7 @@ internal sealed class KeyEdits(KvClient client)
         {
             answer = await client.Kv.TxnAsync(transaction, cancellation);
         }
-        catch (GrpcException lost)
-            when (lost.Code is StatusCode.DeadlineExceeded or StatusCode.Unavailable or StatusCode.Canceled)
+        catch (GrpcException lost) when (lost.IsOutage() || lost.HidesOutcome())
         {
             throw new ConsoleException(
                 HttpStatusCode.BadGateway,
