@@ -14,13 +14,16 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
     /// </summary>
     private const int ReadRounds = 2;
 
+    /// <summary>Limits the retries of a refused call, as in etcd's client. All endpoints may be learners.</summary>
+    private const int RefusalsMax = 100;
+
     private readonly Lock _lock = new();
     private readonly List<CountedChannel> _channels = [];
     private readonly OwnCertificate _certificate = Prepared(new OwnCertificate(options.Channel.Tls));
 
     public IReadOnlyList<EndpointName> Endpoints { get; private set; } = options.Endpoints;
 
-    /// <summary>Sends a unary call. Once sent, only reads are retried.</summary>
+    /// <summary>Sends a unary call. A write is retried only if it certainly had no effect.</summary>
     public async Task<byte[]> CallAsync(
         string path,
         byte[] request,
@@ -35,12 +38,26 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
             Timeout = timeout,
             Repeat = repeat,
         };
+        var started = options.Time.GetTimestamp();
         var counted = Take();
         try
         {
-            return await counted
-                .Channel.UnaryAsync(path, request, static answer => answer.ToArray(), call, cancellationToken)
-                .ConfigureAwait(false);
+            for (var refusals = 1; ; refusals++)
+            {
+                try
+                {
+                    return await counted
+                        .Channel.UnaryAsync(path, request, static answer => answer.ToArray(), call, cancellationToken)
+                        .ConfigureAwait(false);
+                }
+                catch (GrpcException refused) when (MayTryAnother(refused, refusals))
+                {
+                    await BackOffAsync(refusals, cancellationToken).ConfigureAwait(false);
+                    call = call with { Timeout = timeout - options.Time.GetElapsedTime(started) };
+                    if (call.Timeout <= TimeSpan.Zero)
+                        throw;
+                }
+            }
         }
         catch (GrpcException) when (cancellationToken.IsCancellationRequested)
         {
@@ -78,6 +95,21 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
             GiveBack(counted)
         );
     }
+
+    /// <summary>Whether a member has refused a call without effect that another member may serve.</summary>
+    /// <param name="failure">The failure of the last attempt.</param>
+    /// <param name="refusals">The call's refusals so far, including this one.</param>
+    public bool MayTryAnother(GrpcException failure, int refusals) =>
+        failure.Outcome() == FailureOutcome.Refused
+        && !failure.IsBusy()
+        && Endpoints.Count > 1
+        && refusals < RefusalsMax;
+
+    /// <summary>Pauses once a call has had a refusal for each endpoint. The right one may be connecting.</summary>
+    public Task BackOffAsync(int refusals, CancellationToken cancellationToken) =>
+        refusals < Endpoints.Count
+            ? Task.CompletedTask
+            : Task.Delay(options.Channel.RepeatPause, options.Time, cancellationToken);
 
     /// <summary>New calls go to these endpoints. Open calls stay where they are.</summary>
     public void Use(IReadOnlyList<EndpointName> endpoints)

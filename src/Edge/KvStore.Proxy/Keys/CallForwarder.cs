@@ -86,6 +86,23 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     {
         var call = GrpcCall.Of(context);
         var entered = keys.Enter(call.Method.Path, InOrder(call.Method.Path, request.Bytes.ToArray()));
+        for (var refusals = 1; ; refusals++)
+        {
+            try
+            {
+                await ForwardStreamAsync(call, entered, responses).ConfigureAwait(false);
+                return;
+            }
+            catch (GrpcException refused) when (upstream.MayTryAnother(refused, refusals))
+            {
+                // A member refuses a stream before its first response, so the caller has received nothing yet.
+                await upstream.BackOffAsync(refusals, call.CancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task ForwardStreamAsync(GrpcCall call, byte[] entered, IServerStreamWriter<EncodedAnswer> responses)
+    {
         using var source = await upstream
             .OpenAsync(call.Method.Path, CallerHeaders.Of(call), call.CancellationToken)
             .ConfigureAwait(false);

@@ -64,6 +64,7 @@ internal sealed class Renewals : IAsyncDisposable
     {
         // One attempt more than there are members, because the stream may have ended while it was idle.
         var attemptsLeft = _upstream.Endpoints.Count + 1;
+        var refusals = 0;
         while (leases.Count > 0)
         {
             try
@@ -81,6 +82,12 @@ internal sealed class Renewals : IAsyncDisposable
             {
                 _call?.Dispose();
                 _call = null;
+                if (failure is GrpcException misplaced && _upstream.MayTryAnother(misplaced, ++refusals))
+                {
+                    await _upstream.BackOffAsync(refusals, _closing.Token).ConfigureAwait(false);
+                    continue;
+                }
+
                 // Members answer in order, so a refusal is for the first pending lease. Fail only that lease, not other
                 // clients' streams.
                 if (failure is GrpcException refusal && !refusal.IsOfMember())

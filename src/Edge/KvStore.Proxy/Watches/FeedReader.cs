@@ -38,6 +38,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     )
     {
         var started = options.Time.GetTimestamp();
+        var refusals = 0;
         for (var backoff = _backoffMin; ; backoff = 2 * backoff < _backoffMax ? 2 * backoff : _backoffMax)
         {
             var call = await upstream.OpenAsync(Paths.Watch, caller, cancellationToken).ConfigureAwait(false);
@@ -64,6 +65,11 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
                     options.OnWarning("cannot create a watch at a member", failure.Status.Message);
                 if (caller.RequiresLeader && options.Time.GetElapsedTime(started) >= options.LeaderSearchTime)
                     throw EtcdErrors.NoLeader.ToException();
+            }
+            catch (GrpcException refused) when (upstream.MayTryAnother(refused, ++refusals))
+            {
+                await upstream.BackOffAsync(refusals, cancellationToken).ConfigureAwait(false);
+                continue;
             }
             finally
             {
