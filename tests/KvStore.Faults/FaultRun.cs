@@ -96,7 +96,7 @@ internal sealed class FaultRun : IAsyncDisposable
         await witness.CatchUpAsync();
     }
 
-    /// <summary>Starts each library on each route.</summary>
+    /// <summary>Starts each library on each route, and our own also behind a single address.</summary>
     private async Task<List<Task>> StartApplicationsAsync(WitnessClient witness, Prng chance)
     {
         (string Name, string[] Endpoints)[] routes =
@@ -115,6 +115,8 @@ internal sealed class FaultRun : IAsyncDisposable
                 }
             )
             .ToList();
+        string[] balancer = [$"https://{_network.Balancer.Endpoint}"];
+        clients.Add(new DotNetClient("dotnet-balancer", balancer, callTimeout: TimeSpan.FromSeconds(1)));
         _clients.AddRange(clients);
         foreach (var program in clients.OfType<ProgramClient>())
         {

@@ -27,6 +27,12 @@ internal sealed class CallRetries(
     /// </summary>
     private const int TokensMax = 5;
 
+    /// <summary>
+    /// How often one call follows its only endpoint to another member. Limited, because a proxy may pass the search's
+    /// probe and still refuse the call.
+    /// </summary>
+    private const int MovesMax = 3;
+
     private GrpcException? _last;
     private bool _wasSent;
     private bool _mayRenew = true;
@@ -35,6 +41,13 @@ internal sealed class CallRetries(
     private int _refusals;
     private int _unavailable;
     private int _unreached;
+    private int _moves;
+
+    /// <summary>
+    /// True once the only endpoint has led to no member with a leader. Further attempts must not ask for a leader, so
+    /// that they wait at the member for an election.
+    /// </summary>
+    public bool WaitsAtMember { get; private set; }
 
     /// <summary>
     /// Returns the auth token for the next attempt. <paramref name="sent"/> is the last attempt's token.
@@ -63,6 +76,8 @@ internal sealed class CallRetries(
             throw new OperationCanceledException(canceled.Message, canceled, cancellationToken);
         }
 
+        if (await MovesOrWaitsAsync(failure, cancellationToken).ConfigureAwait(false))
+            return;
         var backoff = BackoffAfter(failure, token) ?? throw sender.Reachability.Explained(failure, _last);
         _last = failure;
         _wasSent |= !failure.NeverSent;
@@ -81,6 +96,24 @@ internal sealed class CallRetries(
             throw failure is { Code: StatusCode.Unavailable, NeverSent: false } && !IsLeaderless(failure)
                 ? sender.Reachability.Explained(failure)
                 : sender.Reachability.TimedOut(failure, !_wasSent);
+    }
+
+    /// <summary>
+    /// If the only endpoint's member has refused the call without effect, looks for another member behind that
+    /// endpoint. True if the call is to be sent again at once.
+    /// </summary>
+    private async Task<bool> MovesOrWaitsAsync(GrpcException failure, CancellationToken cancellationToken)
+    {
+        if (sender.HasSeveralEndpoints || WaitsAtMember || failure.IsOfLogIn)
+            return false;
+        var isLeaderless = failure.IsLeaderless() && failure.Outcome(requiresLeader) != FailureOutcome.Unknown;
+        if (!isLeaderless && !failure.IsOfLearner())
+            return false;
+        var left = sender.Remaining(started, timeout);
+        if (++_moves <= MovesMax && await sender.Search.TryMoveAsync(left, cancellationToken).ConfigureAwait(false))
+            return true;
+        WaitsAtMember = isLeaderless;
+        return isLeaderless;
     }
 
     /// <summary>The delay before the retry. Null: do not retry.</summary>
@@ -110,7 +143,7 @@ internal sealed class CallRetries(
             : TimeSpan.Zero;
     }
 
-    private bool IsLeaderless(GrpcException failure) => requiresLeader && failure.IsLeaderless();
+    private bool IsLeaderless(GrpcException failure) => requiresLeader && !WaitsAtMember && failure.IsLeaderless();
 
     /// <summary>
     /// Whether to retry with a new auth token. With one endpoint this is allowed once per call, but repeatedly after

@@ -41,7 +41,9 @@ internal sealed class CallSender : IDisposable
                         OnUnreadable = tls.OnUnreadable + Telemetry.Log.CertificatesUnreadable,
                     }
                     : null,
-                AvoidsLeaderless = HasSeveralEndpoints,
+                AvoidsLeaderless = true,
+                SeeksMembers = true,
+                Rotation = new AddressRotation(),
                 BacksOff = true,
                 ChecksScheme = true,
                 OnDialed = Reachability.OnDialed,
@@ -68,10 +70,12 @@ internal sealed class CallSender : IDisposable
 
     public AuthToken Token => _token;
 
-    /// <summary>
-    /// True if calls can leave a member that has no leader. With one endpoint, they wait at that member for a leader.
-    /// </summary>
     public bool HasSeveralEndpoints => _options.Endpoints.Count > 1;
+
+    public MemberSearch Search => _channel.Search;
+
+    /// <summary>False while the only endpoint is known to lead to no member with a leader.</summary>
+    public bool MayLeaveMember => HasSeveralEndpoints || !Search.HasFailed;
 
     public Telemetry Telemetry { get; }
 
@@ -155,13 +159,13 @@ internal sealed class CallSender : IDisposable
             RepeatRule.IfUnavailable,
             _options.CallTimeout,
             started,
-            HasSeveralEndpoints
+            requiresLeader: true
         );
         while (true)
         {
             var call = new CallOptions
             {
-                Headers = HeadersWith(token: null, requireLeader: HasSeveralEndpoints),
+                Headers = HeadersWith(token: null, requireLeader: !retries.WaitsAtMember),
                 Timeout = Remaining(started, _options.CallTimeout),
                 Leaderless = LeaderlessRule.Abandon,
             };
@@ -171,7 +175,8 @@ internal sealed class CallSender : IDisposable
                     .UnaryAsync(LogInPath, request, AuthenticateResponse.Parser, call, Disposed)
                     .ConfigureAwait(false);
             }
-            catch (GrpcException failure) when (failure is { Code: StatusCode.Unavailable, NeverSent: false })
+            catch (GrpcException failure)
+                when (failure is { Code: StatusCode.Unavailable, NeverSent: false } || failure.IsOfLearner())
             {
                 await retries.BackOffOrThrowAsync(LogInPath, failure, token: null, Disposed).ConfigureAwait(false);
             }
@@ -228,7 +233,7 @@ internal sealed class CallSender : IDisposable
         where TResponse : IMessage<TResponse>
     {
         var started = _options.Time.GetTimestamp();
-        var requiresLeader = HasSeveralEndpoints && LeaderNeeds.RequiresLeader(request);
+        var requiresLeader = LeaderNeeds.RequiresLeader(request);
         var retries = new CallRetries(this, RepeatRule.IfUnavailable, _options.CallTimeout, started, requiresLeader);
         ServerStreamingCall<TResponse>? stream = null;
         string? token = null;
@@ -267,6 +272,7 @@ internal sealed class CallSender : IDisposable
                     stream?.Dispose();
                     stream = null;
                     await retries.BackOffOrThrowAsync(path, failure, token, cancellationToken).ConfigureAwait(false);
+                    requiresLeader &= !retries.WaitsAtMember;
                     continue;
                 }
 
@@ -373,7 +379,7 @@ internal sealed class CallSender : IDisposable
         CallRetries? retries = null;
         string? token = null;
         var isInDoubt = false;
-        var requiresLeader = HasSeveralEndpoints && LeaderNeeds.RequiresLeader(request);
+        var requiresLeader = LeaderNeeds.RequiresLeader(request);
         var leaderless = kind switch
         {
             CallKind.Read when requiresLeader => LeaderlessRule.Abandon,
@@ -433,6 +439,9 @@ internal sealed class CallSender : IDisposable
                     await retries
                         .BackOffOrThrowAsync(path, isOverdue ? Overdue(failure) : failure, token, cancellationToken)
                         .ConfigureAwait(false);
+                    requiresLeader &= !retries.WaitsAtMember;
+                    if (kind == CallKind.Wait && retries.WaitsAtMember)
+                        leaderless = LeaderlessRule.Wait;
                 }
             }
         }

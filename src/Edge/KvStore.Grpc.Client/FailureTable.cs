@@ -80,8 +80,11 @@ internal static class FailureTable
 
     /// <summary>Whether a member says that it has no leader, or a replica that it has stopped serving.</summary>
     public static bool IsLeaderless(this GrpcException failure) =>
-        failure.Code == StatusCode.Unavailable
-        && (failure.Status.Message == EtcdErrors.NoLeader.Text || ReasonOf(failure) == RefusalReasons.Suspended);
+        failure.Code == StatusCode.Unavailable && (SaysLeaderless(failure.Status.Message) || failure.IsOfSuspended());
+
+    /// <summary>As <see cref="IsLeaderless"/>, for the text of a status.</summary>
+    public static bool SaysLeaderless(string text) =>
+        text == EtcdErrors.NoLeader.Text || RefusalReasons.Of(trailer: null, text) == RefusalReasons.Suspended;
 
     /// <summary>Whether the member has refused the call without effect, and may accept it later.</summary>
     public static bool IsBusy(this GrpcException failure) =>

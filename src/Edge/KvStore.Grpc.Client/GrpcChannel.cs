@@ -33,7 +33,8 @@ public sealed class GrpcChannel : IDisposable
     public GrpcChannel(IReadOnlyList<EndpointName> endpoints, GrpcChannelOptions? options = null)
     {
         Options = options ?? new GrpcChannelOptions();
-        _pool = new EndpointPool(endpoints, Options);
+        Search = new MemberSearch(this);
+        _pool = new EndpointPool(endpoints, Options, Search);
         var address = endpoints[0].Address;
         _streams = new(() => PackageOptions.Invoker(address, new EndpointsHandler(_pool), Options));
         _messages = EncodedMessage.Marshaller(Options.ReceiveBytesMax);
@@ -47,6 +48,8 @@ public sealed class GrpcChannel : IDisposable
     public IReadOnlyList<string> Endpoints => _pool.Names;
 
     internal EndpointPool Pool => _pool;
+
+    internal MemberSearch Search { get; }
 
     /// <summary>
     /// Sends one encoded message and returns the encoded answer. Throws <see cref="GrpcException"/> unless the status

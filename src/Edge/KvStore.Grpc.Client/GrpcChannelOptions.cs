@@ -98,4 +98,13 @@ public sealed record GrpcChannelOptions
     public string UserAgent { get; init; } = "kvstore-grpc/0.1";
 
     internal NameLookup Names { get; init; } = NameLookup.Shared;
+
+    /// <summary>
+    /// True: an endpoint may stand for many members, among which a <see cref="MemberSearch"/> chooses. It needs
+    /// <see cref="AvoidsLeaderless"/>.
+    /// </summary>
+    internal bool SeeksMembers { get; init; }
+
+    /// <summary>Null: each connection prefers the first address of a name.</summary>
+    internal AddressRotation? Rotation { get; init; }
 }

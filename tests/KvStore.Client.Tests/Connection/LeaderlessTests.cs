@@ -1,3 +1,4 @@
+using System.Net;
 using KvStore.Grpc;
 using KvStore.Protocol.Lock;
 using KvStore.Testing;
@@ -166,6 +167,67 @@ public sealed class LeaderlessTests : IAsyncLifetime
         await Awaiting(() => client.Lock.LockAsync(new LockRequest())).Should().ThrowExactlyAsync<GrpcException>();
         _sound.Served.Should().Be(locks + 1);
     }
+
+    [Theory]
+    [InlineData(StatusCode.Unavailable, "etcdserver: no leader")]
+    [InlineData(StatusCode.Unavailable, "kvstore: this member has stopped serving: its disk is full")]
+    [InlineData(StatusCode.FailedPrecondition, "etcdserver: rpc not supported for learner")]
+    public async Task Write_BehindABalancer_LeavesTheMember_AndIsAppliedOnce(StatusCode code, string refusal)
+    {
+        _cutOff.Refusal = new GrpcStatus(code, refusal);
+        await using var balancer = Balancer();
+        using var client = new KvClient(balancer.Endpoint);
+
+        // On a busy machine, the first write may stop waiting for the search.
+        var puts = 0;
+        await Until.TrueAsync(async () =>
+        {
+            Task put = client.Kv.PutAsync("key", "value");
+            await put.ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+            );
+            puts += put.IsCompletedSuccessfully ? 1 : 0;
+            return _sound.Served > 0;
+        });
+
+        (_sound.Served + _cutOff.Served).Should().Be(puts);
+    }
+
+    [Fact]
+    public async Task Read_ThatAMemberBehindABalancerHolds_Moves()
+    {
+        _cutOff.HasLeader = true;
+        _cutOff.HoldsReads = true;
+        await using var balancer = Balancer();
+        using var client = new KvClient(balancer.Endpoint);
+        var read = client.Kv.GetAsync("key");
+        await Until.TrueAsync(() => _cutOff.Served > 0);
+
+        _cutOff.HasLeader = false;
+
+        await read;
+        _sound.Served.Should().Be(1);
+    }
+
+    /// <summary>The member admits the second attempt, so its "no leader" then proves nothing.</summary>
+    [Fact]
+    public async Task Write_AtTheOnlyMember_WaitsThere_AndIsThenNotRepeated()
+    {
+        _cutOff.Failure = LeaderScript.NoLeader;
+        using var client = new KvClient(_running[0].Endpoint);
+
+        var failed = await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowAsync<GrpcException>();
+
+        failed.Which.Status.Should().Be(LeaderScript.NoLeader);
+        _cutOff.Served.Should().Be(1);
+    }
+
+    /// <summary>Sends the first two connections to the member that is cut off.</summary>
+    private FaultyLink Balancer() =>
+        new(memberPort: 0)
+        {
+            Balance = number => IPEndPoint.Parse(new Uri(_running[number <= 2 ? 0 : 1].Endpoint).Authority),
+        };
 
     private KvClient Connect(TimeProvider? time = null) =>
         new(

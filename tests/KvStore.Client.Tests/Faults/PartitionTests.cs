@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Net;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -56,6 +58,36 @@ public sealed class PartitionTests
 
         await CutOffAsync(cluster, replica, client);
 
+        session.Lost.IsCancellationRequested.Should().BeFalse();
+    }
+
+    [Theory]
+    [MemberData(nameof(Members.Both), MemberType = typeof(Members))]
+    public async Task MemberBehindABalancerCutOff_WatchesAndTheSessionMove(string which)
+    {
+        await using var cluster = new PartitionedCluster(which);
+        await cluster.StartAsync();
+        await using var balancer = new FaultyLink(memberPort: 0)
+        {
+            Balance = number => IPEndPoint.Parse(cluster.Endpoints[(number - 1) % 3]),
+        };
+        var options = new KvClientOptions
+        {
+            Endpoints = [balancer.Endpoint],
+            User = "root",
+            Password = "root",
+        };
+        using var client = new KvClient(options);
+        await Users.EnableAsync(client);
+        await using var session = await client.OpenSessionAsync(TimeSpan.FromSeconds(20));
+        await using var watch = await client.Watch.StartAsync("key", new WatchOptions { RequiresLeader = false });
+
+        cluster.CutOff(0);
+
+        await client.Kv.GetAsync("key");
+        await client.Kv.PutAsync("key", "value");
+        (await watch.ReadAsync(Limits.Patient())).Events.Should().ContainSingle();
+        (await client.Lease.KeepAliveOnceAsync(session.Lease.Value)).TTL.Should().Be(20);
         session.Lost.IsCancellationRequested.Should().BeFalse();
     }
 

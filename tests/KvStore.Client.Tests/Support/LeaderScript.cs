@@ -42,6 +42,7 @@ internal sealed class LeaderScript
             .Unary(ScriptedMember.Txn, (_, call) => Serve(call, new TxnResponse { Header = new() }))
             .Unary(ScriptedMember.MemberLock, (_, call) => Serve(call, new LockResponse()))
             .Unary(ScriptedMember.HealthCheck, (_, call) => Admit(call, new HealthCheckResponse()))
+            .Unary(ScriptedMember.MemberList, (_, call) => Admit(call, new MemberListResponse()))
             .Unary(ScriptedMember.Authenticate, (_, call) => LogIn(call))
             .Duplex(ScriptedMember.KeepAlive, (_, answers, call) => RenewAsync(answers, call))
             .AddMethod(ScriptedMember.Range, new UnaryServerMethod<RangeRequest, RangeResponse>(RangeAsync));

@@ -68,6 +68,12 @@ internal sealed class ScriptedMember : IAsyncDisposable
         AuthenticateRequest.Parser,
         AuthenticateResponse.Parser
     );
+    public static readonly Method<MemberListRequest, MemberListResponse> MemberList = MethodOf(
+        "Cluster",
+        "MemberList",
+        MemberListRequest.Parser,
+        MemberListResponse.Parser
+    );
     public static readonly Method<HealthCheckRequest, HealthCheckResponse> HealthCheck = new(
         MethodType.Unary,
         "grpc.health.v1.Health",

@@ -58,6 +58,10 @@ internal sealed class Network : IAsyncDisposable
     public IReadOnlyList<FaultyLink> Links { get; } =
     [.. Machines.Select(static machine => new FaultyLink(2379) { MemberAddress = AddressOf(machine) })];
 
+    /// <summary>One address for all machines. It takes them in turn, and does not check their health.</summary>
+    public FaultyLink Balancer { get; } =
+        new(2379) { Balance = static number => new IPEndPoint(AddressOf(Machines[number % Machines.Count]), 2379) };
+
     public static IPAddress AddressOf(int machine) => IPAddress.Parse($"10.0.0.{machine}");
 
     public static string NameOf(int machine) => $"kv{machine}.test";
@@ -84,7 +88,7 @@ internal sealed class Network : IAsyncDisposable
     {
         foreach (var server in _nameServers)
             server.Dispose();
-        foreach (var link in Links)
+        foreach (var link in Links.Append(Balancer))
             await link.DisposeAsync();
     }
 

@@ -77,6 +77,9 @@ public sealed class FaultyLink : IAsyncDisposable
     /// <summary>Another address than the loopback is one in a test's own network namespaces.</summary>
     public IPAddress MemberAddress { get; init; } = IPAddress.Loopback;
 
+    /// <summary>Makes the link a load balancer: it gets the number of a new connection, and gives its member.</summary>
+    public Func<int, IPEndPoint>? Balance { get; init; }
+
     /// <summary>Finds the ID of the process that has connected from a port, for <see cref="FreezeProcess"/>.</summary>
     public Func<int, int?>? FindProcess { get; init; }
 
@@ -149,7 +152,8 @@ public sealed class FaultyLink : IAsyncDisposable
             client.NoDelay = true;
             if (_phase.Fault == LinkFault.Resets)
                 return;
-            await member.ConnectAsync(MemberAddress, MemberPort, _closing.Token).ConfigureAwait(false);
+            var target = Balance?.Invoke(number) ?? new IPEndPoint(MemberAddress, MemberPort);
+            await member.ConnectAsync(target, _closing.Token).ConfigureAwait(false);
             var port = ((IPEndPoint)client.RemoteEndPoint!).Port;
             var line = new Line(number, new Lazy<int?>(() => FindProcess?.Invoke(port)));
             await Task.WhenAll(

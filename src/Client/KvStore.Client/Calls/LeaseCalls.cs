@@ -373,7 +373,7 @@ public sealed class LeaseCalls : ILeaseCalls
             Service + "LeaseKeepAlive",
             LeaseKeepAliveResponse.Parser,
             token,
-            requireLeader: _sender.HasSeveralEndpoints,
+            requireLeader: _sender.MayLeaveMember,
             cancellationToken
         );
 

@@ -37,7 +37,10 @@ internal static class AddressRace
         attempt.Enter(DialStep.Lookup);
         var found = await options.Names.FindAsync(name.Host, cancellationToken).ConfigureAwait(false);
         attempt.Enter(DialStep.Connect);
-        var families = found.GroupBy(static address => address.AddressFamily);
+        var turn = options.Rotation?.Next(name) ?? 0;
+        var families = found
+            .GroupBy(static address => address.AddressFamily)
+            .Select(family => Rotated([.. family], turn));
         var interleaved = families
             .SelectMany(static family => family.Select(static (address, rank) => (Address: address, Rank: rank)))
             .OrderBy(static ranked => ranked.Rank);
@@ -45,6 +48,12 @@ internal static class AddressRace
             throw new SocketException((int)SocketError.NoData);
         IPEndPoint[] addresses = [.. interleaved.Select(ranked => new IPEndPoint(ranked.Address, name.Port))];
         return await RaceAsync(addresses, open, options.Time, cancellationToken).ConfigureAwait(false);
+    }
+
+    private static IPAddress[] Rotated(IPAddress[] addresses, uint turn)
+    {
+        var first = (int)(turn % addresses.Length);
+        return [.. addresses[first..], .. addresses[..first]];
     }
 
     private static async Task<Socket> RaceAsync(

@@ -34,6 +34,12 @@ internal sealed class Endpoint : IDisposable
     /// </summary>
     private static readonly TimeSpan _pingQueueTimeMax = TimeSpan.FromMinutes(2);
 
+    /// <summary>
+    /// A replaced connection is closed when nothing has arrived for this long. This is shorter than the usual interval
+    /// of health checks, whose answers would keep the connection open.
+    /// </summary>
+    private static readonly TimeSpan _drainTime = TimeSpan.FromSeconds(1);
+
     private readonly Lock _lock = new();
     private readonly GrpcChannelOptions _options;
     private readonly Dialer _dialer;
@@ -47,6 +53,7 @@ internal sealed class Endpoint : IDisposable
     private volatile DialedStream? _used;
     private long _avoidUntil;
     private int _failures;
+    private int _unanswered;
     private volatile TlsBackOff? _tlsBackOff;
     private volatile SlowDialException? _stall;
     private CallInvoker? _shortCalls;
@@ -194,6 +201,24 @@ internal sealed class Endpoint : IDisposable
         OnUnreachable(failure);
     }
 
+    /// <summary>
+    /// Closes an endpoint that gets no new calls. Its reads move at once. Its writes and downloads may still succeed,
+    /// so they are awaited. Then its idle streams break, and their owners open them again.
+    /// </summary>
+    public async Task RetireAsync()
+    {
+        _options.OnTrace?.Invoke($"{Name.Address}: a new connection has reached a member that can serve");
+        Leaderless?.AbandonCalls();
+        int? reads;
+        do
+        {
+            reads = _used?.Reads;
+            await Task.Delay(_drainTime).ConfigureAwait(false);
+        } while (Volatile.Read(ref _unanswered) > 0 || _used?.Reads != reads);
+        _used?.Abort();
+        Dispose();
+    }
+
     public void Dispose()
     {
         lock (_lock)
@@ -222,6 +247,7 @@ internal sealed class Endpoint : IDisposable
         CancellationToken cancellationToken
     )
     {
+        Interlocked.Increment(ref _unanswered);
         try
         {
             var response = await handler.SendAsync(request, cancellationToken).ConfigureAwait(false);
@@ -238,6 +264,10 @@ internal sealed class Endpoint : IDisposable
             _options.OnTrace?.Invoke($"{request.RequestUri}: not sent: {failure.GetBaseException().Message}");
             OnUnreachable(failure);
             throw;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _unanswered);
         }
     }
 

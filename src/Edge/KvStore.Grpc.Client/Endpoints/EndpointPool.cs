@@ -4,18 +4,24 @@ namespace KvStore.Grpc.Client;
 internal sealed class EndpointPool : IDisposable
 {
     private readonly Endpoint[] _endpoints;
+    private readonly GrpcChannelOptions _options;
     private readonly GrpcChannelOptions _waiting;
+    private readonly MemberSearch _search;
+    private readonly Lock _lock = new();
+    private bool _isDisposed;
 
     // Starts at random, so that many clients that make one call each do not all use the same server.
     private uint _roundRobin = (uint)Random.Shared.Next();
 
-    public EndpointPool(IReadOnlyList<EndpointName> endpoints, GrpcChannelOptions options)
+    public EndpointPool(IReadOnlyList<EndpointName> endpoints, GrpcChannelOptions options, MemberSearch search)
     {
         if (endpoints.Count == 0)
             throw new ArgumentException("a channel needs an endpoint", nameof(endpoints));
+        _options = options;
+        _search = search;
         _endpoints = new Endpoint[endpoints.Count];
         for (var i = 0; i < _endpoints.Length; i++)
-            _endpoints[i] = new Endpoint(endpoints[i], options, _endpoints);
+            _endpoints[i] = Create(endpoints[i]);
         Names = [.. endpoints.Select(name => name.Text)];
         // Each endpoint has its own connect timeout, so the pool needs none while it waits for the first endpoint to
         // connect.
@@ -79,8 +85,33 @@ internal sealed class EndpointPool : IDisposable
         }
     }
 
+    /// <summary>Makes an unconnected endpoint. It gets calls only after <see cref="TryReplace"/>.</summary>
+    public Endpoint Create(EndpointName name)
+    {
+        var endpoint = new Endpoint(name, _options, _endpoints);
+        endpoint.Leaderless?.OnNoticed = () => OnLeaderless(endpoint);
+        return endpoint;
+    }
+
+    /// <summary>Sends new calls to the successor. False if the old endpoint is no longer in use.</summary>
+    public bool TryReplace(Endpoint old, Endpoint successor)
+    {
+        lock (_lock)
+        {
+            var index = Array.IndexOf(_endpoints, old);
+            if (_isDisposed || index < 0)
+                return false;
+            Volatile.Write(ref _endpoints[index], successor);
+        }
+
+        _ = old.RetireAsync();
+        return true;
+    }
+
     public void Dispose()
     {
+        lock (_lock)
+            _isDisposed = true;
         foreach (var endpoint in _endpoints)
             endpoint.Dispose();
     }
@@ -106,6 +137,16 @@ internal sealed class EndpointPool : IDisposable
                 .Select((_, i) => _endpoints[(first + i) % _endpoints.Length])
                 .OrderBy(endpoint => endpoint.IsAvoided),
         ];
+    }
+
+    private void OnLeaderless(Endpoint endpoint)
+    {
+        // With one endpoint, open calls have nowhere to go until a search has succeeded.
+        if (Count > 1 || !_options.SeeksMembers)
+            endpoint.Leaderless!.AbandonCalls();
+        var isInUse = Array.IndexOf(_endpoints, endpoint) >= 0;
+        if (_options.SeeksMembers && isInUse && Array.TrueForAll(_endpoints, static each => each.IsAvoided))
+            _ = _search.StartAsync(endpoint);
     }
 
     private async ValueTask<Endpoint> FirstConnectedAsync(Endpoint[] ordered, CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using System.Net.Http.Headers;
+using KvStore.Protocol;
 
 namespace KvStore.Grpc.Client;
 
@@ -13,7 +14,7 @@ internal sealed class LeaderAbsence(TimeProvider time)
     /// <summary>The request header that makes a server without a leader refuse the call.</summary>
     public const string Header = "hasleader";
 
-    public static readonly GrpcStatus Refusal = new(StatusCode.Unavailable, "etcdserver: no leader");
+    public static readonly GrpcStatus Refusal = new(StatusCode.Unavailable, EtcdErrors.NoLeader.Text);
 
     /// <summary>
     /// How long one refusal counts. The next call then finds out whether the server has a leader again, which costs
@@ -27,19 +28,25 @@ internal sealed class LeaderAbsence(TimeProvider time)
     public bool IsRecent =>
         Interlocked.Read(ref _until) is var until and not long.MinValue && until > time.GetTimestamp();
 
-    /// <summary>Cancelled when the server is next found to have no leader.</summary>
+    /// <summary>Called for a refusal, at most once in <see cref="RememberedSeconds"/>. Any thread.</summary>
+    public Action? OnNoticed { get; set; }
+
+    /// <summary>Cancelled by the next <see cref="AbandonCalls"/>.</summary>
     public CancellationToken Next => Volatile.Read(ref _next).Token;
 
-    /// <summary>Whether these headers or trailers of a response contain the status <see cref="Refusal"/>.</summary>
+    /// <summary>Whether these headers or trailers of a response say that the server has no leader.</summary>
     public static bool IsRefusal(HttpHeaders headers) =>
         headers.NonValidated.TryGetValues("grpc-message", out var text)
-        && Uri.UnescapeDataString(text.ToString()) == Refusal.Message;
+        && FailureTable.SaysLeaderless(Uri.UnescapeDataString(text.ToString()));
 
     public void OnRefused()
     {
-        var isNew = !IsRecent;
+        if (IsRecent)
+            return;
         Interlocked.Exchange(ref _until, time.GetTimestamp() + RememberedSeconds * time.TimestampFrequency);
-        if (isNew)
-            _ = Interlocked.Exchange(ref _next, new CancellationTokenSource()).CancelAsync();
+        OnNoticed?.Invoke();
     }
+
+    /// <summary>Ends the open calls that can be sent to another server.</summary>
+    public void AbandonCalls() => _ = Interlocked.Exchange(ref _next, new CancellationTokenSource()).CancelAsync();
 }
