@@ -98,7 +98,24 @@ internal sealed class CallSender : IDisposable
     )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
-        CallAsync(path, request, parser, CallKind.Read, _options.CallTimeout, onDoubt: null, cancellationToken);
+        CallAsync(path, request, parser, new CallRules(CallKind.Read), cancellationToken);
+
+    public Task<TResponse> ReadAsync<TRequest, TResponse>(
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        int? answerBytesMax,
+        CancellationToken cancellationToken
+    )
+        where TRequest : IMessage<TRequest>
+        where TResponse : IMessage<TResponse> =>
+        CallAsync(
+            path,
+            request,
+            parser,
+            new CallRules(CallKind.Read, AnswerBytesMax: answerBytesMax),
+            cancellationToken
+        );
 
     public Task<TResponse> WriteAsync<TRequest, TResponse>(
         string path,
@@ -108,7 +125,7 @@ internal sealed class CallSender : IDisposable
     )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
-        CallAsync(path, request, parser, CallKind.Write, _options.CallTimeout, onDoubt: null, cancellationToken);
+        CallAsync(path, request, parser, new CallRules(CallKind.Write), cancellationToken);
 
     /// <summary>
     /// Sends a write that may be applied twice without harm. <paramref name="onDoubt"/> is called for each attempt with
@@ -123,7 +140,7 @@ internal sealed class CallSender : IDisposable
     )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
-        CallAsync(path, request, parser, CallKind.IdempotentWrite, _options.CallTimeout, onDoubt, cancellationToken);
+        CallAsync(path, request, parser, new CallRules(CallKind.IdempotentWrite, onDoubt), cancellationToken);
 
     /// <summary>Sends a write that waits for other clients (a lock, an election). It has no time limit.</summary>
     public async Task<TResponse> WaitAsync<TRequest, TResponse>(
@@ -138,7 +155,7 @@ internal sealed class CallSender : IDisposable
         using var end = new WaitEnd(cancellationToken, Disposed);
         try
         {
-            return await CallAsync(path, request, parser, CallKind.Wait, timeout: null, onDoubt: null, end.Token)
+            return await CallAsync(path, request, parser, new CallRules(CallKind.Wait), end.Token)
                 .ConfigureAwait(false);
         }
         catch (Exception ended) when (end.Replace(ended) is { } replaced)
@@ -366,15 +383,15 @@ internal sealed class CallSender : IDisposable
         string path,
         TRequest request,
         MessageParser<TResponse> parser,
-        CallKind kind,
-        TimeSpan? timeout,
-        Action? onDoubt,
+        CallRules rules,
         CancellationToken cancellationToken
     )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
         var started = _options.Time.GetTimestamp();
+        var kind = rules.Kind;
+        var timeout = kind == CallKind.Wait ? null : _options.CallTimeout;
         var observed = Telemetry.Observe(path);
         CallRetries? retries = null;
         string? token = null;
@@ -408,6 +425,7 @@ internal sealed class CallSender : IDisposable
                     {
                         Headers = HeadersWith(token, requiresLeader, observed?.TraceParent),
                         Leaderless = leaderless,
+                        AnswerBytesMax = rules.AnswerBytesMax,
                         Timeout = usesAttemptTimeout ? attemptTimeout : Remaining(started, timeout),
                         OnSending = observed is null ? null : observed.OnSending,
                     };
@@ -423,7 +441,7 @@ internal sealed class CallSender : IDisposable
                     if (kind != CallKind.Read && WriteOutcomes.IsInDoubt(failure, request, requiresLeader))
                     {
                         isInDoubt = true;
-                        onDoubt?.Invoke();
+                        rules.OnDoubt?.Invoke();
                     }
 
                     var isOverdue =
@@ -497,6 +515,8 @@ internal sealed class CallSender : IDisposable
             headers.Add(KvStoreHeaders.Observer, "true");
         return headers;
     }
+
+    private readonly record struct CallRules(CallKind Kind, Action? OnDoubt = null, int? AnswerBytesMax = null);
 
     private enum CallKind
     {

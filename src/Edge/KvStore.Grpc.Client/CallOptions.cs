@@ -19,6 +19,11 @@ public sealed record CallOptions
 
     /// <summary>Called with the endpoint before each attempt of a unary call is sent.</summary>
     public Action<EndpointName>? OnSending { get; init; }
+
+    /// <summary>
+    /// A unary call fails instead of receiving a larger answer. Use few values, because each is cached for good.
+    /// </summary>
+    internal int? AnswerBytesMax { get; init; }
 }
 
 /// <summary>

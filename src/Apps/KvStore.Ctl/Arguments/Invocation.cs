@@ -48,6 +48,8 @@ internal sealed class Invocation : IDisposable
             Output
         );
 
+    public KeyPages Pages(PageSizes sizes) => new(Client.Kv, sizes, Environment.Time);
+
     /// <summary>A client for one member, for commands that call each member.</summary>
     public KvClient ClientOf(string endpoint) =>
         new(ClientOptions with { Endpoints = [GlobalFlags.WithScheme(endpoint, ClientOptions.Tls is not null)] });

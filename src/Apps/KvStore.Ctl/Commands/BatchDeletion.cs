@@ -40,9 +40,10 @@ internal sealed class BatchDeletion(KvClient client, ByteString key, ByteString 
             KeysOnly = true,
             Limit = batchKeys,
         };
+        var pages = new KeyPages(client.Kv, PageSizes.Of(batchKeys), client.Options.Time);
         while (true)
         {
-            var found = await client.Kv.RangeAsync(batch, stopping);
+            var found = await pages.ReadAsync(batch, pinsRevision: false, stopping).FirstAsync(stopping);
             Interlocked.Exchange(ref _expected, Deleted + found.Count);
             var isLast = !found.More || found.Kvs.Count == 0;
             var request = new DeleteRangeRequest

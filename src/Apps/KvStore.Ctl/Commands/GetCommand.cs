@@ -127,7 +127,7 @@ internal static class GetCommand
 
     private static IAsyncEnumerable<RangeResponse> Pages(Invocation call, RangeRequest request)
     {
-        var pages = KeyPages.ReadAsync(call, request.Clone(), pinsRevision: true, PageSizes.Large);
+        var pages = call.Pages(PageSizes.Large).ReadAsync(request.Clone(), pinsRevision: true);
         return StepTimeout.ApplyAsync(call, pages, Timeout.InfiniteTimeSpan);
     }
 

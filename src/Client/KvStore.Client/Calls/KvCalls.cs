@@ -23,6 +23,8 @@ public sealed class KvCalls : IKvCalls
         _prefix = prefix;
     }
 
+    internal int ReceiveBytesMax => _sender.Options.ReceiveBytesMax;
+
     /// <inheritdoc />
     public async Task<KvEntry?> GetAsync(
         KvBytes key,
@@ -79,22 +81,18 @@ public sealed class KvCalls : IKvCalls
     )
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(pageEntries, 1);
-        var page = new RangeOptions
+        var request = new RangeOptions
         {
             AtRevision = options?.AtRevision ?? Revision.Zero,
             IsSerializable = options?.IsSerializable ?? false,
-            EntriesMax = pageEntries,
         }.ToRequest(range);
-        while (true)
+        var pages = new KeyPages(this, PageSizes.Of(pageEntries), _sender.Options.Time);
+        await foreach (
+            var page in pages.ReadAsync(request, pinsRevision: true, cancellationToken).ConfigureAwait(false)
+        )
         {
-            var answer = await RangeAsync(page, cancellationToken).ConfigureAwait(false);
-            foreach (var kv in answer.Kvs)
+            foreach (var kv in page.Kvs)
                 yield return KvEntry.Of(kv);
-            if (!answer.More || answer.Kvs.Count == 0)
-                yield break;
-            page = page.Clone();
-            page.Key = KeyRanges.Behind(answer.Kvs[^1].Key);
-            page.Revision = page.Revision == 0 ? answer.Header.Revision : page.Revision;
         }
     }
 
@@ -213,6 +211,23 @@ public sealed class KvCalls : IKvCalls
         CompactionRequest request,
         CancellationToken cancellationToken = default
     ) => _sender.WriteAsync(Service + "Compact", request, CompactionResponse.Parser, cancellationToken);
+
+    /// <summary>Reads a range, and fails with ResourceExhausted instead of receiving a larger answer.</summary>
+    internal async Task<RangeResponse> PageAsync(
+        RangeRequest request,
+        int? answerBytesMax,
+        CancellationToken cancellationToken
+    )
+    {
+        var reading = _sender.ReadAsync(
+            Service + "Range",
+            _prefix.Add(request),
+            RangeResponse.Parser,
+            answerBytesMax,
+            cancellationToken
+        );
+        return Received(await reading.ConfigureAwait(false));
+    }
 
     internal static bool IsReadOnly(TxnRequest request) => request.Success.Concat(request.Failure).All(IsReadOnly);
 

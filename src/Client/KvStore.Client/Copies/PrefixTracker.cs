@@ -24,8 +24,9 @@ internal sealed class PrefixTracker(IKvClient client, KvBytes prefix, TimeSpan r
     /// <summary>Reads all keys at one revision, in pages.</summary>
     public async Task<LocalCopyState> ReadAsync(CancellationToken cancellationToken)
     {
-        var onePage = new RangeOptions { EntriesMax = KvCalls.PageEntriesDefault };
-        var first = await client.Kv.GetRangeAsync(_range, onePage, cancellationToken).ConfigureAwait(false);
+        // The first read gives the revision. It takes only one key, because the size of the values is not known.
+        var oneKey = new RangeOptions { EntriesMax = 1 };
+        var first = await client.Kv.GetRangeAsync(_range, oneKey, cancellationToken).ConfigureAwait(false);
         if (!first.HasMore)
             return new LocalCopyState(first.Revision, first.Entries);
         try

@@ -30,7 +30,7 @@ public interface IKvCalls
     /// </summary>
     /// <param name="range">The keys.</param>
     /// <param name="options">How to read the keys.</param>
-    /// <param name="pageEntries">The number of entries in a page.</param>
+    /// <param name="pageEntries">The most entries in a page. A page has fewer if it would exceed 16 MiB.</param>
     /// <param name="cancellationToken">Ends the reading.</param>
     /// <exception cref="Grpc.GrpcException">
     /// The read was refused, for example because its revision was compacted in the meantime.

@@ -14,7 +14,12 @@ internal static class PackageOptions
     /// Creates a Grpc.Net.Client channel. It is never disposed: that would end its calls, and it holds no other
     /// resources.
     /// </summary>
-    public static CallInvoker Invoker(Uri address, HttpMessageHandler handler, GrpcChannelOptions options) =>
+    public static CallInvoker Invoker(
+        Uri address,
+        HttpMessageHandler handler,
+        GrpcChannelOptions options,
+        int? answerBytesMax = null
+    ) =>
         PackageChannel
             .ForAddress(
                 address,
@@ -23,8 +28,8 @@ internal static class PackageOptions
                     HttpHandler = handler,
                     // Messages that are slightly too large are received, so that the error can contain the length, as
                     // in etcd's client.
-                    MaxReceiveMessageSize = (int)
-                        Math.Min(int.MaxValue, (long)options.ReceiveBytesMax + OversizeBytesMax),
+                    MaxReceiveMessageSize = answerBytesMax
+                        ?? (int)Math.Min(int.MaxValue, (long)options.ReceiveBytesMax + OversizeBytesMax),
                     MaxSendMessageSize = null,
                     // Accept no compressed answers, because even a small one could need any amount of memory.
                     CompressionProviders = [],

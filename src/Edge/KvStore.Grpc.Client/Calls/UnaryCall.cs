@@ -48,7 +48,7 @@ internal static class UnaryCall
                     leaderLost = absence.Next;
                 call.OnSending?.Invoke(endpoint.Name);
                 using var sent = endpoint
-                    .UnaryCalls(length)
+                    .UnaryCalls(length, call.AnswerBytesMax)
                     .AsyncUnaryCall(method, host: null, PackageOptions.Of(call, deadline, deadline.Token), request);
                 using var abandoning = leaderLost.UnsafeRegister(static open => ((IDisposable)open!).Dispose(), sent);
                 using var answer = await sent.ResponseAsync.ConfigureAwait(false);

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using Grpc.Core;
 
@@ -46,6 +47,7 @@ internal sealed class Endpoint : IDisposable
     private readonly HttpMessageInvoker _handler;
     private readonly CancellationTokenSource _disposal = new();
     private readonly CancellationToken _disposed;
+    private readonly ConcurrentDictionary<(bool IsShort, int? AnswerBytesMax), CallInvoker> _unaryCalls = new();
     private bool _isDisposed;
     private Task? _dialing;
     private Dialed? _waiting;
@@ -56,8 +58,6 @@ internal sealed class Endpoint : IDisposable
     private int _unanswered;
     private volatile TlsBackOff? _tlsBackOff;
     private volatile SlowDialException? _stall;
-    private CallInvoker? _shortCalls;
-    private CallInvoker? _longCalls;
 
     /// <param name="name">The server.</param>
     /// <param name="options">The channel's settings.</param>
@@ -117,10 +117,14 @@ internal sealed class Endpoint : IDisposable
     }
 
     /// <summary>Sends unary requests of this length to this endpoint.</summary>
-    public CallInvoker UnaryCalls(int requestBytes) =>
-        requestBytes <= UnaryHandler.ShortBytesMax
-            ? _shortCalls ??= PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort: true), _options)
-            : _longCalls ??= PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort: false), _options);
+    public CallInvoker UnaryCalls(int requestBytes, int? answerBytesMax = null)
+    {
+        var isShort = requestBytes <= UnaryHandler.ShortBytesMax;
+        if (_unaryCalls.TryGetValue((isShort, answerBytesMax), out var known))
+            return known;
+        var created = PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort), _options, answerBytesMax);
+        return _unaryCalls.GetOrAdd((isShort, answerBytesMax), created);
+    }
 
     /// <summary>
     /// Completes when there is a connection. Throws <see cref="GrpcException"/> if none can be made (nothing was sent),

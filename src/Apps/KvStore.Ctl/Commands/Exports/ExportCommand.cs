@@ -91,7 +91,9 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
         var leases = new LeaseTimes(call.Client, call.Stopping);
         try
         {
-            await foreach (var page in KeyPages.ReadAsync(call, request, pinsRevision: true))
+            await foreach (
+                var page in call.Pages(PageSizes.Small).ReadAsync(request, pinsRevision: true, call.Stopping)
+            )
             {
                 foreach (var pair in page.Kvs)
                     _writer.Add(pair, pair.Lease == 0 ? 0 : await leases.SecondsLeftAsync(pair.Lease));

@@ -26,7 +26,7 @@ internal sealed class WritePlan(Invocation call, bool deletesOthers, bool putsWi
         using var rest = wanted.GetEnumerator();
         var hasNext = rest.MoveNext();
         var request = new RangeRequest { Key = range.Key, RangeEnd = range.End };
-        await foreach (var page in KeyPages.ReadAsync(call, request, pinsRevision: false))
+        await foreach (var page in call.Pages(PageSizes.Small).ReadAsync(request, pinsRevision: false, call.Stopping))
         {
             foreach (var now in page.Kvs)
             {

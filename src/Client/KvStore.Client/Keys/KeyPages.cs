@@ -1,16 +1,16 @@
 using System.Runtime.CompilerServices;
-using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
-namespace KvStore.Ctl;
+namespace KvStore.Client;
 
 /// <summary>
 /// Reads a range of any size in pages of bounded memory. etcd's API limits a page only by its number of keys, so that
 /// number follows the size of the page before, and a page that turns out too large is dropped and asked for again.
 /// </summary>
-internal static class KeyPages
+internal sealed class KeyPages(KvCalls calls, PageSizes sizes, TimeProvider time)
 {
     /// <summary>A page has at most this many times more, or fewer, keys than the page before.</summary>
     private const int Factor = 8;
@@ -23,38 +23,33 @@ internal static class KeyPages
     /// <summary>A page grows only as far as it can be read in this time, well within the default timeout.</summary>
     private static readonly TimeSpan _wantedTime = TimeSpan.FromSeconds(2);
 
-    public static IAsyncEnumerable<RangeResponse> ReadAsync(Invocation call, RangeRequest request, bool pinsRevision) =>
-        ReadAsync(call, request, pinsRevision, PageSizes.Small, call.Stopping);
-
     /// <summary>
     /// Changes the request for each page. Its limit counts for all pages together. With `pinsRevision`, a request
     /// without a revision gets that of the first page.
     /// </summary>
-    public static async IAsyncEnumerable<RangeResponse> ReadAsync(
-        Invocation call,
+    public async IAsyncEnumerable<RangeResponse> ReadAsync(
         RangeRequest request,
         bool pinsRevision,
-        PageSizes sizes,
-        [EnumeratorCancellation] CancellationToken stopping = default
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
-        var options = call.ClientOptions;
-        var bytesMax = Math.Min(options.ReceiveBytesMax, sizes.BytesMax);
+        var bytesMax = Math.Min(calls.ReceiveBytesMax, sizes.BytesMax);
         var wantedBytes = Math.Min(sizes.WantedBytes, bytesMax / 2);
-        using var bounded = new KvClient(options with { ReceiveBytesMax = bytesMax });
         var left = request.Limit > 0 ? request.Limit : long.MaxValue;
         var isPinned = false;
         request.Limit = Math.Min(sizes.FirstKeys, left);
         while (true)
         {
-            var started = call.Environment.Time.GetTimestamp();
+            var started = time.GetTimestamp();
             RangeResponse page;
             try
             {
                 // A single value may be larger than any page, if the cluster's limit was raised.
-                page = await (request.Limit == 1 ? call.Client : bounded).Kv.RangeAsync(request, stopping);
+                int? answerBytesMax = request.Limit == 1 ? null : bytesMax;
+                page = await calls.PageAsync(request, answerBytesMax, cancellationToken).ConfigureAwait(false);
             }
-            catch (GrpcException refused) when (request.Limit > 1 && refused.Code == StatusCode.ResourceExhausted)
+            catch (GrpcException refused)
+                when (request.Limit > 1 && refused.Code == StatusCode.ResourceExhausted && !refused.IsBusy())
             {
                 // Clients, proxies and servers have different texts for a response that is too large. An error with
                 // another cause is thrown when the page is down to one key.
@@ -67,7 +62,7 @@ internal static class KeyPages
                 continue;
             }
 
-            var took = call.Environment.Time.GetElapsedTime(started);
+            var took = time.GetElapsedTime(started);
             if (pinsRevision && request.Revision <= 0)
                 request.Revision = page.Header.Revision;
             isPinned = pinsRevision;
@@ -100,7 +95,7 @@ internal static class KeyPages
 /// <summary>
 /// The sizes of pages. etcd counts the whole rest of the range for each page, so small pages make a large range slow.
 /// </summary>
-internal sealed record PageSizes(int FirstKeys, int KeysMax, long WantedBytes, int BytesMax)
+internal sealed record PageSizes(long FirstKeys, long KeysMax, long WantedBytes, int BytesMax)
 {
     /// <summary>For commands that need most of their memory for other things.</summary>
     public static PageSizes Small { get; } = new(FirstKeys: 64, KeysMax: 4096, WantedBytes: 2 << 20, BytesMax: 8 << 20);
@@ -110,4 +105,7 @@ internal sealed record PageSizes(int FirstKeys, int KeysMax, long WantedBytes, i
     /// </summary>
     public static PageSizes Large { get; } =
         new(FirstKeys: 10_000, KeysMax: 100_000, WantedBytes: 8 << 20, BytesMax: 16 << 20);
+
+    /// <summary>Pages of this many keys, or of fewer if their values are large.</summary>
+    public static PageSizes Of(long keys) => Large with { FirstKeys = keys, KeysMax = keys };
 }
