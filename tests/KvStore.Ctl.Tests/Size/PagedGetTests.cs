@@ -18,6 +18,8 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
         new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = TimeSpan.FromMinutes(1) }
     );
 
+    private static SortSpace NoSpace => new() { RunBytes = 0, CreateFile = static () => throw new IOException("full") };
+
     public void Dispose() => _client.Dispose();
 
     [Theory]
@@ -66,17 +68,79 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
     }
 
     [Theory]
+    [InlineData(0)]
+    [InlineData(1 << 20)]
+    public async Task Compaction_WhileTheOutputIsRead_CutsNothingShort(long memoryBytes)
+    {
+        // The other tests read old revisions, so this one compacts a member of its own.
+        await using var own = new OneMember();
+        await own.InitializeAsync();
+        using var client = new KvClient(_client.Options with { Endpoints = [own.Endpoint] });
+        await FillAsync(client, "before");
+        using var output = new FirstWrite(async () =>
+        {
+            var deleted = await client.Kv.DeleteAsync(KeyRange.All);
+            await client.Kv.CompactAsync(deleted.Revision);
+        });
+        var run = new CtlRun
+        {
+            OutputWriter = output,
+            SortSpace = new() { RunBytes = memoryBytes },
+        };
+
+        var code = await run.RunAtAsync(own.Endpoint, "get", "--prefix", "paged/", "--print-value-only", SmallPages);
+
+        code.Should().Be(0, run.Errors);
+        run.Output.Should().Be(string.Concat(Enumerable.Repeat("before\n", 120)));
+    }
+
+    [Theory]
+    [InlineData(1, "a1\n\na2\n\n")]
+    [InlineData(int.MaxValue, "all\n\n")]
+    public async Task Compaction_BetweenPages_BeginsTheReadAgain(int compactions, string expected)
+    {
+        RangeResponse Answer(RangeRequest request) =>
+            request switch
+            {
+                { Limit: 0 } => Page("all", more: false),
+                { Revision: 0 } => Page("a1", more: true),
+                _ when compactions-- == 0 => Page("a2", more: false),
+                _ => throw new RpcException(new Status(StatusCode.OutOfRange, EtcdErrors.Compacted.Text)),
+            };
+        await using var stub = await StubMember.StartAsync(
+            (_, request, _) => Task.FromResult<IMessage>(Answer(RangeRequest.Parser.ParseFrom(request)))
+        );
+        var run = new CtlRun();
+
+        (await run.RunAtAsync(stub.Endpoint, "get", "--prefix", "a")).Should().Be(0, run.Errors);
+
+        run.Output.Should().Be(expected);
+    }
+
+    [Fact]
+    public async Task Range_WithoutATemporaryFile_IsPrintedWhole()
+    {
+        await FillAsync("value");
+        var run = new CtlRun { SortSpace = NoSpace };
+
+        await run.RunAtAsync(member.Endpoint, "get", "--prefix", "paged/", "--print-value-only", SmallPages);
+
+        run.Output.Should().Be(string.Concat(Enumerable.Repeat("value\n", 120)));
+    }
+
+    [Theory]
     [InlineData("compacted", "so the output is incomplete")]
     [InlineData("slow", "Error: context deadline exceeded")]
     public async Task LaterPage_ThatFails_FailsTheCommand_AndLeavesTheJsonOpen(string fault, string error)
     {
+        var pages = 0;
         await using var stub = await StubMember.StartAsync(
-            (_, request, ended) =>
-                RangeRequest.Parser.ParseFrom(request).Revision == 0 ? Task.FromResult<IMessage>(Page("a", more: true))
+            (_, _, ended) =>
+                ++pages <= 2 ? Task.FromResult<IMessage>(Page("a", more: true))
                 : fault == "slow" ? StubMember.HangAsync(ended)
                 : throw new RpcException(new Status(StatusCode.OutOfRange, EtcdErrors.Compacted.Text))
         );
-        var run = new CtlRun();
+        var run = new CtlRun { SortSpace = NoSpace };
         var timeout = fault == "slow" ? "--command-timeout=2s" : "--command-timeout=1m";
 
         (await run.RunAsync("--endpoints", stub.Endpoint, timeout, "get", "--prefix", "a", "-w", "json"))
@@ -175,7 +239,9 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
             More = more,
         };
 
-    private async Task FillAsync(string value)
+    private Task FillAsync(string value) => FillAsync(_client, value);
+
+    private static async Task FillAsync(KvClient client, string value)
     {
         var puts = Enumerable
             .Range(0, 120)
@@ -187,7 +253,7 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
                     Value = ByteString.CopyFromUtf8(value),
                 },
             });
-        await _client.Kv.TxnAsync(new TxnRequest { Success = { puts } });
+        await client.Kv.TxnAsync(new TxnRequest { Success = { puts } });
     }
 
     /// <summary>Runs an action before the first text is written.</summary>

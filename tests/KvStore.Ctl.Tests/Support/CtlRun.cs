@@ -21,6 +21,8 @@ internal sealed class CtlRun
 
     public bool HasTerminal { get; init; }
 
+    public SortSpace SortSpace { get; init; } = new();
+
     public TextReader Input { get; init; } = TextReader.Null;
 
     public Stream InputBytes { get; init; } = Stream.Null;
@@ -55,6 +57,7 @@ internal sealed class CtlRun
                     ? throw new InvalidOperationException("nothing was to be looked up")
                     : new DnsServiceLookup([Names.Endpoint]),
             Time = Time,
+            SortSpace = SortSpace,
             HostSystem = HostSystem,
         };
 

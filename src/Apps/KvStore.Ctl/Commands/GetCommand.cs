@@ -108,7 +108,7 @@ internal static class GetCommand
         var hasManyPairs = !request.RangeEnd.IsEmpty && !request.CountOnly;
         if (isInKeyOrder && hasManyPairs)
         {
-            var parts = isStreamed ? Stream(call, request) : Pages(call, request);
+            var parts = HeldPages.ReadAsync(call, request, read => isStreamed ? Stream(call, read) : Pages(call, read));
             await new RangePrinting(call, request, () => PrinterFor(call, request)).PrintAsync(parts);
             return;
         }
@@ -127,7 +127,7 @@ internal static class GetCommand
 
     private static IAsyncEnumerable<RangeResponse> Pages(Invocation call, RangeRequest request)
     {
-        var pages = call.Pages(PageSizes.Large).ReadAsync(request.Clone(), pinsRevision: true);
+        var pages = call.Pages(PageSizes.Large).ReadAsync(request, pinsRevision: true);
         return StepTimeout.ApplyAsync(call, pages, Timeout.InfiniteTimeSpan);
     }
 

@@ -74,7 +74,7 @@ internal static class MakeMirrorCommand
             throw new CtlException(ExitCode.BadArguments, "make-mirror takes one destination argument");
         var plan = PlanOf(call.Line);
         using var destination = new KvClient(DestinationOf(call));
-        var mirror = new Mirror(call.Client, destination, plan);
+        var mirror = new Mirror(call, destination, plan);
         using var reporting = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
         var report = Task.WhenAll(
             ReportAsync(call, mirror, reporting.Token),
@@ -246,7 +246,7 @@ internal static class MakeMirrorCommand
 /// keys and values are copied; the destination has its own revisions, and the keys there have no leases. Use an
 /// instance for one run. Any thread may read its progress counters.
 /// </summary>
-internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan plan)
+internal sealed class Mirror(Invocation call, KvClient destination, MirrorPlan plan)
 {
     private readonly List<RequestOp> _pending = [];
     private long _pendingBytes;
@@ -280,19 +280,20 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     private async Task<long> CopyAsync(CancellationToken stopping)
     {
         var range = KeyRange.Prefix(plan.Prefix.ToByteArray());
-        var newest = await source.Kv.RangeAsync(
-            new RangeRequest
-            {
-                Key = range.Key,
-                RangeEnd = range.End,
-                CountOnly = true,
-            },
-            stopping
-        );
-        var revision = newest.Header.Revision;
-        var copied = new ReadOptions { AtRevision = new Primitives.Revision(revision) };
-        await foreach (var pair in source.Kv.ReadAllAsync(range, copied, cancellationToken: stopping))
-            await AddAsync(Put(pair.Key.ToByteString(), pair.Value.ToByteString()), stopping);
+        var request = new RangeRequest { Key = range.Key, RangeEnd = range.End };
+        var pages = call.Pages(PageSizes.Small);
+        var revision = 0L;
+        await foreach (
+            var page in HeldPages.ReadAsync(call, request, read => pages.ReadAsync(read, pinsRevision: true))
+        )
+        {
+            // All pages are read at the revision in the first page's header.
+            if (revision == 0)
+                revision = page.Header.Revision;
+            foreach (var pair in page.Kvs)
+                await AddAsync(Put(pair.Key, pair.Value), stopping);
+        }
+
         await CommitAsync(stopping);
         Interlocked.Exchange(ref _revision, revision);
         return revision;
@@ -308,7 +309,7 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
             StartRevision = begin,
             Fragment = true,
         };
-        var watcher = source.Watch.Open(request, requiresLeader: source.Options.Endpoints.Count > 1);
+        var watcher = call.Client.Watch.Open(request, requiresLeader: call.ClientOptions.Endpoints.Count > 1);
         await foreach (var answer in watcher.ReadAllAsync(stopping))
         {
             if (answer.CompactRevision != 0 && !Protocol.ReplacedStore.IsCancellation(answer))

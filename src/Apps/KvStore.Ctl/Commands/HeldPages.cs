@@ -1,0 +1,130 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Platform;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// Reads the pages of a range before it hands out the first, as etcdctl reads its one answer. So a slow consumer does
+/// not expose the read to a compaction, and a read that a compaction overtakes can begin again. The first pages wait in
+/// memory, and the others in a temporary file.
+/// </summary>
+internal sealed class HeldPages(SortSpace space) : IDisposable
+{
+    /// <summary>How often a range is read in pages, before it is read in one answer.</summary>
+    private const int AttemptsMax = 3;
+
+    /// <summary>etcdctl cannot receive more. The rest of a larger range is handed out as it arrives.</summary>
+    private const long BytesMax = int.MaxValue;
+
+    /// <summary>A <see cref="FileStream"/> does not buffer a write of this size.</summary>
+    private const int WriteBytesMin = 8 << 10;
+
+    /// <summary>Three times etcdctl's default timeout. It limits how long `get | head` takes.</summary>
+    private static readonly TimeSpan _usualTimeMax = TimeSpan.FromSeconds(15);
+
+    private readonly Queue<RangeResponse> _inMemory = [];
+    private readonly List<int> _lengthsInFile = [];
+    private RangeResponse? _unwritten;
+    private TemporaryFile? _file;
+    private long _bytes;
+    private long _fileBytes;
+
+    /// <param name="call">The command.</param>
+    /// <param name="request">The whole range.</param>
+    /// <param name="readPages">Begins to read the pages of a request, which it may change.</param>
+    public static async IAsyncEnumerable<RangeResponse> ReadAsync(
+        Invocation call,
+        RangeRequest request,
+        Func<RangeRequest, IAsyncEnumerable<RangeResponse>> readPages
+    )
+    {
+        var timeMax = call.Line.IsGiven("--command-timeout") ? TimeSpan.MaxValue : _usualTimeMax;
+        for (var attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            using var held = new HeldPages(call.Environment.SortSpace);
+            await using var pages = readPages(request.Clone()).GetAsyncEnumerator(call.Stopping);
+            try
+            {
+                await held.FillAsync(pages, timeMax);
+            }
+            catch (GrpcException refused)
+                when (request.Revision <= 0 && refused.Status.Message == EtcdErrors.Compacted.Text)
+            {
+                continue;
+            }
+
+            foreach (var page in held.Drain())
+            {
+                call.Stopping.ThrowIfCancellationRequested();
+                yield return page;
+            }
+
+            while (await pages.MoveNextAsync())
+                yield return pages.Current;
+            yield break;
+        }
+
+        // The cluster compacts faster than the pages can be read. It cannot interrupt a single answer.
+        yield return await call.Client.Kv.RangeAsync(request, call.Stopping);
+    }
+
+    public void Dispose() => _file?.Dispose();
+
+    private async Task FillAsync(IAsyncEnumerator<RangeResponse> pages, TimeSpan timeMax)
+    {
+        var started = Stopwatch.GetTimestamp();
+        while (await pages.MoveNextAsync())
+        {
+            Add(pages.Current);
+            if (_unwritten is not null || _bytes > BytesMax || Stopwatch.GetElapsedTime(started) > timeMax)
+                return;
+        }
+    }
+
+    private void Add(RangeResponse page)
+    {
+        var length = page.CalculateSize();
+        _bytes += length;
+        if (_inMemory.Count == 0 || _bytes <= space.RunBytes)
+        {
+            _inMemory.Enqueue(page);
+            return;
+        }
+
+        try
+        {
+            _file ??= new TemporaryFile(space);
+            // A short write would stay in the stream's buffer if the disk is full, and then fail each read.
+            var bytes = new byte[Math.Max(length, WriteBytesMin)];
+            page.WriteTo(bytes.AsSpan(0, length));
+            _file.WriteAt(_fileBytes, bytes);
+            _fileBytes += length;
+            _lengthsInFile.Add(length);
+        }
+        catch (StorageException)
+        {
+            // Without room for the file, the read still succeeds unless a compaction comes.
+            _unwritten = page;
+        }
+    }
+
+    private IEnumerable<RangeResponse> Drain()
+    {
+        while (_inMemory.TryDequeue(out var page))
+            yield return page;
+        var buffer = new byte[_lengthsInFile.DefaultIfEmpty().Max()];
+        var offset = 0L;
+        foreach (var length in _lengthsInFile)
+        {
+            offset += _file!.ReadAt(offset, buffer.AsSpan(0, length));
+            yield return RangeResponse.Parser.ParseFrom(buffer, 0, length);
+        }
+
+        if (_unwritten is not null)
+            yield return _unwritten;
+    }
+}
