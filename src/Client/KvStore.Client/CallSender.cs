@@ -379,7 +379,47 @@ internal sealed class CallSender : IDisposable
         ConnectionFailure.Of(failure) is { IsSlow: true }
         && _options.Time.GetElapsedTime(started) < LongTimes.Pause(_options.ConnectTimeout);
 
-    private async Task<TResponse> CallAsync<TRequest, TResponse>(
+    private Task<TResponse> CallAsync<TRequest, TResponse>(
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        CallRules rules,
+        CancellationToken cancellationToken
+    )
+        where TRequest : IMessage<TRequest>
+        where TResponse : IMessage<TResponse> =>
+        _options.WaitsAfter is null
+            ? SendAsync(path, request, parser, rules, cancellationToken)
+            : SendUntilAdmittedAsync(path, request, parser, rules, cancellationToken);
+
+    private async Task<TResponse> SendUntilAdmittedAsync<TRequest, TResponse>(
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        CallRules rules,
+        CancellationToken cancellationToken
+    )
+        where TRequest : IMessage<TRequest>
+        where TResponse : IMessage<TResponse>
+    {
+        var started = _options.Time.GetTimestamp();
+        for (var backoffs = 0; ; backoffs++)
+        {
+            try
+            {
+                return await SendAsync(path, request, parser, rules, cancellationToken).ConfigureAwait(false);
+            }
+            catch (GrpcException refused) when (refused.IsBusy())
+            {
+                var refusal = new BusyRefusal(refused, request, _options.Time.GetElapsedTime(started));
+                if (!_options.WaitsAfter!(refusal))
+                    throw;
+                await BackOffAsync(backoffs, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task<TResponse> SendAsync<TRequest, TResponse>(
         string path,
         TRequest request,
         MessageParser<TResponse> parser,

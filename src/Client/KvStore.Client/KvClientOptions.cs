@@ -128,6 +128,12 @@ public sealed record KvClientOptions
     public Func<CancellationToken, ValueTask<string>>? TokenProvider { get; init; }
 
     /// <summary>
+    /// Decides whether a unary call that a busy member has refused is sent again, after a backoff and with a new
+    /// <see cref="CallTimeout"/>. Null: the call fails. Any thread.
+    /// </summary>
+    internal Func<BusyRefusal, bool>? WaitsAfter { get; init; }
+
+    /// <summary>
     /// Reads a connection string: endpoints and then settings, separated by commas, as in
     /// `https://a:2379,https://b:2379,user=app,password="x,y",callTimeout=5s`.
     /// </summary>

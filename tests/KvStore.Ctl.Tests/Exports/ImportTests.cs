@@ -206,6 +206,20 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
     }
 
     [Fact]
+    public async Task Import_AtARateLimit_Waits_AlsoWhileItRaisesTheRevision()
+    {
+        await SucceedAsync("limit", "set", "slow/", "--writes-per-second", "50");
+        await SucceedAsync("limit", "set", "/kvctl-import/", "--writes-per-second", "50");
+        var file = Of("slow/", Numbered(130, "1"));
+
+        var result = await ImportAsync(file, $"--above-revision={await RevisionAsync() + 60}");
+        await SucceedAsync("limit", "remove", "/kvctl-import/");
+
+        result.ExitCode.Should().Be(0, result.Errors);
+        (await SucceedAsync("export", "slow/")).Should().Be(file);
+    }
+
+    [Fact]
     public async Task Export_WhileKeysChange_HasOneRevision()
     {
         var file = Of("moving/", Numbered(200, "old"));

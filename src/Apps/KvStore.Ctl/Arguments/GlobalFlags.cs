@@ -173,6 +173,7 @@ internal static class GlobalFlags
             User = name,
             Password = secret,
             Token = null,
+            WaitsAfter = null,
         };
     }
 

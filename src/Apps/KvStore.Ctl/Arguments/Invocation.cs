@@ -9,6 +9,7 @@ internal sealed class Invocation : IDisposable
     private KvClient? _client;
     private KvClientOptions? _options;
     private Printer? _printer;
+    private volatile BusyWait? _busyWait;
 
     public required ParseResult Line { get; init; }
 
@@ -48,6 +49,9 @@ internal sealed class Invocation : IDisposable
             Output
         );
 
+    /// <summary>From now on, calls wait at a busy member. A command of one call fails there, as in etcdctl.</summary>
+    public void WaitAtBusyMembers() => _busyWait ??= new BusyWait(this);
+
     public KeyPages Pages(PageSizes sizes) => new(Client.Kv, sizes, Environment.Time);
 
     /// <summary>A client for one member, for commands that call each member.</summary>
@@ -71,6 +75,7 @@ internal sealed class Invocation : IDisposable
         {
             CallTimeout = Command.HasTimeout ? options.CallTimeout : null,
             IsObserver = Command.IsObserver,
+            WaitsAfter = refusal => _busyWait?.WaitsAfter(refusal) ?? false,
             LoggerFactory = Command.HoldsLock ? new BlockedLockLog(Errors) : null,
         };
     }

@@ -99,6 +99,7 @@ internal static class DelCommand
         long batchKeys
     )
     {
+        call.WaitAtBusyMembers();
         var deletion = new BatchDeletion(call.Client, request.Key, request.RangeEnd, batchKeys);
         var batches = StepTimeout.ApplyAsync(call, deletion.RunAsync(), Timeout.InfiniteTimeSpan);
         try

@@ -12,7 +12,7 @@ namespace KvStore.Ctl;
 /// not expose the read to a compaction, and a read that a compaction overtakes can begin again. The first pages wait in
 /// memory, and the others in a temporary file.
 /// </summary>
-internal sealed class HeldPages(SortSpace space) : IDisposable
+internal sealed class HeldPages(Invocation command) : IDisposable
 {
     /// <summary>How often a range is read in pages, before it is read in one answer.</summary>
     private const int AttemptsMax = 3;
@@ -45,7 +45,7 @@ internal sealed class HeldPages(SortSpace space) : IDisposable
         var timeMax = call.Line.IsGiven("--command-timeout") ? TimeSpan.MaxValue : _usualTimeMax;
         for (var attempt = 0; attempt < AttemptsMax; attempt++)
         {
-            using var held = new HeldPages(call.Environment.SortSpace);
+            using var held = new HeldPages(call);
             await using var pages = readPages(request.Clone()).GetAsyncEnumerator(call.Stopping);
             try
             {
@@ -79,6 +79,8 @@ internal sealed class HeldPages(SortSpace space) : IDisposable
         var started = Stopwatch.GetTimestamp();
         while (await pages.MoveNextAsync())
         {
+            // Only the first page fails at a busy member, as a command of one call does.
+            command.WaitAtBusyMembers();
             Add(pages.Current);
             if (_unwritten is not null || _bytes > BytesMax || Stopwatch.GetElapsedTime(started) > timeMax)
                 return;
@@ -87,6 +89,7 @@ internal sealed class HeldPages(SortSpace space) : IDisposable
 
     private void Add(RangeResponse page)
     {
+        var space = command.Environment.SortSpace;
         var length = page.CalculateSize();
         _bytes += length;
         if (_inMemory.Count == 0 || _bytes <= space.RunBytes)

@@ -74,6 +74,7 @@ internal static class MakeMirrorCommand
             throw new CtlException(ExitCode.BadArguments, "make-mirror takes one destination argument");
         var plan = PlanOf(call.Line);
         using var destination = new KvClient(DestinationOf(call));
+        call.WaitAtBusyMembers();
         var mirror = new Mirror(call, destination, plan);
         using var reporting = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
         var report = Task.WhenAll(

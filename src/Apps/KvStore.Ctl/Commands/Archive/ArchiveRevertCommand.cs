@@ -50,6 +50,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
             );
         if (display is not null && !flags.GetValue<bool>("--dry-run"))
             throw new CtlException(ExitCode.BadArguments, "--decode needs --dry-run");
+        call.WaitAtBusyMembers();
         using var then = new ArchivedKeys(call.Environment.SortSpace, mayStayInMemory: true);
         var (at, isAfterEnd) = await OpenedArchive.WithAsync(call, 1, archive =>
         {

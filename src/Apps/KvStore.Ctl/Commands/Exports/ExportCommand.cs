@@ -88,6 +88,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
 
     private async Task<long> FromClusterAsync(RangeRequest request)
     {
+        call.WaitAtBusyMembers();
         var leases = new LeaseTimes(call.Client, call.Stopping);
         try
         {

@@ -50,6 +50,7 @@ internal sealed class ImportCommand(Invocation call)
             throw new CtlException(ExitCode.BadArguments, "import command accepts one file as its argument");
         if (_deletesMissing && !call.Line.IsGiven("--prefix"))
             throw new CtlException(ExitCode.BadArguments, "--delete-missing needs --prefix");
+        call.WaitAtBusyMembers();
         using var file = new ImportFile(call);
         var range = await call.Progress.WhileAsync(Task.Run(() => file.Read(_deletesMissing)), () =>
             $"keys checked: {Rows.Number(file.Keys.Count)}"

@@ -25,13 +25,19 @@ internal sealed class PlanWriter(
     private const int TxnKeysMax = 64;
     private const int TxnBytesMax = 512 << 10;
 
-    private const int WaitsBeforeHalving = 10;
-    private static readonly TimeSpan _rateLimitBackoff = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _waitBeforeHalving = TimeSpan.FromSeconds(2);
 
     private int _keysMax = TxnKeysMax;
 
     /// <summary>The first step in the last transaction that was sent.</summary>
     public PlannedStep? Current { get; private set; }
+
+    /// <summary>
+    /// Whether a transaction should stop waiting at a rate limit, and be halved. Other writers may never leave enough
+    /// of the rate for all its keys.
+    /// </summary>
+    public static bool ShouldSplit(BusyRefusal refusal) =>
+        refusal.Request is TxnRequest { Success.Count: > 1 } && refusal.Waited >= _waitBeforeHalving;
 
     /// <exception cref="GrpcException">
     /// The cluster has failed, or has refused a transaction for a reason that would also apply to other keys.
@@ -62,7 +68,7 @@ internal sealed class PlanWriter(
         Current = batch[0];
         try
         {
-            var answer = await SendAsync(batch);
+            var answer = await client.Kv.TxnAsync(TxnOf(batch), stopping);
             if (!answer.Succeeded)
                 return WithoutChanged(batch, answer);
             batch.ForEach(onDone);
@@ -96,26 +102,6 @@ internal sealed class PlanWriter(
         }
 
         return [];
-    }
-
-    /// <summary>
-    /// Sends a transaction, and retries it if a prefix's rate limit refuses it. For a batch of several keys the retries
-    /// are limited, because other writers may never leave enough of the rate for the whole batch.
-    /// </summary>
-    private async Task<TxnResponse> SendAsync(List<PlannedStep> batch)
-    {
-        for (var waits = 0; ; waits++)
-        {
-            try
-            {
-                return await client.Kv.TxnAsync(TxnOf(batch), stopping);
-            }
-            catch (GrpcException refused)
-                when (refused.IsRateLimit() && (batch.Count == 1 || waits < WaitsBeforeHalving))
-            {
-                await Task.Delay(_rateLimitBackoff, stopping);
-            }
-        }
     }
 
     private List<PlannedStep> WithoutChanged(List<PlannedStep> batch, TxnResponse answer)
