@@ -160,6 +160,15 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
     }
 
     [Fact]
+    public async Task Revert_WhoseResultFitsTheLimit_Succeeds()
+    {
+        var revert = await DeleteManyAsync("fits/");
+        await RunAsync("limit set fits/ --bytes 30000", $"put fits/069 {new string('x', 29_900)}");
+
+        (await member.SucceedAsync(revert)).Should().StartWith("change \"fits/069\"\n");
+    }
+
+    [Fact]
     public async Task Error_AdvisesToRunAgain_OnlyIfItsCauseMayPass()
     {
         var revert = await DeleteManyAsync("full/");

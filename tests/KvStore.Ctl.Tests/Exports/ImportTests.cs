@@ -279,6 +279,19 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
         }
     }
 
+    [Fact]
+    public async Task Undo_WhoseResultFitsTheLimit_Succeeds()
+    {
+        await SucceedAsync("limit", "set", "fits/", "--bytes", "30000");
+        await _client.Kv.PutAsync("fits/z", new byte[28_000]);
+        var file = Of("fits/", [.. Numbered(100, new string('x', 200)), "z=small"]);
+
+        var result = await ImportAsync(file, "--overwrite");
+
+        result.Errors.Should().Be("imported: 100 created, 1 changed, 0 deleted, 0 equal\n");
+        (await SucceedAsync("export", "fits/")).Should().Be(file);
+    }
+
     private static IEnumerable<string> Numbered(int count, string value) =>
         Enumerable.Range(0, count).Select(number => $"{number:d3}={value}");
 

@@ -22,6 +22,7 @@ internal sealed class StepSorter(SortSpace space) : ExternalSorter<PlannedStep>(
             WriteBytes(writer, record.Now.Span);
         writer.Write(record.TtlSeconds);
         writer.Write(record.IsLeaseGone);
+        writer.Write(record.Shrinks);
     }
 
     protected override PlannedStep ReadRecord(BinaryReader reader) =>
@@ -31,5 +32,6 @@ internal sealed class StepSorter(SortSpace space) : ExternalSorter<PlannedStep>(
             Now = reader.ReadBoolean() ? UnsafeByteOperations.UnsafeWrap(ReadBytes(reader)) : null,
             TtlSeconds = reader.ReadInt64(),
             IsLeaseGone = reader.ReadBoolean(),
+            Shrinks = reader.ReadBoolean(),
         };
 }

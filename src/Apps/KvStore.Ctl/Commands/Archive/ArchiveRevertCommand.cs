@@ -100,7 +100,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         }
 
         if (!isDry)
-            await command.WriteAsync(steps.Read().Where(static step => step.Writes), at);
+            await command.WriteAsync(InWritingOrder(steps), at);
         await call.Output.FlushAsync();
         command.Summarize(at, isDry);
         command.ThrowIfKeysAreLeft(at);
@@ -150,6 +150,14 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         steps.Add(step.Action == PlannedAction.Delete ? 0 : step.Wanted?.CreateRevision ?? long.MaxValue, step);
         if (step.Writes)
             _keysToWrite++;
+    }
+
+    private static IEnumerable<PlannedStep> InWritingOrder(StepSorter steps)
+    {
+        foreach (var step in steps.Read().Where(static step => step.MakesRoom))
+            yield return step;
+        foreach (var step in steps.Read().Where(static step => step.Writes && !step.MakesRoom))
+            yield return step;
     }
 
     private async Task WriteAsync(IEnumerable<PlannedStep> steps, ArchivePosition at)

@@ -78,18 +78,25 @@ internal sealed class ImportCommand(Invocation call)
     {
         var plan = new WritePlan(call, _deletesMissing, _putsWithoutLease);
         var writer = new PlanWriter(call.Client, _putsWithoutLease, _report.Add, call.Stopping);
-        Task PassAsync(Func<PlannedStep, bool> isOfPass) =>
-            WriteAsync(
-                plan.CompareAsync(keys.Read(), range).Where(isOfPass).Select(step => Allowed(step, startRevision)),
-                writer
-            );
+        IAsyncEnumerable<PlannedStep> CompareAsync() => plan.CompareAsync(keys.Read(), range);
+        Task WriteAllowedAsync(IAsyncEnumerable<PlannedStep> steps) =>
+            WriteAsync(steps.Select(step => Allowed(step, startRevision)), writer);
+
+        using var early = new StepSorter(call.Environment.SortSpace) { MayStayInMemory = true };
+        if (_deletesMissing || _overwrites)
+        {
+            await foreach (var step in CompareAsync())
+            {
+                if (IsEarly(step))
+                    early.Add(step.Key.Memory, step);
+            }
+        }
 
         try
         {
-            // Deletions come first, to make room under a prefix limit.
-            if (_deletesMissing)
-                await PassAsync(static step => step.Action == PlannedAction.Delete);
-            await PassAsync(static step => step.Action is not (PlannedAction.Delete or PlannedAction.Keep));
+            await WriteAllowedAsync(early.Read().Where(IsDeletion).ToAsyncEnumerable());
+            await WriteAllowedAsync(early.Read().Where(static step => !IsDeletion(step)).ToAsyncEnumerable());
+            await WriteAllowedAsync(RemainingAsync(CompareAsync(), early.Read()));
         }
         catch (Exception ended)
             when (ended is OperationCanceledException or GrpcException && writer.Current is not null)
@@ -98,6 +105,29 @@ internal sealed class ImportCommand(Invocation call)
                 $"stopped at {PlanReport.Quote(writer.Current)}, after {_report.Changes}; it is safe to run the command again\n"
             );
             throw;
+        }
+    }
+
+    private static bool IsDeletion(PlannedStep step) => step.Action == PlannedAction.Delete;
+
+    /// <summary>A dry run needs no room, so it lists all puts in key order.</summary>
+    private bool IsEarly(PlannedStep step) => _overwrites && !_isDry ? step.MakesRoom : IsDeletion(step);
+
+    /// <summary>The steps for the file's keys that have had no step yet. Both sequences are in key order.</summary>
+    private static async IAsyncEnumerable<PlannedStep> RemainingAsync(
+        IAsyncEnumerable<PlannedStep> steps,
+        IEnumerable<PlannedStep> early
+    )
+    {
+        using var done = early.GetEnumerator();
+        var hasDone = done.MoveNext();
+        await foreach (var step in steps)
+        {
+            while (hasDone && ArchivedKeys.Compare(done.Current.Key, step.Key) < 0)
+                hasDone = done.MoveNext();
+            var isDone = hasDone && done.Current.Key == step.Key;
+            if (!isDone && step.Action is not (PlannedAction.Delete or PlannedAction.Keep))
+                yield return step;
         }
     }
 

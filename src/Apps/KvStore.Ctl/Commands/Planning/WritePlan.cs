@@ -61,6 +61,7 @@ internal sealed class WritePlan(Invocation call, bool deletesOthers, bool putsWi
             Wanted = pair,
             TtlSeconds = wanted.TtlSeconds,
             IsLeaseGone = isLeaseGone,
+            Shrinks = pair.Value.Length < now?.Value.Length,
         };
     }
 
@@ -91,6 +92,15 @@ internal sealed record PlannedStep(PlannedAction Action, ByteString Key, long Se
     public ByteString? Now { get; init; }
 
     public bool IsLeaseGone { get; init; }
+
+    /// <summary>Whether the wanted value is shorter than the key's current one.</summary>
+    public bool Shrinks { get; init; }
+
+    /// <summary>
+    /// Whether the step frees space. Such steps are written first, so that no state on the way exceeds a prefix's limit
+    /// if the result fits.
+    /// </summary>
+    public bool MakesRoom => Action == PlannedAction.Delete || (Action == PlannedAction.Change && Shrinks);
 
     public bool Writes => Action is PlannedAction.Create or PlannedAction.Change or PlannedAction.Delete;
 }
