@@ -97,18 +97,18 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
     /// <summary>Key 100 is changed after it was compared, and key 999 before.</summary>
     [Theory]
     [InlineData("overwritten/", "--overwrite")]
-    [InlineData("deleted/", "--delete-missing")]
-    public async Task KeysChangedMeanwhile_AreNamedAndLeft(string prefix, string flag)
+    [InlineData("deleted/", "--delete-missing", "--force")]
+    public async Task KeysChangedMeanwhile_AreNamedAndLeft(string prefix, params string[] flags)
     {
         await ImportAsync(Of(prefix, Numbered(1000, "old")));
-        var file = Of(prefix, Numbered(flag == "--overwrite" ? 1000 : 0, "new"));
+        var file = Of(prefix, Numbered(flags[0] == "--overwrite" ? 1000 : 0, "new"));
         using var output = new InterferingOutput(async () =>
         {
             await _client.Kv.PutAsync(prefix + "100", "theirs");
             await _client.Kv.PutAsync(prefix + "999", "theirs");
         });
 
-        var result = await RunAsync(file, output, "import", "--prefix", prefix, flag);
+        var result = await RunAsync(file, output, ["import", "--prefix", prefix, .. flags]);
 
         result.ExitCode.Should().Be(1);
         result.Errors.Should().Match($"* 998 *meanwhile, and left so: \"{prefix}100\", \"{prefix}999\"\n");
@@ -292,8 +292,60 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
         (await SucceedAsync("export", "fits/")).Should().Be(file);
     }
 
+    [Theory]
+    [InlineData("s1/template/", "s1/team1", "s1/team10/a", "longer names")]
+    [InlineData("s2/team1", "s2/team1", "s2/team1-prod/a", "longer names")]
+    [InlineData("s3:team1", "s3:team1", "s3:team10:a", "longer names")]
+    [InlineData("s4/template", "s4/team1/", "s4/team1/a", "ends with a slash")]
+    [InlineData("s5/template/", "s5/", "s5/team1/a", "its last part")]
+    public Task DeleteMissing_WithASlipInAPrefix_NeedsForce(string source, string target, string key, string doubt) =>
+        ShouldNeedForceAsync(Of(source, "x=1"), key, doubt, "--prefix", source, "--dest-prefix", target);
+
+    [Fact]
+    public async Task DeleteMissing_WithAFileThatMayLackKeys_NeedsForce()
+    {
+        await ShouldNeedForceAsync(Of("empty/"), "empty/a", "has no keys", "--prefix=empty/");
+
+        await _client.Kv.PutAsync("single/a", "1");
+        var answer = await SucceedAsync("get", "single/a", "-w", "json");
+        await ShouldNeedForceAsync(answer, "single/b", "etcdctl's output", "--prefix=single/");
+
+        var garbled = Encoding.Unicode.GetBytes("\ufeff" + Of("town/", "Z├╝rich=1"));
+        await ShouldNeedForceAsync(Encoding.Latin1.GetString(garbled), "town/Zürich", "UTF-16", "--prefix=town/");
+    }
+
+    [Theory]
+    [InlineData("m1/team1", "m1/team1/old")]
+    [InlineData("m2user", "m2user7")]
+    [InlineData("m3/beta-", "m3/beta-old")]
+    [InlineData("m4:", "m4:a/b")]
+    public async Task DeleteMissing_WithAPrefixThatHasNoNeighbours_NeedsNoSlash(string prefix, string key)
+    {
+        await _client.Kv.PutAsync(key, "1");
+
+        var result = await ImportAsync(Of(prefix, "x=1"), "--delete-missing", "--prefix", prefix);
+
+        result.Errors.Should().Be("imported: 1 created, 0 changed, 1 deleted, 0 equal\n");
+    }
+
     private static IEnumerable<string> Numbered(int count, string value) =>
         Enumerable.Range(0, count).Select(number => $"{number:d3}={value}");
+
+    private async Task ShouldNeedForceAsync(string file, string key, string doubt, params string[] prefixes)
+    {
+        var revision = (await _client.Kv.PutAsync(key, "1")).Revision.Value;
+        string[] flags = ["--delete-missing", $"--above-revision={revision}", .. prefixes];
+
+        var refused = await ImportAsync(file, flags);
+        var dry = await ImportAsync(file, [.. flags, "--dry-run"]);
+
+        (refused.ExitCode, dry.ExitCode).Should().Be((128, 0));
+        refused.Errors.Should().ContainAll(doubt, "--force");
+        dry.Errors.Should().Contain(doubt);
+        (await RevisionAsync()).Should().Be(revision);
+        (await ImportAsync(file, [.. flags, "--force"])).ExitCode.Should().Be(0);
+        (await _client.Kv.GetAsync(key)).Should().BeNull();
+    }
 
     private Task<RangeResponse> RangeAsync(string prefix)
     {

@@ -20,6 +20,8 @@ internal sealed class ImportCommand(Invocation call)
     private readonly bool _overwrites = call.Line.GetValue<bool>("--overwrite");
     private readonly bool _deletesMissing = call.Line.GetValue<bool>("--delete-missing");
     private readonly bool _putsWithoutLease = call.Line.GetValue<bool>("--without-lease");
+    private readonly bool _isForced = call.Line.GetValue<bool>("--force");
+    private string? _doubt;
 
     public static Command Definition { get; } =
         new CtlCommand("import", "Loads a file of `export`, or the output of `etcdctl get -w json`", "[file]")
@@ -34,6 +36,10 @@ internal sealed class ImportCommand(Invocation call)
                     Flag.Boolean("--delete-missing", "Delete the keys of --prefix that the file lacks"),
                     Flag.Text("--dest-prefix", "", "Put the keys under this prefix, in place of --prefix"),
                     Flag.Boolean("--dry-run", "Only show what would change"),
+                    Flag.Boolean(
+                        "--force",
+                        "With --delete-missing, go on although the file or a prefix looks like a mistake"
+                    ),
                     Flag.Boolean("--overwrite", "Overwrite keys that have another value or lease"),
                     Flag.Text("--prefix", "", "Import only the keys with this prefix (the export's if none given)"),
                     Flag.Boolean(
@@ -50,6 +56,11 @@ internal sealed class ImportCommand(Invocation call)
             throw new CtlException(ExitCode.BadArguments, "import command accepts one file as its argument");
         if (_deletesMissing && !call.Line.IsGiven("--prefix"))
             throw new CtlException(ExitCode.BadArguments, "--delete-missing needs --prefix");
+        if (_isForced && !_deletesMissing)
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "--force needs --delete-missing; --overwrite replaces keys that differ"
+            );
         call.WaitAtBusyMembers();
         using var file = new ImportFile(call);
         var range = await call.Progress.WhileAsync(Task.Run(() => file.Read(_deletesMissing)), () =>
@@ -59,10 +70,19 @@ internal sealed class ImportCommand(Invocation call)
             new RangeRequest { Key = range.Key, CountOnly = true },
             call.Stopping
         );
+        var plan = new WritePlan(call, _deletesMissing, _putsWithoutLease);
+        IAsyncEnumerable<PlannedStep> CompareAsync() => plan.CompareAsync(file.Keys.Read(), range);
+        using var early = new StepSorter(call.Environment.SortSpace) { MayStayInMemory = true };
+        if (_deletesMissing || _overwrites)
+        {
+            var surveying = SurveyAsync(CompareAsync(), _isForced ? null : file.Guard, early);
+            await call.Progress.WhileAsync(surveying, ProgressLine.Elapsed("comparing with the cluster"));
+        }
+
         await RevisionRaise.RunAsync(call, start.Header.Revision, call.Line.GetValue<long>("--above-revision"), _isDry);
 
         // On a terminal, the lines of the keys show the progress.
-        var work = Task.Run(() => ImportAsync(file.Keys, range, start.Header.Revision));
+        var work = Task.Run(() => ImportAsync(early, CompareAsync(), start.Header.Revision));
         await (
             call.Environment.PrintsToTerminal
                 ? work
@@ -74,29 +94,38 @@ internal sealed class ImportCommand(Invocation call)
         Summarize(file.LeftOut);
     }
 
-    private async Task ImportAsync(KeySorter keys, KeyRange range, long startRevision)
+    /// <summary>Checks the whole plan before anything is written, and collects the steps that come first.</summary>
+    private async Task SurveyAsync(IAsyncEnumerable<PlannedStep> steps, DeletionGuard? guard, StepSorter early)
     {
-        var plan = new WritePlan(call, _deletesMissing, _putsWithoutLease);
+        await foreach (var step in steps)
+        {
+            call.Stopping.ThrowIfCancellationRequested();
+            var destroys = IsDeletion(step) || (step.Action == PlannedAction.Change && _overwrites);
+            if (destroys && _doubt is null && guard?.DoubtAbout(step) is { } reason)
+            {
+                var verb = IsDeletion(step) ? "delete" : "change";
+                _doubt = $"this would {verb} {PlanReport.Quote(step)}, but {reason}. To insist, add --force";
+                if (!_isDry)
+                    throw new CtlException(ExitCode.BadArguments, $"nothing was written: {_doubt}");
+            }
+
+            if (IsEarly(step))
+                early.Add(step.Key.Memory, step);
+        }
+    }
+
+    private async Task ImportAsync(StepSorter early, IAsyncEnumerable<PlannedStep> all, long startRevision)
+    {
         var writer = new PlanWriter(call.Client, _putsWithoutLease, _report.Add, call.Stopping);
-        IAsyncEnumerable<PlannedStep> CompareAsync() => plan.CompareAsync(keys.Read(), range);
+
         Task WriteAllowedAsync(IAsyncEnumerable<PlannedStep> steps) =>
             WriteAsync(steps.Select(step => Allowed(step, startRevision)), writer);
-
-        using var early = new StepSorter(call.Environment.SortSpace) { MayStayInMemory = true };
-        if (_deletesMissing || _overwrites)
-        {
-            await foreach (var step in CompareAsync())
-            {
-                if (IsEarly(step))
-                    early.Add(step.Key.Memory, step);
-            }
-        }
 
         try
         {
             await WriteAllowedAsync(early.Read().Where(IsDeletion).ToAsyncEnumerable());
             await WriteAllowedAsync(early.Read().Where(static step => !IsDeletion(step)).ToAsyncEnumerable());
-            await WriteAllowedAsync(RemainingAsync(CompareAsync(), early.Read()));
+            await WriteAllowedAsync(RemainingAsync(all, early.Read()));
         }
         catch (Exception ended)
             when (ended is OperationCanceledException or GrpcException && writer.Current is not null)
@@ -192,6 +221,8 @@ internal sealed class ImportCommand(Invocation call)
             call.Errors.Write($"keys of the file that lack --prefix: {Rows.Number(leftOut)}\n");
         _report.MentionSkipped();
         var causes = new List<string>();
+        if (_doubt is not null)
+            causes.Add($"the import would be refused: {_doubt}");
         if (_report.Names(PlannedAction.Differs) is { } differing)
             causes.Add($"different in the cluster, and left so: {differing}; --overwrite replaces them");
         if (_report.Names(PlannedAction.Busy) is { } busy)

@@ -17,6 +17,9 @@ internal sealed class ImportFile(Invocation call) : IDisposable
     /// <summary>The number of the file's keys that lack --prefix.</summary>
     public long LeftOut { get; private set; }
 
+    /// <summary>Set by <see cref="Read"/> if the import deletes.</summary>
+    public DeletionGuard? Guard { get; private set; }
+
     /// <summary>Reads and checks the whole file, and returns the range of the cluster to compare with it.</summary>
     public KeyRange Read(bool deletesMissing)
     {
@@ -47,6 +50,13 @@ internal sealed class ImportFile(Invocation call) : IDisposable
                 ExitCode.BadArguments,
                 "with an empty prefix, --delete-missing would delete in the whole store; that needs an export of all keys"
             );
+        if (deletesMissing)
+            Guard = new DeletionGuard(_selected!, prefix)
+            {
+                NamesItsPrefix = reader.Prefix is not null,
+                HasKeys = Keys.Count > 0,
+                IsUtf16 = json.IsUtf16,
+            };
         return filled is null || deletesMissing ? KeyRange.Prefix(prefix.ToByteArray()) : filled.Value;
     }
 

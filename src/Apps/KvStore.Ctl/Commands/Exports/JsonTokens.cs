@@ -28,6 +28,7 @@ internal sealed class JsonTokens
         _end = input.ReadAtLeast(_buffer.AsSpan(0, 2), 2, throwOnEndOfStream: false);
         if (_buffer is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..])
         {
+            IsUtf16 = true;
             var utf16 = new UnicodeEncoding(_buffer[0] == 0xFE, byteOrderMark: false, throwOnInvalidBytes: true);
             _input = Encoding.CreateTranscodingStream(input, utf16, Encoding.UTF8);
             _end = 0;
@@ -39,6 +40,8 @@ internal sealed class JsonTokens
         if (_buffer.AsSpan(0, _end).StartsWith(Encoding.UTF8.Preamble))
             _start = Encoding.UTF8.Preamble.Length;
     }
+
+    public bool IsUtf16 { get; }
 
     /// <summary>The line of the last token, from 1.</summary>
     public long Line { get; private set; } = 1;
