@@ -58,6 +58,8 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
         (await member.Client.Maintenance.StatusAsync()).Header.Revision.Should().Be(revision);
 
         await member.SucceedAsync(revert);
+        (await member.SucceedAsync("lease", "timetolive", alive, "--keys")).Should().NotContain("b,c/leased");
+        (await member.SucceedAsync([.. revert, "--change-leases"])).Should().EndWith("change \"b,c/leased\"\n");
         (await member.SucceedAsync("get", "a/", "b0"))
             .Should()
             .Be("a/deleted\nold\na/newer\nnew\na/same\nold\na/z\nold\nb,c/leased\nold\n");
@@ -152,7 +154,7 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
         var revert = await DeleteManyAsync(prefix, $"put {prefix}040 old --lease {lease}");
         using var output = new InterferingOutput(() => RunAsync($"lease revoke {lease}"));
 
-        var result = await member.CtlAsync(output, [.. revert, flag]);
+        var result = await member.CtlAsync(output, [.. revert, flag, "--change-leases"]);
 
         result.ExitCode.Should().Be(0, result.Errors);
         result.Output.Should().Contain(line);

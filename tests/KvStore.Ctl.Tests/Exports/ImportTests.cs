@@ -328,6 +328,57 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
         result.Errors.Should().Be("imported: 1 created, 0 changed, 1 deleted, 0 equal\n");
     }
 
+    [Fact]
+    public async Task Copies_OfLeasedKeys_GetALeaseEach_UnlessTheyAreToJoin()
+    {
+        var lease = await _client.Lease.GrantAsync(TimeSpan.FromHours(1));
+        await _client.Kv.PutAsync("original/a", "1", new PutOptions { Lease = lease });
+        var file = await SucceedAsync("export", "original/");
+
+        await ImportAsync(file, "--dest-prefix=copies/1/");
+        await ImportAsync(file, "--dest-prefix=copies/2/");
+
+        var leases = (await RangeAsync("copies/")).Kvs.Select(static pair => pair.Lease);
+        leases.Should().HaveCount(2).And.OnlyHaveUniqueItems().And.NotContain([0, lease.Value]);
+        (await ImportAsync(file, "--dest-prefix=copies/1/")).Errors.Should().EndWith(" 1 equal\n");
+        await ImportAsync(file, "--dest-prefix=copies/3/", "--change-leases");
+        (await RangeAsync("copies/3/")).Kvs.Single().Lease.Should().Be(lease.Value);
+    }
+
+    [Fact]
+    public async Task Undo_LeavesWhatASessionHolds_AndWhatItHasReleased()
+    {
+        await using var session = await _client.OpenSessionAsync(TimeSpan.FromHours(1));
+        await _client.Kv.PutAsync("living/owner", "nobody");
+        var released = await session.LockAsync("living/released");
+        var file = await SucceedAsync("export", "living/");
+        await released.DisposeAsync();
+        await using var held = await session.LockAsync("living/held");
+        await _client.Kv.PutAsync("living/owner", "me", new PutOptions { Lease = session.Lease });
+        var revision = await RevisionAsync();
+        string[] undo = ["--prefix=living/", "--overwrite", "--delete-missing"];
+
+        var result = await ImportAsync(file, undo);
+
+        (result.ExitCode, await RevisionAsync()).Should().Be((0, revision));
+        result.Errors.Should().Contain("belong to a living lease: 3;");
+        (await ImportAsync(file, [.. undo, "--change-leases"]))
+            .Errors.Should()
+            .Contain("1 created, 1 changed, 1 deleted");
+    }
+
+    [Fact]
+    public async Task Lease_WithKeysInSeveralBatches_KeepsItsIdForAll()
+    {
+        var lines = Enumerable
+            .Range(0, 600)
+            .Select(static number => $$"""{"key":"shared/{{number}}","value":"","lease":"7","ttl":600}""");
+
+        await ImportAsync(First("shared/") + string.Join('\n', lines) + Last);
+
+        (await RangeAsync("shared/")).Kvs.Should().HaveCount(600).And.OnlyContain(static pair => pair.Lease == 7);
+    }
+
     private static IEnumerable<string> Numbered(int count, string value) =>
         Enumerable.Range(0, count).Select(number => $"{number:d3}={value}");
 

@@ -99,6 +99,7 @@ internal static class ArchiveCommands
                             ),
                             Flag.Repeated("--prefix", "Revert the keys with this prefix; can be repeated"),
                             .. MomentFlags(),
+                            PlanLeases.CreateFlag(),
                             Flag.Boolean(
                                 "--without-lease",
                                 "Put keys whose lease is gone without a lease, instead of skipping them"

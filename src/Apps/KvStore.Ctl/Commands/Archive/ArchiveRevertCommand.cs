@@ -58,7 +58,13 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
             then.Read(replay, key => ArchivedKeys.HasPrefix(key, prefixes), static _ => { });
             return (replay.Reached, replay.IsAfterEnd);
         });
-        var plan = new WritePlan(call, flags.GetValue<bool>("--delete-newer"), flags.GetValue<bool>("--without-lease"))
+        var leases = new PlanLeases(call, newPrefix: null);
+        var plan = new WritePlan(
+            call,
+            leases,
+            flags.GetValue<bool>("--delete-newer"),
+            flags.GetValue<bool>("--without-lease")
+        )
         {
             KeepsCurrentValues = display is not null,
         };
@@ -100,9 +106,10 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         }
 
         if (!isDry)
-            await command.WriteAsync(InWritingOrder(steps), at);
+            await command.WriteAsync(InWritingOrder(steps), leases, at);
         await call.Output.FlushAsync();
         command.Summarize(at, isDry);
+        leases.MentionSubstitutes();
         command.ThrowIfKeysAreLeft(at);
     }
 
@@ -160,10 +167,11 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
             yield return step;
     }
 
-    private async Task WriteAsync(IEnumerable<PlannedStep> steps, ArchivePosition at)
+    private async Task WriteAsync(IEnumerable<PlannedStep> steps, PlanLeases leases, ArchivePosition at)
     {
         var writer = new PlanWriter(
             call.Client,
+            leases,
             call.Line.GetValue<bool>("--without-lease"),
             _report.Add,
             call.Stopping

@@ -1,6 +1,4 @@
-using KvStore.Client;
 using KvStore.Grpc;
-using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -33,6 +31,7 @@ internal sealed class ImportCommand(Invocation call)
                         "0",
                         "First raise the cluster's revision above this one, for clients that remember the source's"
                     ),
+                    PlanLeases.CreateFlag(),
                     Flag.Boolean("--delete-missing", "Delete the keys of --prefix that the file lacks"),
                     Flag.Text("--dest-prefix", "", "Put the keys under this prefix, in place of --prefix"),
                     Flag.Boolean("--dry-run", "Only show what would change"),
@@ -70,7 +69,8 @@ internal sealed class ImportCommand(Invocation call)
             new RangeRequest { Key = range.Key, CountOnly = true },
             call.Stopping
         );
-        var plan = new WritePlan(call, _deletesMissing, _putsWithoutLease);
+        var leases = new PlanLeases(call, file.NewPrefix);
+        var plan = new WritePlan(call, leases, _deletesMissing, _putsWithoutLease);
         IAsyncEnumerable<PlannedStep> CompareAsync() => plan.CompareAsync(file.Keys.Read(), range);
         using var early = new StepSorter(call.Environment.SortSpace) { MayStayInMemory = true };
         if (_deletesMissing || _overwrites)
@@ -82,7 +82,7 @@ internal sealed class ImportCommand(Invocation call)
         await RevisionRaise.RunAsync(call, start.Header.Revision, call.Line.GetValue<long>("--above-revision"), _isDry);
 
         // On a terminal, the lines of the keys show the progress.
-        var work = Task.Run(() => ImportAsync(early, CompareAsync(), start.Header.Revision));
+        var work = Task.Run(() => ImportAsync(early, CompareAsync(), leases, start.Header.Revision));
         await (
             call.Environment.PrintsToTerminal
                 ? work
@@ -91,6 +91,7 @@ internal sealed class ImportCommand(Invocation call)
                 )
         );
         await call.Output.FlushAsync();
+        leases.MentionSubstitutes();
         Summarize(file.LeftOut);
     }
 
@@ -114,9 +115,14 @@ internal sealed class ImportCommand(Invocation call)
         }
     }
 
-    private async Task ImportAsync(StepSorter early, IAsyncEnumerable<PlannedStep> all, long startRevision)
+    private async Task ImportAsync(
+        StepSorter early,
+        IAsyncEnumerable<PlannedStep> all,
+        PlanLeases leases,
+        long startRevision
+    )
     {
-        var writer = new PlanWriter(call.Client, _putsWithoutLease, _report.Add, call.Stopping);
+        var writer = new PlanWriter(call.Client, leases, _putsWithoutLease, _report.Add, call.Stopping);
 
         Task WriteAllowedAsync(IAsyncEnumerable<PlannedStep> steps) =>
             WriteAsync(steps.Select(step => Allowed(step, startRevision)), writer);
@@ -162,7 +168,9 @@ internal sealed class ImportCommand(Invocation call)
 
     private PlannedStep Allowed(PlannedStep step, long startRevision)
     {
-        if (step.Action == PlannedAction.Change && !_overwrites)
+        var differs =
+            step is { Action: PlannedAction.Change or PlannedAction.Held, Wanted: not null, SeenRevision: > 0 };
+        if (differs && !_overwrites)
             return step with { Action = PlannedAction.Differs };
         return step.Writes && step.SeenRevision > startRevision ? step with { Action = PlannedAction.Busy } : step;
     }
@@ -184,33 +192,12 @@ internal sealed class ImportCommand(Invocation call)
             bytes += step.Key.Length + (step.Wanted?.Value.Length ?? 0);
             if (batch.Count < BatchKeysMax && bytes < BatchBytesMax)
                 continue;
-            await WriteAsync(batch, writer);
+            await writer.WriteAsync(batch);
             batch.Clear();
             bytes = 0;
         }
 
-        await WriteAsync(batch, writer);
-    }
-
-    private async Task WriteAsync(List<PlannedStep> batch, PlanWriter writer)
-    {
-        var leased = batch.Where(static step => step.TtlSeconds > 0).DistinctBy(static step => step.Wanted!.Lease);
-        await Task.WhenAll(leased.Select(GrantAsync));
         await writer.WriteAsync(batch);
-    }
-
-    /// <summary>A lease keeps its ID, so that its keys still expire together, and a second import finds it.</summary>
-    private async Task GrantAsync(PlannedStep step)
-    {
-        try
-        {
-            var request = new LeaseGrantRequest { ID = step.Wanted!.Lease, TTL = step.TtlSeconds };
-            await call.Client.Lease.GrantAsync(request, call.Stopping);
-        }
-        catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.LeaseExists.Text)
-        {
-            // The key joins the existing lease.
-        }
     }
 
     private void Summarize(long leftOut)

@@ -17,6 +17,9 @@ internal sealed class ImportFile(Invocation call) : IDisposable
     /// <summary>The number of the file's keys that lack --prefix.</summary>
     public long LeftOut { get; private set; }
 
+    /// <summary>Set by <see cref="Read"/> if --dest-prefix gives the keys other names.</summary>
+    public ByteString? NewPrefix { get; private set; }
+
     /// <summary>Set by <see cref="Read"/> if the import deletes.</summary>
     public DeletionGuard? Guard { get; private set; }
 
@@ -42,6 +45,7 @@ internal sealed class ImportFile(Invocation call) : IDisposable
                 ExitCode.BadArguments,
                 $"the file has only the prefix {GoText.Quote(GoText.OfBytes(exported))}, so --delete-missing needs a --prefix that begins with it"
             );
+        NewPrefix = _destination == (_selected ?? reader.Prefix) ? null : _destination;
         var filled = RefuseDuplicates(json);
         var prefix = _destination ?? _selected ?? reader.Prefix ?? ByteString.Empty;
         // An empty prefix is more often an unset shell variable than the wish to delete in the whole store.

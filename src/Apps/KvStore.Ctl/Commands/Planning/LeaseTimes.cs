@@ -18,7 +18,13 @@ internal sealed class LeaseTimes(KvClient client, CancellationToken stopping)
             return known;
         if (_seconds.Count == LeasesMax)
             _seconds.Clear();
+        return _seconds[lease] = await AskAsync(lease);
+    }
+
+    /// <summary>As <see cref="SecondsLeftAsync"/>, but without the cache, and thread-safe.</summary>
+    public async Task<long> AskAsync(long lease)
+    {
         var answer = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease }, stopping);
-        return _seconds[lease] = answer.TTL < 0 ? 0 : Math.Max(answer.TTL, 1);
+        return answer.TTL < 0 ? 0 : Math.Max(answer.TTL, 1);
     }
 }

@@ -44,6 +44,10 @@ internal sealed class PlanReport(Invocation call, ValueDisplay? display)
 
     public void MentionSkipped()
     {
+        if (Count(PlannedAction.Held) is > 0 and var held)
+            call.Errors.Write(
+                $"keys that are skipped because they belong to a living lease: {Rows.Number(held)}; {PlanLeases.ChangeFlag} writes them\n"
+            );
         if (Count(PlannedAction.Skip) is > 0 and var skipped)
             call.Errors.Write(
                 $"keys that are skipped because their lease is gone: {Rows.Number(skipped)}; --without-lease puts them, and they never expire\n"
@@ -67,6 +71,7 @@ internal sealed class PlanReport(Invocation call, ValueDisplay? display)
             PlannedAction.Keep => " (newer)",
             PlannedAction.Differs => " (not overwritten)",
             PlannedAction.Skip => " (its lease is gone)",
+            PlannedAction.Held => " (it belongs to a living lease)",
             PlannedAction.Busy => " (changed by somebody else meanwhile)",
             _ => step.IsLeaseGone ? " (without its lease, which is gone)" : "",
         };

@@ -13,6 +13,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class PlanWriter(
     KvClient client,
+    PlanLeases leases,
     bool putsWithoutLease,
     Action<PlannedStep> onDone,
     CancellationToken stopping
@@ -43,6 +44,12 @@ internal sealed class PlanWriter(
     /// The cluster has failed, or has refused a transaction for a reason that would also apply to other keys.
     /// </exception>
     public async Task WriteAsync(List<PlannedStep> steps)
+    {
+        Current = steps.FirstOrDefault() ?? Current;
+        await WriteInPartsAsync(await leases.GrantAsync(steps));
+    }
+
+    private async Task WriteInPartsAsync(List<PlannedStep> steps)
     {
         for (var next = 0; next < steps.Count; )
         {
@@ -81,7 +88,7 @@ internal sealed class PlanWriter(
             )
         {
             _keysMax = batch.Count / 2;
-            await WriteAsync(batch);
+            await WriteInPartsAsync(batch);
         }
         catch (GrpcException refused) when (IsTooLarge(refused))
         {
@@ -90,7 +97,7 @@ internal sealed class PlanWriter(
         catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.LeaseNotFound.Text && batch.Count > 1)
         {
             // The error does not say which lease is gone, so bisect the batch.
-            await WriteAsync(batch[..(batch.Count / 2)]);
+            await WriteInPartsAsync(batch[..(batch.Count / 2)]);
             return batch[(batch.Count / 2)..];
         }
         catch (GrpcException refused)

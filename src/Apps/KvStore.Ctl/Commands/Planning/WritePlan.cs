@@ -8,10 +8,8 @@ namespace KvStore.Ctl;
 /// <summary>
 /// Compares wanted keys, from the archive or from a file, with those of the running cluster. It writes nothing.
 /// </summary>
-internal sealed class WritePlan(Invocation call, bool deletesOthers, bool putsWithoutLease)
+internal sealed class WritePlan(Invocation call, PlanLeases leases, bool deletesOthers, bool putsWithoutLease)
 {
-    private readonly LeaseTimes _leases = new(call.Client, call.Stopping);
-
     /// <summary>Whether the steps get <see cref="PlannedStep.Now"/>, which takes memory.</summary>
     public bool KeepsCurrentValues { get; init; }
 
@@ -39,7 +37,7 @@ internal sealed class WritePlan(Invocation call, bool deletesOthers, bool putsWi
                 }
                 else
                 {
-                    yield return Step(deletesOthers ? PlannedAction.Delete : PlannedAction.Keep, now.Key, now);
+                    yield return Step(await ActionForUnwantedAsync(now), now.Key, now);
                 }
             }
         }
@@ -48,14 +46,23 @@ internal sealed class WritePlan(Invocation call, bool deletesOthers, bool putsWi
             yield return await StepAsync(rest.Current, now: null);
     }
 
+    private async ValueTask<PlannedAction> ActionForUnwantedAsync(KeyValue now)
+    {
+        if (!deletesOthers)
+            return PlannedAction.Keep;
+        return await leases.IsHeldAsync(now, wanted: null) ? PlannedAction.Held : PlannedAction.Delete;
+    }
+
     private async ValueTask<PlannedStep> StepAsync(KeyRecord wanted, KeyValue? now)
     {
         var pair = wanted.Pair;
         var hasSameValue = pair.Value == now?.Value;
-        if (hasSameValue && (pair.Lease == now!.Lease || await IsLeaseGoneAsync(wanted)))
+        if (hasSameValue && (leases.HasLeaseOf(now!, pair) || await leases.IsGoneAsync(wanted)))
             return Step(PlannedAction.None, pair.Key, now);
-        var isLeaseGone = await IsLeaseGoneAsync(wanted);
+        var isLeaseGone = await leases.IsGoneAsync(wanted);
         var put = now is null ? PlannedAction.Create : PlannedAction.Change;
+        if (await leases.IsHeldAsync(now, pair))
+            put = PlannedAction.Held;
         return Step(isLeaseGone && !putsWithoutLease ? PlannedAction.Skip : put, pair.Key, now) with
         {
             Wanted = pair,
@@ -67,10 +74,6 @@ internal sealed class WritePlan(Invocation call, bool deletesOthers, bool putsWi
 
     private PlannedStep Step(PlannedAction action, ByteString key, KeyValue? now) =>
         new(action, key, now?.ModRevision ?? 0) { Now = KeepsCurrentValues ? now?.Value : null };
-
-    /// <summary>A lease whose TTL is known does not count as gone, because it can be granted again.</summary>
-    private async ValueTask<bool> IsLeaseGoneAsync(KeyRecord wanted) =>
-        wanted is { Pair.Lease: not 0, TtlSeconds: 0 } && await _leases.SecondsLeftAsync(wanted.Pair.Lease) == 0;
 }
 
 /// <summary>
@@ -121,6 +124,9 @@ internal enum PlannedAction
 
     /// <summary>The key is skipped: its lease is gone, and --without-lease is not set.</summary>
     Skip,
+
+    /// <summary>The key is skipped, because it belongs to a living lease (<see cref="PlanLeases"/>).</summary>
+    Held,
 
     /// <summary>A key that somebody else has changed while the command ran.</summary>
     Busy,
