@@ -379,6 +379,32 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
         (await RangeAsync("shared/")).Kvs.Should().HaveCount(600).And.OnlyContain(static pair => pair.Lease == 7);
     }
 
+    [Fact]
+    public async Task Export_ToAFile_IsPrivate_AndWholeOrNotAtAll()
+    {
+        using var folder = new TestFolder();
+        var path = folder.Combine("keys.jsonl");
+        await _client.Kv.PutAsync("saved/town", "Zürich");
+
+        (await SucceedAsync("export", "saved/", "--output", path)).Should().BeEmpty();
+        var failed = await RunAsync("", new StringWriter(), "export", "saved/", "-o", path, "--rev=999999999");
+        var refused = await RunAsync("", new StringWriter(), "export", "--snapshot", path, "-o", path);
+
+        (failed.ExitCode, refused.ExitCode).Should().Be((1, 128));
+        (await File.ReadAllTextAsync(path)).Should().Be(Of("saved/", "town=Zürich"));
+        Directory.GetFiles(folder.Path).Should().Equal(path);
+        new FileInfo(path).UnixFileMode.Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+    }
+
+    [Fact]
+    public async Task Export_OfAPrefixWithoutKeys_Warns()
+    {
+        var result = await RunAsync("", new StringWriter(), "export", "app.jsonl");
+
+        (result.ExitCode, result.Output).Should().Be((0, Of("app.jsonl")));
+        result.Errors.Should().Contain("no key has this prefix");
+    }
+
     private static IEnumerable<string> Numbered(int count, string value) =>
         Enumerable.Range(0, count).Select(number => $"{number:d3}={value}");
 

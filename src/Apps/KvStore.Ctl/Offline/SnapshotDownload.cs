@@ -1,13 +1,11 @@
 using System.Security.Cryptography;
 using KvStore.Client;
-using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Writes a member's snapshot to a file. It writes to FILE.part first, verifies the hash at the end of the snapshot,
-/// syncs the file and renames it. So FILE is always a complete snapshot. The directory is synced last, so that a saved
-/// snapshot survives a loss of power.
+/// Writes a member's snapshot to a file. It writes to FILE.part first, and verifies the hash at the end of the
+/// snapshot. So FILE is always a complete snapshot.
 /// </summary>
 internal sealed class SnapshotDownload
 {
@@ -27,39 +25,16 @@ internal sealed class SnapshotDownload
         CancellationToken stopping
     )
     {
-        var part = target + Unfinished;
         var download = new SnapshotDownload();
-        try
-        {
-            var version = await progress.WhileAsync(download.WriteAsync(client, part, stopping), download.Shown);
-            File.Move(part, target, overwrite: true);
-            FileNames.Sync(target);
-            return version;
-        }
-        catch (ArgumentOutOfRangeException tooLarge)
-        {
-            // .NET throws this for EFBIG: the file reached the limit of `ulimit -f` or of the file system.
-            File.Delete(part);
-            throw new IOException($"write {part}: file too large", tooLarge);
-        }
-        catch
-        {
-            File.Delete(part);
-            throw;
-        }
+        var writing = WholeFile.WriteAsync(target, target + Unfinished, file =>
+            download.WriteAsync(client, file, stopping)
+        );
+        return await progress.WhileAsync(writing, download.Shown);
     }
 
-    private async Task<string> WriteAsync(KvClient client, string part, CancellationToken stopping)
+    private async Task<string> WriteAsync(KvClient client, FileStream file, CancellationToken stopping)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        // The file contains all keys. Create it private, because a later chmod would not stop a reader who has opened
-        // it.
-        var created = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-            created.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        if (File.Exists(part))
-            File.Delete(part);
-        await using var file = new FileStream(part, created);
         var version = "";
         ReadOnlyMemory<byte> before = default;
         await foreach (var piece in client.Maintenance.SnapshotAsync(stopping))
@@ -76,7 +51,6 @@ internal sealed class SnapshotDownload
             throw new IOException(
                 "the snapshot was damaged in transfer (SHA-256 does not match); run the command again"
             );
-        file.Flush(flushToDisk: true);
         return version;
     }
 

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 using Google.Protobuf;
 using KvStore.Archive;
 using KvStore.Client;
@@ -10,9 +11,9 @@ using KvStore.StateMachine;
 namespace KvStore.Ctl;
 
 /// <summary>`kvctl export`: writes the keys of one revision, from a cluster, a snapshot or the archive.</summary>
-internal sealed class ExportCommand(Invocation call, ByteString prefix)
+internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWriter output)
 {
-    private readonly ExportWriter _writer = new(call.Output, prefix);
+    private readonly ExportWriter _writer = new(output, prefix);
 
     public static Command Definition { get; } =
         new CtlCommand("export", "Writes the keys of a prefix as lines of JSON, which `import` loads", "[prefix]")
@@ -23,6 +24,12 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
                     .. ArchiveCommands.WithArchiveFlags([
                         Flag.Text("--at", "", $"With --archive, the moment: {ArchiveCommands.Time}"),
                     ]),
+                    Flag.Text(
+                        "--output",
+                        "",
+                        "Write this file, whole or not at all, instead of printing the keys",
+                        'o'
+                    ),
                     Flag.Unsigned("--rev", "0", "The revision (the latest if none given)"),
                     .. GetCommand.SnapshotFlags(),
                 ],
@@ -34,7 +41,10 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
     {
         var flags = call.Line;
         if (call.Arguments.Count > 1)
-            throw new CtlException(ExitCode.BadArguments, "export command accepts one prefix, and prints the keys");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "export command accepts one prefix, and prints the keys; --output names a file"
+            );
         if (flags.IsGiven("--archive") && flags.IsGiven("--snapshot"))
             throw new CtlException(
                 ExitCode.BadArguments,
@@ -42,7 +52,29 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
             );
         RequireSource(flags, "--archive", "--archive-key-file", "--at", "--history");
         RequireSource(flags, "--snapshot", "--skip-hash-check");
-        await new ExportCommand(call, GoText.ToBytes(call.Arguments.FirstOrDefault(""))).ExportAsync();
+        var prefix = GoText.ToBytes(call.Arguments.FirstOrDefault(""));
+        var summary =
+            flags.IsGiven("--output") && flags.GetRequiredValue<string>("--output") is not "-" and var path
+                ? await ExportToFileAsync(call, prefix, GoText.ToUnicode(path))
+                : await new ExportCommand(call, prefix, call.Output).ExportAsync();
+        call.Errors.Write(summary);
+    }
+
+    private static Task<string> ExportToFileAsync(Invocation call, ByteString prefix, string path)
+    {
+        // The final rename would replace a device, or the snapshot that is being read.
+        var full = path.Length == 0 ? null : Path.GetFullPath(path);
+        if (full is null || Directory.Exists(full) || Path.GetDirectoryName(full) == "/dev")
+            throw new CtlException(ExitCode.BadArguments, "--output needs the name of a regular file");
+        var snapshot = GoText.ToUnicode(call.Line.GetRequiredValue<string>("--snapshot"));
+        if (snapshot.Length > 0 && Path.GetFullPath(snapshot) == full)
+            throw new CtlException(ExitCode.BadArguments, "--output and --snapshot name the same file");
+        var part = $"{path}{SnapshotDownload.Unfinished}-{Guid.NewGuid():N}";
+        return WholeFile.WriteAsync(path, part, async file =>
+        {
+            await using var text = new StreamWriter(file, Encoding.Latin1, leaveOpen: true);
+            return await new ExportCommand(call, prefix, text).ExportAsync();
+        });
     }
 
     private static void RequireSource(ParseResult flags, string source, params string[] dependents)
@@ -51,7 +83,8 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
             throw new CtlException(ExitCode.BadArguments, $"{given} needs {source}");
     }
 
-    private async Task ExportAsync()
+    /// <summary>Returns the line for standard error.</summary>
+    private async Task<string> ExportAsync()
     {
         var range = KeyRange.Prefix(prefix.ToByteArray());
         var request = new RangeRequest
@@ -61,7 +94,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
             Revision = call.Line.GetValue<long>("--rev"),
         };
         // On a terminal, the progress line would mix with the keys.
-        var showsProgress = !call.Environment.PrintsToTerminal;
+        var showsProgress = !call.Environment.PrintsToTerminal || output != call.Output;
         long revision;
         if (call.Line.IsGiven("--archive"))
         {
@@ -81,7 +114,11 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix)
         }
 
         _writer.End();
-        call.Errors.Write($"{Progress()}, at revision {Rows.Number(revision)}\n");
+        if (_writer.Count == 0 && !prefix.IsEmpty)
+            call.Errors.Write(
+                WarningLine.Of("no key has this prefix; to name a file, use --output", "prefix", prefix.ToStringUtf8())
+            );
+        return $"{Progress()}, at revision {Rows.Number(revision)}\n";
     }
 
     private string Progress() => $"keys exported: {Rows.Number(_writer.Count)}";
