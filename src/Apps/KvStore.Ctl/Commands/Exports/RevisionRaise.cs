@@ -28,7 +28,8 @@ internal static class RevisionRaise
             throw new CtlException(
                 ExitCode.Error,
                 $"the cluster is at revision {Rows.Number(current)}, and --above-revision adds at most {Rows.Number(WritesMax)}; "
-                    + "first restore the cluster from its own backup with --bump-revision, or leave the flag out and restart all clients"
+                    + "stop the cluster's clients, take a new backup, and restore that with --bump-revision (an older backup would lose writes), "
+                    + "or leave the flag out and restart all clients of the imported keys"
             );
         if (current > above)
             return;
