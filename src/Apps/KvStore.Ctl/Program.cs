@@ -108,6 +108,7 @@ internal static class Program
             if (ProgramName.Current != ProgramName.OfflineTool)
                 line = Variables.AddTo(line, CommandTree.Root, words, environment.Variables, errors);
             SystemLimits.CheckCommand(line, environment.HostSystem);
+            CommandChecks.Check(line, environment.Variables);
             var needsCluster = command.NeedsCluster && !command.FileFlags.Any(line.IsGiven);
             var discovered = needsCluster ? await MeetClusterAsync(line, environment, stopping) : null;
             using var call = new Invocation

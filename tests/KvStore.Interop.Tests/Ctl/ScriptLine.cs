@@ -11,6 +11,9 @@ internal sealed record ScriptLine
 
     public bool HasFormats { get; private init; }
 
+    /// <summary>The formats that a line with <see cref="HasFormats"/> is not asked in.</summary>
+    public string[] OmittedFormats { get; private init; } = [];
+
     /// <summary>Not a command: what happens to the servers meanwhile, in the script's own words.</summary>
     public bool IsAct { get; private init; }
 
@@ -45,7 +48,7 @@ internal sealed record ScriptLine
     {
         if (line[0] == '%')
             return new ScriptLine { Words = line[1..].Split(' '), IsAct = true };
-        var hasFormats = TryTake(ref line, '*', out _);
+        var hasFormats = TryTake(ref line, '*', out var omitted);
         var needsNoServer = TryTake(ref line, '!', out _);
         TryTake(ref line, '$', out var capture);
         var lines = TryTake(ref line, '@', out var number) ? int.Parse(number, CultureInfo.InvariantCulture) : 0;
@@ -74,6 +77,7 @@ internal sealed record ScriptLine
                 .. line.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(word => word == "''" ? "" : word),
             ],
             HasFormats = hasFormats,
+            OmittedFormats = omitted.Split('-', StringSplitOptions.RemoveEmptyEntries),
             NeedsNoServer = needsNoServer,
             Capture = capture,
             Lines = lines,

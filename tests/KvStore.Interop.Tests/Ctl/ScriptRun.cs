@@ -34,7 +34,7 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
                 await cluster!.ActAsync(line.Words).ConfigureAwait(false);
             foreach (
                 var format in line.IsAct ? []
-                : line.HasFormats ? Formats
+                : line.HasFormats ? Formats.Except(line.OmittedFormats)
                 : Formats[..1]
             )
                 await StepAsync(line, format).ConfigureAwait(false);

@@ -66,6 +66,37 @@ public sealed class EveryCommandTests : ServerFixture
         string.Join('\n', wrong).Should().BeEmpty();
     }
 
+    /// <summary>A refused command is repeated without the format, because later lines depend on it.</summary>
+    [Theory]
+    [InlineData("fields")]
+    [InlineData("protobuf")]
+    [InlineData("table")]
+    public async Task Command_ThatRefusesAFormat_HasProposedNothing(string format)
+    {
+        string[] sections = ["keys", "leases and locks", "maintenance", "users"];
+        var steps = sections
+            .SelectMany(static section => _steps[section])
+            .Where(static step => step.Outcome == "works" && !step.Line.Contains('{', StringComparison.Ordinal));
+        var refusals = 0;
+        // With authentication on, the test could not read the index.
+        foreach (var step in steps.TakeWhile(static step => step.Line != "auth enable"))
+        {
+            List<string> words = [.. CtlWords.At(Server.Endpoint), .. step.Line.Split(' ')];
+            var before = (await Client.Maintenance.StatusAsync()).RaftIndex;
+            using var command = new RunningCommand([.. words, "-w", format]);
+            if (await command.Ended.WaitAsync(Patience) != ExitCode.BadFeature)
+                continue;
+            refusals++;
+            // As in etcd, some reads of users and alarms go through the log.
+            if (step.Line.Split(' ') is not [_, "get" or "list" or "health", ..])
+                (await Client.Maintenance.StatusAsync()).RaftIndex.Should().Be(before, step.Line);
+            using var plain = new RunningCommand(words);
+            await plain.Ended.WaitAsync(Patience);
+        }
+
+        refusals.Should().BePositive();
+    }
+
     private static async Task<bool> HasOutcomeAsync(RunningCommand command, string outcome, string text)
     {
         using var running = command;

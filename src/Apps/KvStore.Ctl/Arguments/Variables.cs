@@ -129,5 +129,5 @@ internal static class Variables
     private static bool IsKnown(string suffix) =>
         Array.IndexOf(_nonFlagSuffixes, suffix) >= 0 || GlobalFlags.All.Any(flag => SuffixOf(flag) == suffix);
 
-    private static string SuffixOf(Option flag) => flag.Name[2..].ToUpperInvariant().Replace('-', '_');
+    public static string SuffixOf(Option flag) => flag.Name[2..].ToUpperInvariant().Replace('-', '_');
 }

@@ -24,6 +24,9 @@ internal abstract class Printer(TextWriter output)
             _ => throw new CtlException(ExitCode.BadFeature, "unsupported output format"),
         };
 
+    public static CtlException Refusal(string format) =>
+        new(ExitCode.BadFeature, $"{format} not supported as output format");
+
     public virtual void Get(RangeResponse answer) => Message(answer);
 
     /// <summary>
@@ -89,7 +92,7 @@ internal abstract class Printer(TextWriter output)
 
     protected void Line(string text) => output.Write(text + "\n");
 
-    protected void Refuse() => throw new CtlException(ExitCode.BadFeature, $"{Format} not supported as output format");
+    protected void Refuse() => throw Refusal(Format);
 }
 
 /// <summary>

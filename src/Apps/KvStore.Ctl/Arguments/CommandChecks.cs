@@ -1,0 +1,91 @@
+namespace KvStore.Ctl;
+
+/// <summary>
+/// Refuses an output format or a variable that a command cannot honour, before the command connects or changes a file.
+/// Otherwise it would make its change, and then fail to print the answer.
+/// </summary>
+internal static class CommandChecks
+{
+    private const string DryRun = "--dry-run";
+
+    /// <exception cref="CtlException">The command must not run.</exception>
+    public static void Check(ParseResult line, IReadOnlyDictionary<string, string> variables)
+    {
+        // The path begins with the name of the program.
+        var path = Usage.PathOf(line.CommandResult.Command).Split(' ')[1..];
+        if (path[0] is "completion" or "help" or "options" or "version")
+            return;
+        var format = line.GetRequiredValue<string>("--write-out");
+        var printer = Printer.Create(format, hex: false, TextWriter.Null);
+        if (ChangesNothing(path))
+            return;
+        if (!CanPrint(printer, path, line))
+            throw Printer.Refusal(format);
+        if (ProgramName.Current != ProgramName.OfflineTool)
+            CheckVariables(line, variables);
+    }
+
+    /// <summary>A command that is not listed here counts as one that changes something.</summary>
+    private static bool ChangesNothing(string[] path) =>
+        path[0] is "doctor" or "endpoint" or "export" or "hashkv" or "history" or "top" or "watch"
+        || path[^1]
+            is "bump"
+                or "check"
+                or "get"
+                or "list"
+                or "log"
+                or "status"
+                or "timetolive"
+                or "validate"
+                or "verify";
+
+    /// <summary>Commands that are not listed print in every format, ignore it, or check it themselves first.</summary>
+    private static bool CanPrint(Printer printer, string[] path, ParseResult line) =>
+        path switch
+        {
+            ["member", "add" or "promote" or "remove" or "update"] or ["move-leader"] or ["downgrade", _] => printer
+                is not (TablePrinter or FieldsPrinter),
+            ["put" or "del" or "txn" or "elect"] or ["alarm" or "lease" or "role" or "user", _] => printer
+                is not TablePrinter,
+            // With a program to run, `lock` prints nothing.
+            ["lock"] => printer is not TablePrinter || line.GetRequiredValue(CtlCommand.Words).Count > 1,
+            _ => true,
+        };
+
+    /// <summary>Variables set only global flags. Refuses one that is evidently meant as another flag.</summary>
+    private static void CheckVariables(ParseResult line, IReadOnlyDictionary<string, string> variables)
+    {
+        var flags = line.CommandResult.Command.Options;
+        var hasDryRun = flags.Any(static flag => flag.Name == DryRun);
+        if (hasDryRun && line.GetValue<bool>(DryRun))
+            return;
+        if (!hasDryRun && AsksForDryRun(variables, "KVCTL_DRY_RUN"))
+            throw Refusal("KVCTL_DRY_RUN", "this command has no dry run");
+        foreach (var flag in flags.Where(flag => !line.IsGiven(flag.Name)))
+        {
+            if (VariableFor(flag, variables) is { } name)
+                throw Refusal(name, $"{flag.Name} works only on the command line");
+        }
+    }
+
+    private static string? VariableFor(Option flag, IReadOnlyDictionary<string, string> variables)
+    {
+        var name = "KVCTL_" + Variables.SuffixOf(flag);
+        // Other ETCDCTL_ variables only get a warning, because scripts for etcdctl must keep working.
+        if (flag.Name == DryRun)
+            return Array.Find([name, "ETCDCTL_DRY_RUN"], each => AsksForDryRun(variables, each));
+        if (!variables.TryGetValue(name, out var value) || value.Length == 0 || value == flag.HelpName)
+            return null;
+        // A script's own KVCTL_PREFIX=/app/ does not mean the switch --prefix.
+        var isMeant =
+            flag is not Option<bool>
+            || (Flag.TryBoolean(value, out var isOn, out _) && isOn != (flag.HelpName == "true"));
+        return isMeant ? name : null;
+    }
+
+    private static bool AsksForDryRun(IReadOnlyDictionary<string, string> variables, string name) =>
+        variables.GetValueOrDefault(name, "").ToUpperInvariant() is not ("" or "0" or "F" or "FALSE" or "NO" or "OFF");
+
+    private static CtlException Refusal(string variable, string reason) =>
+        new(ExitCode.BadArguments, $"{variable} is set, but {reason}; nothing was done");
+}

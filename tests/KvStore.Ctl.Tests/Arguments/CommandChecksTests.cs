@@ -1,0 +1,77 @@
+using System.CommandLine;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>No endpoint is given, so a command that passes the checks ends with exit code 2.</summary>
+public sealed class CommandChecksTests
+{
+    [Fact]
+    public async Task EveryCommand_RefusesAnUnknownFormat_BeforeItLooksAtItsArguments()
+    {
+        var acting = CommandTree.Root.Subcommands.Where(static command =>
+            command.Name is not ("completion" or "help" or "options" or "version")
+        );
+        foreach (var command in acting.SelectMany(Leaves))
+        {
+            var run = new CtlRun { HostSystem = HostSystem.Linux };
+            var code = await run.RunAsync([.. WordsOf(command), "--endpoints=", "-w", "yaml"]);
+            (code, run.Errors).Should().Be((4, "Error: unsupported output format\n"), Usage.PathOf(command));
+        }
+    }
+
+    [Fact]
+    public void EveryCommand_WithADryRun_RefusesItsVariable()
+    {
+        var variables = new Dictionary<string, string> { ["KVCTL_DRY_RUN"] = "true" };
+        var lines = Leaves(CommandTree.Root)
+            .Select(static command => CommandLine.Parse(CommandTree.Root, WordsOf(command)))
+            .Where(static line => line.CommandResult.Command.Options.Any(static flag => flag.Name == "--dry-run"))
+            .ToList();
+
+        lines.Should().HaveCountGreaterThan(10);
+        Assert.All(lines, line => Assert.Throws<CtlException>(() => CommandChecks.Check(line, variables)));
+    }
+
+    [Theory]
+    [InlineData("lease revoke 7 -w table", 4)]
+    [InlineData("lease revoke 7 -w fields", 2)]
+    [InlineData("member remove 7 -w fields", 4)]
+    [InlineData("member promote 7 -w table", 4)]
+    [InlineData("move-leader 7 -w fields", 4)]
+    [InlineData("lock door -w table", 4)]
+    [InlineData("elect chair me -w table", 4)]
+    [InlineData("member list -w table", 2)]
+    [InlineData("compaction 7 -w table", 2)]
+    [InlineData("version -w yaml", 0)]
+    public async Task Format_IsRefusedFirst_OnlyIfItCannotShowTheChange(string line, int code) =>
+        (await new CtlRun().RunAsync(["--endpoints=", .. line.Split(' ')])).Should().Be(code);
+
+    [Theory]
+    [InlineData("KVCTL_DRY_RUN", "yes", "del a", true)]
+    [InlineData("ETCDCTL_DRY_RUN", "true", "import", true)]
+    [InlineData("KVCTL_DEST_PREFIX", "b/", "import", true)]
+    [InlineData("KVCTL_DEST_PREFIX", "b/", "import --dest-prefix b/", false)]
+    [InlineData("KVCTL_DRY_RUN", "true", "import --dry-run", false)]
+    [InlineData("KVCTL_DRY_RUN", "false", "del a", false)]
+    [InlineData("KVCTL_DRY_RUN", "true", "get a", false)]
+    [InlineData("KVCTL_PREFIX", "/app/", "del a", false)]
+    [InlineData("ETCDCTL_LEASE", "7", "put a 1", false)]
+    public async Task Variable_IsRefused_OnlyIfAChangeWouldIgnoreIt(
+        string name,
+        string value,
+        string line,
+        bool isRefused
+    )
+    {
+        var run = new CtlRun { Variables = { [name] = value } };
+
+        var code = await run.RunAsync(["--endpoints=", .. line.Split(' ')]);
+
+        (code == 128).Should().Be(isRefused, run.Errors);
+    }
+
+    private static string[] WordsOf(Command command) => Usage.PathOf(command).Split(' ')[1..];
+
+    private static IEnumerable<Command> Leaves(Command command) =>
+        command.Subcommands.Count == 0 ? [command] : command.Subcommands.SelectMany(Leaves);
+}
