@@ -34,6 +34,7 @@ kvctl_page() {
   help --help | options
   echo '.SH COMMANDS'
   help --help | section COMMANDS | while IFS=$'\t' read -r command summary; do
+    [ -n "$summary" ] || continue # the title of a group
     read -ra words <<<"${command//\\/}"
     text=$(help help "${words[@]}" </dev/null)
     printf '.SS %s\n\\fB%s\\fR\n.PP\n\\&%s\n' "$command" "$(section USAGE <<<"$text")" "$summary"

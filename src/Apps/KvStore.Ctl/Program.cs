@@ -96,10 +96,12 @@ internal static class Program
                 return ExitCode.Success;
             }
 
+            if (AsksForVersion(words))
+                words = [VersionCommand.Definition.Name];
             var line = CommandLine.Parse(CommandTree.Root, words);
             if (line.GetValue(CommandLine.Help) || line.CommandResult.Command is not CtlCommand command)
             {
-                Usage.Write(CommandTree.Root, line.CommandResult.Command, output);
+                Usage.Write(CommandTree.Root, line.CommandResult.Command, environment);
                 return ExitCode.Success;
             }
 
@@ -123,7 +125,7 @@ internal static class Program
         }
         catch (CtlException ended)
         {
-            Report(ended, output, errors);
+            Report(ended, environment);
             return ended.Code;
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -155,7 +157,7 @@ internal static class Program
         }
         catch (Exception failed) when (SystemLimits.RefusalOf(failed, environment.HostSystem) is { } refusal)
         {
-            Report(refusal, output, errors);
+            Report(refusal, environment);
             return refusal.Code;
         }
         catch (OutOfMemoryException)
@@ -166,6 +168,16 @@ internal static class Program
             return ExitCode.Error;
         }
     }
+
+    /// <summary>
+    /// Whether `--version` stands in place of a command. Under etcdctl's name it stays an error, by which scripts tell
+    /// that tool's second API from its third.
+    /// </summary>
+    private static bool AsksForVersion(List<string> words) =>
+        ProgramName.Current == ProgramName.Own
+        && words is [.., "--version"]
+        && CommandLine.Read(CommandTree.Root, words[..^1], out var refusal).CommandResult.Command == CommandTree.Root
+        && refusal is null;
 
     private static async Task<IReadOnlyList<string>?> MeetClusterAsync(
         ParseResult line,
@@ -185,12 +197,13 @@ internal static class Program
     /// Prints the error that ended the command. As in etcdctl, a usage error is printed twice: before and after the
     /// usage text or hint.
     /// </summary>
-    private static void Report(CtlException ended, TextWriter output, TextWriter errors)
+    private static void Report(CtlException ended, CtlEnvironment environment)
     {
+        var errors = environment.Errors;
         if (ended.UsageOf is { } command)
         {
             errors.Write($"Error: {ended.Message}\n\n");
-            WriteUsage(command, output);
+            WriteUsage(command, environment);
         }
         else if (ended.Hint is { } hint)
         {
@@ -201,12 +214,12 @@ internal static class Program
             errors.Write($"Error: {ended.Message}\n");
     }
 
-    private static void WriteUsage(Command command, TextWriter output)
+    private static void WriteUsage(Command command, CtlEnvironment environment)
     {
         try
         {
-            Usage.Write(CommandTree.Root, command, output);
-            output.Flush();
+            Usage.Write(CommandTree.Root, command, environment);
+            environment.Output.Flush();
         }
         catch (IOException)
         {

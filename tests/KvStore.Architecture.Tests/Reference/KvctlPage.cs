@@ -42,6 +42,8 @@ internal static class KvctlPage
         }
 
         page.Paragraph(Prose(command.Description!));
+        if (HelpTopics.ExampleOf(command) is { } example)
+            page.Paragraph($"Example: {Code(example)}");
         if (command.Options.Count > 0)
             AppendFlags(page, command.Options);
         foreach (var child in command.Subcommands)

@@ -46,6 +46,55 @@ public sealed partial class HelpTests
         run.Output.Should().Be(await HelpAsync("help"));
     }
 
+    [Fact]
+    public async Task Help_BeginsWithTheEverydayCommands_AndHasEachOnce()
+    {
+        var commands = CommandsIn(await HelpAsync("--help"));
+
+        commands.Should().StartWith(["put", "get", "del"]).And.OnlyHaveUniqueItems();
+        var firstWords = commands.Select(static command => command.Split(' ')[0]).Distinct();
+        firstWords.Should().BeEquivalentTo(CommandTree.Root.Subcommands.Select(static command => command.Name));
+    }
+
+    [Fact]
+    public async Task Help_OnATerminal_FitsTwoScreens()
+    {
+        var run = new CtlRun();
+
+        await Ctl.Program.RunAsync(
+            ["--help"],
+            run.Environment with
+            {
+                PrintsToTerminal = true,
+            },
+            CancellationToken.None
+        );
+
+        run.Output.Split('\n').Should().HaveCountLessThan(60);
+        run.Output.Should().ContainAll(CommandTree.Root.Subcommands.Select(static command => $"  {command.Name} "));
+    }
+
+    [Fact]
+    public async Task Command_ThatEtcdctlLacks_HasAnExampleThatParses()
+    {
+        var theirs = CommandsIn((await ChildProcess.RunAsync(Checkout.Etcdctl, ["help"])).Output);
+        string[] ofLaterEtcdctl = ["completion", "downgrade", "options"];
+        var own = CommandsIn(await HelpAsync("help")).Except(theirs).Select(static command => command.Split(' '));
+        foreach (var words in own.Where(words => !ofLaterEtcdctl.Contains(words[0])))
+        {
+            var example = Section(await HelpAsync(["help", .. words]), "EXAMPLE").Trim().Split(' ');
+            example.Should().StartWith(["kvctl", .. words]);
+            CommandLine.Parse(CommandTree.Root, example[1..]).Errors.Should().BeEmpty();
+        }
+    }
+
+    [Fact]
+    public async Task VersionFlag_PrintsTheVersion_OnlyInPlaceOfACommand()
+    {
+        (await HelpAsync("--endpoints=", "--version")).Should().Be(await HelpAsync("version"));
+        (await new CtlRun().RunAsync("--endpoints=", "put", "--", "key", "--version")).Should().Be(2);
+    }
+
     private static async Task<string> HelpAsync(params string[] words)
     {
         var run = new CtlRun();

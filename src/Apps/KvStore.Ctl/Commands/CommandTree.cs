@@ -14,7 +14,7 @@ internal static class CommandTree
             )
             : WithFlags(All(ProgramName.Current), [.. GlobalFlags.All]);
 
-    /// <summary>All commands, in the order of the help.</summary>
+    /// <summary>All commands, in alphabetical order.</summary>
     private static Command All(string name) =>
         new(name, "A command line client for KvStore and etcd v3.")
         {

@@ -19,7 +19,7 @@ internal static class HelpCommand
                     command = child;
                 }
 
-                Usage.Write(CommandTree.Root, command, call.Output);
+                Usage.Write(CommandTree.Root, command, call.Environment);
                 if (command == CommandTree.Root && call.Arguments.Count > 0)
                     call.Errors.Write(
                         $"Unknown help topic [{string.Join(' ', call.Arguments.Select(word => $"`{word}`"))}]\n"
