@@ -276,6 +276,8 @@ for (const [kind, size] of [['kvstore', 3], ['etcd', 1]]) describe(kind, () => {
         assert.equal(await page.getByRole('button', { name: /^(Edit|Delete)$/ }).count(), 0);
 
         await operator.visit(await cluster.console('root', '--edit'));
+        await operator.go('Maintenance');
+        await operator.reads('Maintenance is switched off.');
         await operator.go('Keys');
         await operator.open(KEY);
         await operator.press('Edit');

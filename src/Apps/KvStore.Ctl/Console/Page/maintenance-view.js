@@ -25,7 +25,7 @@ export const maintenanceView = ({ session, signal }) => {
         ]));
     });
     return [
-        disabled && notice('info', 'The console is read-only. To use this page, start it with ', h('code', {}, 'kvctl console --write'), '.'),
+        disabled && notice('info', 'Maintenance is switched off. To use this page, start the console with ', h('code', {}, 'kvctl console --write'), '.'),
         h('div', { class: 'columns' },
             card('Alarms', alarms),
             card('Compaction', current, form(() => compact(revision.value), field('Oldest revision to keep', revision), h('button', { disabled }, 'Compact')))),
