@@ -219,12 +219,7 @@ internal sealed record ReplacementState
 /// </summary>
 internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposable
 {
-    private const string PrivateScheme = "https://";
-
     private readonly HashSet<string> _endpoints = [.. call.ClientOptions.Endpoints];
-    private readonly bool _isPrivate = call.ClientOptions.Endpoints.All(static url =>
-        url.StartsWith(PrivateScheme, StringComparison.OrdinalIgnoreCase)
-    );
     private KvClient? _learned;
     private long _since = Stopwatch.GetTimestamp();
 
@@ -245,15 +240,14 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     }
 
     /// <summary>
-    /// Adds the endpoints of voting members, because learners do not answer these calls. If all endpoints of the user
-    /// have https, adds only https, so that no password is sent without encryption.
+    /// Adds the endpoints of voting members, because learners do not answer these calls.
     /// </summary>
     public void LearnEndpoints(ProgressResponse seen)
     {
-        var urls = seen
-            .Members.Where(static member => !member.Member.IsLearner)
-            .SelectMany(static member => member.Member.ClientURLs)
-            .Where(url => !_isPrivate || url.StartsWith(PrivateScheme, StringComparison.OrdinalIgnoreCase))
+        var members = seen.Members.Select(static progress => progress.Member);
+        var urls = members
+            .Where(static member => !member.IsLearner)
+            .SelectMany(member => AdvertisedUrls.Safe(member, call.ClientOptions.Endpoints))
             .ToList();
         if (urls.Count == 0 || urls.TrueForAll(_endpoints.Contains))
             return;

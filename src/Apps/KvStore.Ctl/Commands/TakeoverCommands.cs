@@ -143,9 +143,10 @@ internal static class TakeoverCommands
         var members = (await call.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping)).Members;
         var problems = new List<string>();
         var leader = 0UL;
+        var addresses = await AddressesAsync(call);
         foreach (var member in members.OrderBy(NameOf, StringComparer.Ordinal))
         {
-            if (await StatusOfAsync(call, member, members, problems) is not { } status)
+            if (await StatusOfAsync(call, member, addresses.All(member, members), problems) is not { } status)
                 continue;
             leader = status.Leader == member.ID ? member.ID : leader;
             Say(
@@ -165,15 +166,35 @@ internal static class TakeoverCommands
         return problems;
     }
 
+    private static async Task<MemberAddresses> AddressesAsync(Invocation call)
+    {
+        var addresses = new MemberAddresses(call.ClientOptions.Endpoints);
+        foreach (var endpoint in call.ClientOptions.Endpoints)
+        {
+            try
+            {
+                using var client = call.ClientOf(endpoint);
+                var status = await client.Maintenance.StatusAsync(call.Stopping);
+                addresses.OnAnswered(endpoint, status.Header?.MemberId ?? 0);
+            }
+            catch (GrpcException) when (!call.Stopping.IsCancellationRequested)
+            {
+                // The endpoint's member is asked at its advertised URLs, and a failure there is reported.
+            }
+        }
+
+        return addresses;
+    }
+
     private static async Task<StatusResponse?> StatusOfAsync(
         Invocation call,
         Member member,
-        IReadOnlyList<Member> cluster,
+        string[] urls,
         List<string> problems
     )
     {
         var failure = member.ClientURLs.Count == 0 ? "it has never started" : AdvertisedUrls.NoneWithTls;
-        foreach (var url in AdvertisedUrls.Usable(member, cluster, call.ClientOptions.Endpoints))
+        foreach (var url in urls)
         {
             try
             {

@@ -6,13 +6,12 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks all members for their status at once. A member that answers at one of `--endpoints` is asked only there,
-/// because its advertised address may be unreachable, as behind a tunnel. One caller at a time.
+/// Asks all members for their status at once. One caller at a time.
 /// </summary>
 internal sealed class MemberSurvey(KvClient client) : IDisposable
 {
     private readonly ConcurrentDictionary<string, StatusProbe> _probes = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, ulong> _memberAtGiven = new(StringComparer.Ordinal);
+    private readonly MemberAddresses _addresses = new(client.Options.Endpoints);
     private IReadOnlyList<Member> _members = [];
 
     /// <summary>Why the member list could not be read in the last round, which then used the previous list.</summary>
@@ -23,12 +22,8 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
         var listing = ListAsync(cancellation);
         var replies = await Task.WhenAll(Endpoints().Select(endpoint => AskAsync(endpoint, cancellation)));
         _members = await listing;
-        foreach (
-            var reply in replies.Where(reply =>
-                reply.Status is not null && client.Options.Endpoints.Contains(reply.Endpoint)
-            )
-        )
-            _memberAtGiven[reply.Endpoint] = reply.Status!.Header.MemberId;
+        foreach (var reply in replies.Where(static reply => reply.Status is not null))
+            _addresses.OnAnswered(reply.Endpoint, reply.Status!.Header.MemberId);
         var added = Endpoints().Except(replies.Select(static reply => reply.Endpoint));
         replies = [.. replies, .. await Task.WhenAll(added.Select(endpoint => AskAsync(endpoint, cancellation)))];
         Close(_probes.Keys.Except(Endpoints()));
@@ -54,12 +49,7 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
 
     private IEnumerable<string> Endpoints() => client.Options.Endpoints.Union(_members.SelectMany(EndpointsOf));
 
-    private IEnumerable<string> EndpointsOf(Member member)
-    {
-        if (_memberAtGiven.ContainsValue(member.ID))
-            return _memberAtGiven.Keys.Where(endpoint => _memberAtGiven[endpoint] == member.ID);
-        return AdvertisedUrls.Usable(member, _members, client.Options.Endpoints);
-    }
+    private string[] EndpointsOf(Member member) => _addresses.Of(member, _members);
 
     private Task<StatusReply> AskAsync(string endpoint, CancellationToken cancellation) =>
         _probes.GetOrAdd(endpoint, url => new StatusProbe(url, client.Options)).AskAsync(cancellation);
