@@ -49,6 +49,7 @@ Test
 Search for faults
   simulate [args]            run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
     --overload               offer more writes than the members can do; give this before the seeds
+    --directories            roll back, wipe, swap and clone data directories; give this before the seeds
     --procedures [--archive] recover, restore and replace members, too; give this before the seeds
   soak [NAME...]             the long runs with new seeds, or those with these names; `soak list` shows them; some need
                              root

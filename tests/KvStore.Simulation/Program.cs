@@ -13,6 +13,7 @@ const string Usage = """
     With --raft first: clusters of consensus, log and disk only, instead of whole members.
     With --archive first: whole members with an archive, whose store loses, delays and repeats uploads.
     With --overload first: sound members get more writes than they can do.
+    With --directories first: data directories are rolled back, wiped, swapped and cloned.
     With --procedures first: an operator recovers, restores and replaces members; --archive may follow.
     """;
 Func<ulong, TextWriter?, RunResult> run = NodeRun.Run;
@@ -21,6 +22,12 @@ if (args is ["--raft", ..])
 {
     run = ReplicaRun.Run;
     report = ReplicaMinimums.NewReport();
+    args = args[1..];
+}
+if (args is ["--directories", ..])
+{
+    run = ProcedureRun.RunWithWrongDirectories;
+    report = ProcedureMinimums.NewReportWithWrongDirectories();
     args = args[1..];
 }
 if (args is ["--procedures", "--archive", ..])

@@ -53,7 +53,7 @@ internal static class SystemLimits
         {
             "archive restore" or "snapshot restore" => command,
             "hashkv" or "migrate" or "takeover finish" => command,
-            "member configure" or "member install" or "member recover" => command,
+            "member configure" or "member install" or "member recover" or "member trust" => command,
             "defrag" or "takeover check" when line.IsGiven(DataDirectory.Flag.Name) => $"{command} --data-dir",
             _ => null,
         };

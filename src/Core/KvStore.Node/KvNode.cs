@@ -34,6 +34,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     private readonly Func<Instant> _clock;
     private readonly WriteAheadLog _log;
     private volatile bool _isClosed;
+    private volatile bool _isHalted;
 
     private KvNode(NodePlatform platform, NodeOptions options, BootstrapPlan plan)
     {
@@ -47,6 +48,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         );
         var self = restored.Identity.Member;
         Opened = OpenedData.Of(restored, plan, options);
+        RefuseIfFenced(new DirectoryFence(platform.Files, options), restored, options.DataDirectory);
         _log = restored.Log;
         _trace = platform.Trace;
         _clock = platform.Now;
@@ -159,6 +161,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public OpenedData Opened { get; }
 
+    public bool IsHalted => _isHalted;
+
     public NodeStatus Status => _status.Status;
 
     public Stall? Stall => Vitals.StallAt(Now);
@@ -179,7 +183,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     /// <summary>
     /// Restores or creates a member and starts its lanes. Throws <see cref="StorageException"/> if the data is damaged
-    /// or in use.
+    /// or in use, and <see cref="FencedException"/> if it was refused earlier.
     /// </summary>
     public static KvNode Start(NodePlatform platform, NodeOptions options, BootstrapPlan plan)
     {
@@ -209,6 +213,11 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             _background.TryPost(BackgroundMessage.Tick.Next, PostingThread.Shared);
     }
 
+    /// <summary>
+    /// Takes no further frame or proposal, so that a fenced member neither votes nor appends until its process ends.
+    /// </summary>
+    public void Halt() => _isHalted = true;
+
     // Called by the API.
 
     public bool IsCurrent(AuthTable table) => _stores.IsCurrent(table);
@@ -220,10 +229,11 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     public void MergeStore() => _stores.Current.Store.Merge();
 
     public bool TryPropose(RequestId id, ReadOnlyMemory<byte> command) =>
-        _consensus.TryPost(ConsensusMessage.Propose(id, command));
+        !_isHalted && _consensus.TryPost(ConsensusMessage.Propose(id, command));
 
     public bool TryPropose(Proposal[] group) =>
-        _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
+        !_isHalted
+        && _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
 
     /// <summary>
     /// Posts the request, and never blocks the caller's thread on disk I/O: the call may be a health check, or a lease
@@ -245,6 +255,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public bool TryReceive(MemberId from, PeerChannel channel, ReadOnlyMemory<byte> frame)
     {
+        if (_isHalted)
+            return true;
         if (_codec.TryDecode(from, frame, out var decoded) is { } reason)
         {
             _trace.Emit(new TraceEvent(TraceKind.PeerFrameRefused, from.Value, Detail: reason));
@@ -284,6 +296,22 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         _backgroundLane.Close();
         _stores.Current.Store.Dispose();
         _log.Dispose();
+    }
+
+    /// <summary>Runs before any lane, because the only voter of a cluster elects itself at once.</summary>
+    private void RefuseIfFenced(DirectoryFence directory, MemberRestore restored, string path)
+    {
+        try
+        {
+            if (directory.JudgeLog(Opened) is { } fence)
+                throw new FencedException(fence, path);
+        }
+        catch
+        {
+            restored.Store.Store.Dispose();
+            restored.Log.Dispose();
+            throw;
+        }
     }
 
     private static RaftOptions RaftOptionsFor(NodeOptions options, MemberId self, IPeerNetwork network) =>

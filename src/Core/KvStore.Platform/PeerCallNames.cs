@@ -14,4 +14,7 @@ public static class PeerCallNames
 
     /// <summary>The handler that answers if the member serves. Older releases do not have it.</summary>
     public const string Serves = "serves";
+
+    /// <summary>The handler that says who the member is, and whom it knows. Older releases do not have it.</summary>
+    public const string Report = "report";
 }

@@ -41,7 +41,7 @@ public sealed class SizedCommandsTests
     {
         ["They need no store."] =
             "completion bash, completion fish, completion powershell, completion zsh, help, options, version, "
-            + "cert client, cert new-ca, cert renew, cluster create, member configure, member install",
+            + "cert client, cert new-ca, cert renew, cluster create, member configure, member install, member trust",
         ["They read or change a few records."] =
             "alarm disarm, alarm list, auth disable, auth enable, auth status, downgrade cancel, downgrade enable, "
             + "downgrade validate, elect, endpoint health, endpoint status, lease grant, lease keep-alive, limit list, "

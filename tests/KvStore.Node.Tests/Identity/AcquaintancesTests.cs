@@ -136,6 +136,62 @@ public sealed class AcquaintancesTests
     }
 
     [Fact]
+    public void ClusterOfOne_WithKeys_IsFencedOnlyByAFormerClusterThatWorks()
+    {
+        var founder = Found(1, _prng)[0];
+        var former = Join(2, _prng, founder);
+        Both(founder, former);
+        var again = Found(1, _prng)[0];
+        again.Known.HasKeys = true;
+
+        again.Meet(former).Should().Be(OtherHistory);
+        again.Known.Fence.Should().BeNull();
+
+        former.Status = former.Status with { Leader = former.Id };
+        again.Meet(former).Should().Be(OwnDirectoryIsNew);
+        again.Known.Fence.Should().NotBeNull();
+    }
+
+    [Fact]
+    public void DataWithoutAHistoryId_IsNotFencedByMembersThatFoundedInItsPlace()
+    {
+        var empty = Found(3, _prng);
+        Run(First, empty[1], empty[2]);
+        var original = Upgrade(3, _prng)[1];
+
+        original.Meet(empty[2]).Should().Be(OtherHistory);
+        original.Known.Fence.Should().BeNull();
+    }
+
+    [Theory]
+    [InlineData(99, true)]
+    [InlineData(100, false)]
+    public void Refusal_OfTheOwnDirectory_FencesOnlyIfItsIntroductionProvesIt(ulong logEnd, bool isFenced)
+    {
+        var members = Found(3, _prng);
+        members[2].Apply(100);
+        Run(First, members);
+        var refused = members[2].Restart(logEnd);
+
+        refused.Known.OnDirectoryRefused(members[0].Id, members[0].Known.Introduce(members[0].Status), refused.Status);
+
+        (refused.Known.ToStore().Fence is { LogEnd: 100 }).Should().Be(isFenced);
+    }
+
+    [Fact]
+    public void Quarantine_FencesThisLog_AndAdvisesToKeepIt()
+    {
+        var member = Found(3, _prng)[0];
+        member.Known.Update(member.Status with { Quarantine = "why", LastIndex = new LogIndex(7) });
+        var fence = member.Known.ToStore().Fence;
+        var opened = new OpenedData { Self = member.Id, LogEnd = new LogIndex(7) };
+
+        fence.Reason.Should().Contain("Keep its data directory").And.NotContain("empty");
+        FenceRules.OfLog(opened, fence).Should().Be(fence);
+        FenceRules.OfLog(opened with { LogEnd = new LogIndex(8) }, fence).Should().BeNull();
+    }
+
+    [Fact]
     public void MajorityFoundedAgain_AndTheMemberWithTheData_StayApartAndRun()
     {
         var old = Found(3, _prng);

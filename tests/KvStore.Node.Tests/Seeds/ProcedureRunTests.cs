@@ -26,6 +26,18 @@ public sealed class ProcedureRunTests
             .Should()
             .Contain(["archive: InheritedUploaded", "a restored state was compared"]);
 
+    /// <summary><c>./build.sh simulate --directories --seed N --lines</c> repeats one of these seeds.</summary>
+    [Fact]
+    public void Seeds_WithWrongDirectories_KeepEachRefusedOneOut() =>
+        Reached(seeds: 8, static seed => ProcedureRun.RunWithWrongDirectories(seed))
+            .Should()
+            .Contain([
+                "a directory was refused again: RolledBack",
+                "a directory was refused again: Wiped",
+                "a directory was refused again: Swapped",
+                "a directory was refused again: Cloned",
+            ]);
+
     [Fact]
     public void MemberLeftOutOfARestore_AdmitsNoMemberThatTheRestoredClusterAdds() =>
         ProcedureRun.Run(3997).Failure.Should().BeNull();

@@ -39,6 +39,29 @@ public sealed class AutoStartTests
         cluster.HasLog(0).Should().BeFalse();
     }
 
+    /// <summary>Its flags list nobody whom it could ask, and still allow founding.</summary>
+    [Fact]
+    public async Task WipedFounder_ThatHasSeenItsCluster_DoesNotFoundAfterARestart()
+    {
+        await using var cluster = await AutoCluster.MakeAsync(members: 2, founders: 1);
+        cluster.Start(0, "--allow-founding");
+        cluster.Start(1);
+        await cluster[0].UntilReadyAsync();
+        var join = new JoinRequest { PeerUrls = { cluster.PeerUrl(1) } };
+        await cluster.CallAsync(0, "/kvstore.membership.Membership/Join", join, JoinResponse.Parser);
+        await cluster[1].UntilReadyAsync();
+        await cluster.WipeAsync(0);
+        cluster.Start(0);
+        await Until.TrueAsync(() => File.Exists(Path.Combine(cluster.DataOf(0), "fence")));
+        await cluster.KillAsync(1);
+        await cluster.KillAsync(0);
+
+        cluster.Start(0, "--allow-founding");
+
+        await cluster[0].UntilLoggedAsync("kvctl member trust");
+        cluster.HasLog(0).Should().BeFalse();
+    }
+
     /// <summary>
     /// --initial-cluster lists only the first member, which would found a cluster alone in a blank log.
     /// </summary>

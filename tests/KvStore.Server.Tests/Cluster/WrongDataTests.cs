@@ -57,13 +57,20 @@ public sealed class WrongDataTests : IDisposable
         await emptied.UntilLoggedAsync("opened the member");
         behind.Start();
         await AssertStopsAsync(emptied, "has already been bootstrapped with another data directory");
+        await behind.KillAsync();
+        await AssertFencedAsync(emptied, "has already been bootstrapped with another data directory");
+        behind.Start();
         await StartAsync(holder);
         await behind.UntilReadyAsync();
         (await GetAsync(behind)).Should().Be("acknowledged");
+
+        await KillAsync(behind, holder);
+        using var forced = emptied.With("--force-new-cluster");
+        await StartAsync(forced);
     }
 
     [Fact]
-    public async Task OlderCopyOfADirectory_Stops()
+    public async Task OlderCopyOfADirectory_StaysFencedWithoutItsWitness_UntilItIsTrusted()
     {
         var copied = _members[0];
         var other = _members[1];
@@ -84,17 +91,114 @@ public sealed class WrongDataTests : IDisposable
         copied.Start();
         _members[2].Start();
         await AssertStopsAsync(copied, "is an older copy that lacks acknowledged entries");
+
+        await _members[2].KillAsync();
+        await CtlAsync(copied, "member", "trust", "--data-dir", DirectoryOf(copied), "--dry-run");
+        await AssertFencedAsync(copied, "is an older copy that lacks acknowledged entries");
+        await CtlAsync(copied, "member", "trust", "--data-dir", DirectoryOf(copied));
+        copied.Start();
+        await copied.UntilLoggedAsync("opened the client ports");
     }
 
     [Fact]
-    public async Task DirectoryOfAnotherMember_Stops()
+    public async Task EmptyDirectory_StaysFencedWithoutItsWitness_UntilItsDataIsBackOrRestored()
+    {
+        var emptied = _members[1];
+        var data = Path.Combine(DirectoryOf(emptied), "member");
+        var away = _folder.Combine("away");
+        var backup = _folder.Combine("backup.db");
+        await StartAsync(_members);
+        await PutAsync(emptied, "acknowledged");
+        await CtlAsync(emptied, "snapshot", "save", backup);
+        await KillAsync(_members[1..]);
+        Directory.Move(data, away);
+        Directory.Delete(DirectoryOf(_members[2]), recursive: true);
+        foreach (var member in _members[1..])
+            await AssertFencedAsync(member, "its data is gone");
+
+        await _members[0].KillAsync();
+        await AssertFencedAsync(emptied, "its data is gone");
+
+        Directory.Move(away, data);
+        await StartAsync(_members[..2]);
+        (await GetAsync(emptied)).Should().Be("acknowledged");
+        Directory.GetFiles(DirectoryOf(emptied)).Should().BeEmpty();
+        await RestoreAsync(_members[2], backup);
+    }
+
+    [Fact]
+    public async Task Founder_BesideAnotherCluster_IsFenced_UntilItIsAddedOrTrusted()
+    {
+        var entries = FlagOf(_members[0], "--initial-cluster").Split(',');
+        using var running = _members[0].With("--initial-cluster", entries[0]);
+        await StartAsync(running);
+        await PutAsync(running, "acknowledged");
+        foreach (var member in _members[1..])
+            await AssertFencedAsync(member, "cluster ID mismatch: m1 at");
+
+        await CtlAsync(
+            running,
+            "member",
+            "add",
+            "m2",
+            "--peer-urls",
+            FlagOf(_members[1], "--initial-advertise-peer-urls")
+        );
+        using var added = _members[1]
+            .With($"--initial-cluster={entries[0]},{entries[1]}", "--initial-cluster-state=existing");
+        await StartAsync(added);
+        (await GetAsync(added)).Should().Be("acknowledged");
+
+        await KillAsync(running, added);
+        await AssertFencedAsync(_members[2], "cluster ID mismatch: m1 at");
+        await CtlAsync(_members[2], "member", "trust", "--data-dir", DirectoryOf(_members[2]));
+        _members[2].Start();
+        await _members[2].UntilLoggedAsync("opened the member");
+    }
+
+    [Fact]
+    public async Task Clone_IsFenced_UntilTheClusterMovesTheMemberToIt()
+    {
+        var original = _members[2];
+        var copy = _folder.Combine("copy");
+        var ports = FreePorts.Take(2);
+        var url = $"http://127.0.0.1:{ports[0]}";
+        using var clone = original.With(
+            "--name=m4",
+            $"--data-dir={copy}",
+            $"--listen-peer-urls={url}",
+            $"--initial-advertise-peer-urls={url}",
+            $"--listen-client-urls=http://127.0.0.1:{ports[1]}"
+        );
+        await StartAsync(_members);
+        var id = (await StatusAsync(original)).Header.MemberId;
+        // Without a majority, the original cannot get ahead of its copy.
+        await KillAsync(_members);
+        (await ChildProcess.RunAsync("cp", ["-a", DirectoryOf(original), copy])).ExitCode.Should().Be(0);
+        original.Start();
+        await original.UntilLoggedAsync("opened the client ports");
+
+        await AssertFencedAsync(clone, "(m3), which runs at");
+        await original.KillAsync();
+        await AssertFencedAsync(clone, "(m3), which runs at");
+
+        await StartAsync(_members[..2]);
+        await CtlAsync(_members[0], "member", "update", $"{id:x}", "--peer-urls", url);
+        await StartAsync(clone);
+    }
+
+    [Fact]
+    public async Task DirectoryOfAnotherMember_StopsBesideAPeer_AndStillServesItsOwner()
     {
         await StartAsync(_members[..2]);
         await PutAsync(_members[0], "v");
-        await KillAsync(_members[..2]);
+        await _members[0].KillAsync();
         Directory.Move(DirectoryOf(_members[0]), DirectoryOf(_members[2]));
-        _members[2].Start();
-        await AssertStopsAsync(_members[2], "(m1), but the flags describe member");
+        await AssertFencedAsync(_members[2], "(m1), but the flags describe member");
+
+        Directory.Move(DirectoryOf(_members[2]), DirectoryOf(_members[0]));
+        await StartAsync(_members[0]);
+        (await GetAsync(_members[0])).Should().Be("v");
     }
 
     [Fact]
@@ -223,6 +327,13 @@ public sealed class WrongDataTests : IDisposable
 
     private static Task KillAsync(params ServerProcess[] members) =>
         Task.WhenAll(members.Select(member => member.KillAsync()));
+
+    private static async Task AssertFencedAsync(ServerProcess member, string reason)
+    {
+        member.Start();
+        await AssertStopsAsync(member, reason);
+        member.Process.Errors.Should().Contain("kvctl member trust --data-dir");
+    }
 
     private static async Task AssertStopsAsync(ServerProcess member, string reason)
     {

@@ -74,15 +74,10 @@ public sealed class PeerAddressClusterTests
         File.Delete(Path.Combine(cluster.Folder(emptied.Name), "member/identity"));
         using var closed = emptied.With($"--listen-peer-urls=https://127.0.0.1:{FreePorts.Take(1)[0]}");
         closed.Start();
-        await closed.UntilLoggedAsync("another data directory");
-        await closed.UntilLoggedAsync("no quorum");
-        await closed.UntilLoggedAsync("opened the client ports");
+        await closed.Process.WaitForExitAsync(TimeSpan.FromMinutes(1));
+        closed.Process.ExitCode.Should().Be(1);
+        closed.Process.Errors.Should().ContainAll("another data directory", "stays fenced");
         closed.Process.Errors.Should().NotContainAny("ready to serve", "peer became active");
-        var read = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [.. cluster.CtlFlags(closed), "--command-timeout=2s", "get", "k", "--consistency=s"]
-        );
-        read.Errors.Should().Contain("no leader");
     }
 
     [Fact]

@@ -1,13 +1,15 @@
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
+using KvStore.Protocol.Starts;
 using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
 /// <summary>
 /// A member's data directory on a machine, and the processes that run on it. A supervisor starts a process again after
-/// a crash, but not after the member has decided to exit.
+/// a crash, and after a refusal of a wrong directory, but not after the member has exited with its own.
 /// </summary>
 internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 {
@@ -27,7 +29,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         BootstrapPlan plan
     )
     {
-        (_run, _plan, Cluster, Machine, Data) = (run, plan, cluster, machine, data);
+        (_run, _plan, Cluster, Machine, OwnData) = (run, plan, cluster, machine, data);
         machine.Member?.Destroy();
         machine.Member = this;
         cluster.Add(this);
@@ -39,7 +41,16 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     public Machine Machine { get; }
 
-    public DataDirectory Data { get; }
+    public DataDirectory OwnData { get; }
+
+    /// <summary>
+    /// What is mounted in place of <see cref="OwnData"/>, or null. Set it only while the member is off.
+    /// </summary>
+    public WrongDirectory? Wrong { get; set; }
+
+    public DataDirectory Data => Wrong?.Data ?? OwnData;
+
+    public bool IsFounder => _plan.IsFounder;
 
     /// <summary>True if the member starts with --force-new-cluster.</summary>
     public bool HasForceFlag { get; init; }
@@ -169,6 +180,12 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         var marker = new ForceMarker(Data.Disk, _run.Options);
         var options = _run.Options with { Name = Machine.Name, ForcesNewCluster = HasForceFlag && !marker.IsSpent };
         var isRestart = !_plan.IsFounder && MemberData.HasLog(Data.Disk, options);
+        if (_run.HasDirectoryFaults && !MemberData.HasLog(Data.Disk, options) && JudgeEmpty() is { } fence)
+        {
+            Exit(fence.Reason);
+            return;
+        }
+
         var claim = new LeaderClaim(World, this, options);
         var streams = new PeerStreams(_run, this, process, claim);
         var platform = new NodePlatform
@@ -183,10 +200,57 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
             Now = () => process.Now,
             Seed = World.Chance.NextUInt64(),
         };
-        var node = KvNode.Start(platform, options, isRestart ? BootstrapPlan.Restart : _plan);
+        try
+        {
+            var node = KvNode.Start(platform, options, isRestart ? BootstrapPlan.Restart : _plan);
+            CheckOwner(process, node, then: () => Connect(node, options, streams, claim));
+        }
+        catch (FencedException fenced)
+        {
+            Exit(fenced.Message);
+        }
+    }
+
+    private Fence? JudgeEmpty()
+    {
+        var start = new EmptyStart(_plan, _plan.IsFounder ? _plan.Cluster : default, _run.Options.DataDirectory);
+        return new DirectoryFence(Data.Disk, _run.Options).JudgeEmpty(start, AskOthers(_plan.Members));
+    }
+
+    private void CheckOwner(SimulatedProcess process, KvNode node, Action then)
+    {
+        var flags = new OwnFlags(Machine.Name, Machine.PeerUrls);
+        var directory = new DirectoryFence(Data.Disk, _run.Options);
+        if (!_run.HasDirectoryFaults)
+            then();
+        else if (!FenceRules.KnowsOwner(node.Status, flags))
+            process.After(_run.Options.TickInterval, () => CheckOwner(process, node, then));
+        else if (directory.JudgeOwner(node.Status, flags, AskOthers(node.Status.Members)) is { } fence)
+            Exit(fence.Reason);
+        else
+            then();
+    }
+
+    private List<AskedPeer> AskOthers(IReadOnlyCollection<Member> members)
+    {
+        MemberReport ReportOf(Machine other) =>
+            other.Member is { IsUp: true, Gate: { } gate } && _run.CanTalk(Machine, other)
+                ? gate.Report()
+                : new MemberReport();
+
+        var others = _run.Machines.Where(other =>
+            other != Machine && members.Any(member => other.IsAt(member.PeerUrls))
+        );
+        return [.. others.Select(other => new AskedPeer(other.Name, other.PeerUrls, ReportOf(other)))];
+    }
+
+    private void Connect(KvNode node, NodeOptions options, PeerStreams streams, LeaderClaim claim)
+    {
+        if (Wrong is { MayRun: false })
+            World.Fail($"{this} takes part with a directory that is {Wrong.Kind}, after {Wrong.Refusals} refusals");
         var gate = new SimulatedGate(Data.Disk, options, node, World.Chance.Fork());
         if (options.ForcesNewCluster)
-            marker.Spend();
+            new ForceMarker(Data.Disk, options).Spend();
         Node = node;
         Gate = gate;
         Streams = streams;
@@ -195,7 +259,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         _run.Archive?.Start(this);
         using (var view = node.OpenView())
             Reached = view.Current > Reached ? view.Current : Reached;
-        TickLater(process, gate, claim);
+        TickLater(streams.Process, gate, claim);
     }
 
     private void TickLater(SimulatedProcess process, SimulatedGate gate, LeaderClaim claim) =>
@@ -228,11 +292,20 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     private void Exit(string reason)
     {
+        if (Wrong is { } wrong)
+        {
+            World.Note($"{this} is refused: {reason}");
+            World.Sometimes($"a directory was refused{(wrong.Refusals > 0 ? " again" : "")}: {wrong.Kind}");
+            wrong.Refusals++;
+            Kill();
+            return;
+        }
+
         foreach (var member in Cluster.Remaining.Where(static member => member.IsUp))
             Cluster.Learn(member.Status!);
         if (Cluster.HasRemoved(this))
             World.Sometimes("a member exited after its own cluster removed it");
-        else if (Cluster.HasMajority)
+        else if (Cluster.HasMajority || _run.HasDirectoryFaults)
             World.Fail($"{this} exits, although its cluster has a majority and has not removed it: {reason}");
         else
             World.Sometimes("a member of a lost cluster exited");

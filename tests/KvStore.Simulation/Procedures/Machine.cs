@@ -21,5 +21,8 @@ internal sealed class Machine(int number)
     /// <summary>The member whose data directory is on this machine; null if there is none.</summary>
     public InstalledMember? Member { get; set; }
 
+    /// <summary>A fenced directory without a log, in which the next added member starts; usually null.</summary>
+    public DataDirectory? RefusedEmptyDirectory { get; set; }
+
     public bool IsAt(IReadOnlyList<string> peerUrls) => peerUrls.SequenceEqual(PeerUrls);
 }

@@ -61,7 +61,8 @@ internal sealed class MemberAdditions(ProcedureRun run)
         {
             run.World.Sometimes($"procedure: a member is added as {role}");
             var plan = BootstrapPlan.Join(status.Cluster, id, status.Members);
-            var data = DataDirectory.Empty(run.World.Chance, run.Options);
+            var data = machine.RefusedEmptyDirectory ?? DataDirectory.Empty(run.World.Chance, run.Options);
+            machine.RefusedEmptyDirectory = null;
             new InstalledMember(run, cluster, machine, data, plan) { MustNotVote = role == AddedRole.Replica }.Start();
             return true;
         }

@@ -24,6 +24,8 @@ internal sealed class Operator
     /// <summary>True if nothing is left to do, except in clusters that have no majority.</summary>
     public bool IsDone => _newClusters.IsDone && _additions.IsDone;
 
+    public MemberAdditions Additions => _additions;
+
     private SimulatedWorld World => _run.World;
 
     public void Found()

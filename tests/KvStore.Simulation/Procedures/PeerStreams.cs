@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
 
 namespace KvStore.Simulation;
 
@@ -122,8 +123,7 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
 
     private bool Carries(ulong stream) => Process.IsAlive && !_removed.Contains(_accepted[stream]);
 
-    private bool CanTalkTo(Machine other) =>
-        !_run.Network.IsCut(Process.Member, other.Address) && !_run.Network.IsCut(other.Address, Process.Member);
+    private bool CanTalkTo(Machine other) => _run.CanTalk(_member.Machine, other);
 
     private void Close(Link link)
     {
@@ -144,7 +144,9 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
         receiver.Process.After(World.Between(TimeSpan.Zero, _handshakeDelayMax), () =>
         {
             var answer = receiver.Answer(handshake, _member);
-            Process.After(World.Between(TimeSpan.Zero, _handshakeDelayMax), () => OnAnswer(link, receiver, answer));
+            var introduction = answer == PeerRefusal.WrongDirectory ? receiver._gate.Introduce() : null;
+            var delay = World.Between(TimeSpan.Zero, _handshakeDelayMax);
+            Process.After(delay, () => OnAnswer(link, receiver, answer, introduction));
         });
     }
 
@@ -170,11 +172,11 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
         return answer;
     }
 
-    private void OnAnswer(Link link, PeerStreams receiver, PeerRefusal answer)
+    private void OnAnswer(Link link, PeerStreams receiver, PeerRefusal answer, Introduction? introduction)
     {
         if (link.Receiver is not null)
             return;
-        _gate.OnAnswer(link.Peer, answer);
+        _gate.OnAnswer(link.Peer, answer, introduction);
         if (answer != PeerRefusal.None)
         {
             _node.OnUnreachable(link.Peer);

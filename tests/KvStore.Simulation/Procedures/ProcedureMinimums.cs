@@ -59,6 +59,18 @@ public static class ProcedureMinimums
         ["the end of a recovered history was refused"] = 4,
     };
 
+    private static readonly Dictionary<string, int> _withWrongDirectories = new()
+    {
+        ["a directory was refused again: RolledBack"] = 60,
+        ["a directory was refused again: Wiped"] = 100,
+        ["a directory was refused again: Swapped"] = 150,
+        ["a directory was refused again: Cloned"] = 50,
+        ["a member was added again in its fenced directory"] = 1,
+        ["acknowledged writes were found"] = 100,
+    };
+
+    public static SeedReport NewReportWithWrongDirectories() => new(_withWrongDirectories, AnsweredPerSeed);
+
     public static SeedReport NewReport() => new(_always, AnsweredPerSeed);
 
     public static SeedReport NewReportWithArchive() => new(_withArchive, AnsweredPerSeed);

@@ -45,9 +45,10 @@ public sealed class ProcedureRun
     private readonly NodeFaults _faults;
     private readonly Operator _operator;
     private readonly UniqueWrites _writes;
+    private readonly DirectoryFaults? _directories;
     private int _crashes;
 
-    private ProcedureRun(ulong seed, TextWriter? lines, bool hasArchive)
+    private ProcedureRun(ulong seed, TextWriter? lines, bool hasArchive, bool hasDirectoryFaults)
     {
         World = new SimulatedWorld(seed, lines);
         Plan = FaultPlan.Of(World.Chance);
@@ -57,6 +58,7 @@ public sealed class ProcedureRun
         Machines = [.. Enumerable.Range(1, Machine.Count).Select(static number => new Machine(number))];
         _operator = new Operator(this);
         _writes = new UniqueWrites(this);
+        _directories = hasDirectoryFaults ? new DirectoryFaults(this, _operator.Additions) : null;
         Archive = hasArchive ? new ProcedureArchive(this) : null;
         World.Note($"plan {Plan} {_faults}");
     }
@@ -78,6 +80,8 @@ public sealed class ProcedureRun
     /// <summary>True between the set-up and the healing.</summary>
     internal bool HasFaults { get; private set; }
 
+    internal bool HasDirectoryFaults => _directories is not null;
+
     internal bool IsHealed { get; private set; }
 
     internal IReadOnlyList<TrueCluster> Clusters => _clusters;
@@ -86,10 +90,20 @@ public sealed class ProcedureRun
     internal IEnumerable<InstalledMember> Members => _clusters.SelectMany(static cluster => cluster.Remaining);
 
     public static RunResult Run(ulong seed, TextWriter? lines = null) =>
-        new ProcedureRun(seed, lines, hasArchive: false).RunAll();
+        new ProcedureRun(seed, lines, hasArchive: false, hasDirectoryFaults: false).RunAll();
 
     public static RunResult RunWithArchive(ulong seed, TextWriter? lines = null) =>
-        new ProcedureRun(seed, lines, hasArchive: true).RunAll();
+        new ProcedureRun(seed, lines, hasArchive: true, hasDirectoryFaults: false).RunAll();
+
+    /// <summary>Members get wrong directories, and the operator begins no new cluster.</summary>
+    public static RunResult RunWithWrongDirectories(ulong seed, TextWriter? lines = null) =>
+        new ProcedureRun(seed, lines, hasArchive: false, hasDirectoryFaults: true).RunAll();
+
+    internal bool CanTalk(Machine one, Machine other) =>
+        !Network.IsCut(one.Address, other.Address)
+        && !Network.IsCut(other.Address, one.Address)
+        && DirectoryFaults.MayMeet(one.Member, other.Member)
+        && DirectoryFaults.MayMeet(other.Member, one.Member);
 
     internal TrueCluster AddCluster(string origin, IEnumerable<AcknowledgedWrite> inherited)
     {
@@ -166,8 +180,11 @@ public sealed class ProcedureRun
         if (World.Chance.Chance(7, 8))
             World.RunUntil(World.Now + _setUpTime);
         BeginFaults();
-        _operator.Schedule(FaultTime);
-        World.RunUntil(World.Now + FaultTime);
+        if (_directories is null)
+            _operator.Schedule(FaultTime);
+        else
+            _directories.Begin();
+        World.RunUntil(World.Now + (HasDirectoryFaults ? DirectoryFaults.FaultTime : FaultTime));
         Heal();
         try
         {
@@ -244,6 +261,7 @@ public sealed class ProcedureRun
         Network.Faults = NetworkFaults.None;
         Network.Heal();
         Archive?.Heal();
+        _directories?.Mend();
         foreach (var member in Members.ToList())
             member.Heal();
     }

@@ -4,6 +4,7 @@ using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Commands;
 using KvStore.Protocol.Identities;
+using KvStore.Protocol.Starts;
 
 namespace KvStore.Simulation;
 
@@ -26,7 +27,6 @@ internal sealed class SimulatedGate
     private long _saved;
     private Instant _saveDue;
     private Instant _proposeDue;
-    private string? _fault;
 
     public SimulatedGate(IFileSystem disk, NodeOptions options, KvNode node, Prng prng)
     {
@@ -45,11 +45,13 @@ internal sealed class SimulatedGate
     public string? ReasonToExit =>
         _node.Status.IsRemoved || _known.RemovalOf(_node.Status) != Removal.None
             ? "it was removed"
-            : _fault ?? _node.Status.Quarantine;
+            : _known.Fence?.Reason;
 
     /// <summary>False if the server would refuse even serializable reads.</summary>
     public bool Serves =>
         !_known.IsOutvoted(_node.Status) && !_known.IsLeftBehind(_node.Status, _node.Now, _electionMax);
+
+    public MemberReport Report() => _known.Report(_node.Status);
 
     public Introduction Introduce() => _known.Introduce(_node.Status);
 
@@ -61,11 +63,10 @@ internal sealed class SimulatedGate
             return PeerRefusal.OtherCluster;
         if (handshake.To != status.Self)
             return PeerRefusal.OtherMember;
-        if (_fault is not null)
+        if (_known.Fence is not null)
             return PeerRefusal.Other;
         var verdict = _known.Meet(handshake.From, handshake.Introduction, status);
-        if (verdict is PeerVerdict.OwnDirectoryIsNew or PeerVerdict.OwnDirectoryIsOld)
-            _fault = verdict.ToString();
+        HaltIfFenced();
         if (verdict != PeerVerdict.Admitted)
             return Acquaintances.RefusalFor(verdict);
         if (!TrySaveUpTo(_known.NeededFor(handshake.From)))
@@ -74,12 +75,21 @@ internal sealed class SimulatedGate
         return isDismissed || isLeaving ? PeerRefusal.Removed : PeerRefusal.None;
     }
 
-    public void OnAnswer(MemberId peer, PeerRefusal refusal) => _known.OnAnswer(peer, refusal);
+    /// <summary>Only a refusal of this member's directory comes with an introduction.</summary>
+    public void OnAnswer(MemberId peer, PeerRefusal refusal, Introduction? introduction)
+    {
+        _known.OnAnswer(peer, refusal);
+        if (introduction is not null)
+            _known.OnDirectoryRefused(peer, introduction, _node.Status);
+        HaltIfFenced();
+    }
 
     public void OnTick(Instant now)
     {
         var history = _known.History;
         _known.Update(_node.Status);
+        _known.HasKeys = _node.Applied.RetainedBytes > 0;
+        HaltIfFenced();
         if (now >= _saveDue || _known.History != history)
         {
             _saveDue = now + _saveInterval;
@@ -91,6 +101,17 @@ internal sealed class SimulatedGate
         _proposeDue = now + _proposeInterval;
         var command = new Command { MemberAttributes = new MemberAttributes { History = Acquaintances.NewId(_prng) } };
         _node.TryPropose(RequestId.None, command.ToByteArray());
+    }
+
+    /// <summary>
+    /// If the fence cannot be stored, the exception ends the process, and the refusal does not count.
+    /// </summary>
+    private void HaltIfFenced()
+    {
+        if (_known.Fence is null || _node.IsHalted)
+            return;
+        _node.Halt();
+        _file.Write(_known.ToStore());
     }
 
     private bool TrySaveUpTo(long changes)

@@ -52,6 +52,7 @@ internal static class MemberCommands
                 MemberRecoverCommand.Definition,
                 MemberReplaceCommand.Definition,
                 new CtlCommand("remove", "Removes a member from the cluster", "<memberID>") { Run = RemoveAsync },
+                MemberTrustCommand.Definition,
                 new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]")
                 {
                     Flags = () => [_peerUrls, ReadReplica],

@@ -98,7 +98,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             Complete(last!);
         if (isRepeated)
             return Done(plan, last!);
-        using var locks = HoldMember();
+        using var locks = LocalMember.Hold(_files, live);
         RemoveStaged();
         CheckLog();
         return Done(plan, Replace(plan, last, fill));
@@ -126,7 +126,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             Complete(last!);
         }
 
-        using var locks = HoldMember();
+        using var locks = LocalMember.Hold(_files, live);
         if (!Outcome.IsDryRun(call))
             RemoveStaged();
         CheckLog();
@@ -257,20 +257,6 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
 
         Complete(restore);
         return restore;
-    }
-
-    private MemberLocks HoldMember()
-    {
-        try
-        {
-            return MemberLocks.Take(_files, live);
-        }
-        catch (StorageException refused) when (refused.Failure == StorageFailure.Locked)
-        {
-            throw Outcome.Refusal(
-                $"a running member uses {live.DataDirectory}; stop it first (systemctl stop kvstore)"
-            );
-        }
     }
 
     private RestoreRecord Stage(BootstrapPlan plan, RestoreRecord? last, Func<IOrderedStore, RestoredData> fill)

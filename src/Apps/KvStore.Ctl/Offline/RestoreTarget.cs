@@ -104,11 +104,14 @@ internal sealed class RestoreTarget
         );
     }
 
+    /// <summary>A refused start leaves a fence, where etcd leaves nothing. The restored member deletes it.</summary>
     private static bool IsEmptyDirectory(string path)
     {
         try
         {
-            return !Directory.EnumerateFileSystemEntries(path).Any();
+            return Directory
+                .EnumerateFileSystemEntries(path)
+                .All(static entry => Path.GetFileName(entry) == IdentityFile.NameWithoutLog);
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {

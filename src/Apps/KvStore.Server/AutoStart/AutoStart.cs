@@ -13,7 +13,7 @@ namespace KvStore.Server;
 /// <summary>
 /// Runs a member without data under --initial-cluster-state=auto: asks the other members again and again, and does what
 /// <see cref="StartRules"/> decide, until the member may start. Meanwhile it answers peers and health probes. It writes
-/// no file, so a process that is killed begins anew.
+/// no file but a fence, so a process that is killed begins anew.
 /// </summary>
 internal sealed class AutoStart
 {
@@ -28,6 +28,7 @@ internal sealed class AutoStart
     private readonly BootstrapPlan? _founding;
     private readonly TlsClientOptions? _tls;
     private readonly PeerSurvey _survey;
+    private readonly DirectoryFence _directory;
     private volatile bool _hasSeenData;
     private long _quietSince;
     private long? _oldMemberSilentSince;
@@ -45,6 +46,11 @@ internal sealed class AutoStart
         _survey = new PeerSurvey(Options, _ownUrls, _tls);
         foreach (var (name, urls) in Options.InitialCluster)
             _survey.Add(name, urls);
+        _directory = NodeSetup.FenceOf(Options);
+        if (_founding is null || _directory.StoredWithoutLog is not { } fence || !FenceRules.Concerns(fence, _founding))
+            return;
+        foreach (var witness in fence.Witnesses)
+            _survey.Add(name: "", witness.Split(','));
     }
 
     private ServerOptions Options => _parts.Options;
@@ -108,7 +114,7 @@ internal sealed class AutoStart
             if (hasLog())
                 throw new StartException($"data has appeared in {Options.DataDirectory}; start the member again");
             _hasSeenData |= peers.Any(static peer => peer.Kind is Kind.HasData or Kind.OlderRelease);
-            var decision = StartRules.Decide(FactsOf(peers));
+            var decision = Decide(peers);
             if (decision is StartDecision.Start start)
                 return start.Plan;
             if (decision is StartDecision.Replace replace)
@@ -124,6 +130,28 @@ internal sealed class AutoStart
             // Ask more often than elections happen, so that all founding members take part in the first one.
             await Task.Delay(Options.ElectionTimeout / 2, stop);
         }
+    }
+
+    /// <summary>
+    /// While the member waits, its founding is judged, so that a later process does not found what this one has seen.
+    /// </summary>
+    private StartDecision Decide(IReadOnlyList<AskedPeer> peers)
+    {
+        var decision = StartRules.Decide(FactsOf(peers));
+        var plan = decision is StartDecision.Start start ? start.Plan : _founding;
+        if (plan is null)
+            return decision;
+        var empty = new EmptyStart(plan, _founding?.Cluster ?? default, Options.DataDirectory);
+        if (_directory.JudgeEmpty(empty, peers) is not { } fence)
+            return decision;
+        var reason = FencedException.Describe(fence, Options.DataDirectory);
+        return decision switch
+        {
+            StartDecision.Start => new StartDecision.Wait(reason),
+            // Only the fence explains why a process that has seen no data waits for members that its flags do not list.
+            StartDecision.Wait wait when !_hasSeenData => wait with { Reason = $"{wait.Reason}. Earlier: {reason}" },
+            _ => decision,
+        };
     }
 
     private StartFacts FactsOf(IReadOnlyList<AskedPeer> peers) =>

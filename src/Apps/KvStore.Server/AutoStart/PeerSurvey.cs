@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using KvStore.Grpc.Client;
 using KvStore.Node;
+using KvStore.Protocol.Starts;
 using KvStore.StateMachine;
 
 namespace KvStore.Server;
@@ -36,6 +37,7 @@ internal sealed class PeerSurvey(ServerOptions options, IReadOnlyList<string> ow
     public async Task<IReadOnlyList<AskedPeer>> AskAllAsync(CancellationToken stop)
     {
         var timeout = Bootstrap.AnswerTimeout(options);
+        var request = new ReportRequest();
         var asked = new HashSet<string>(StringComparer.Ordinal);
         var peers = new List<AskedPeer>();
         while (
@@ -43,7 +45,7 @@ internal sealed class PeerSurvey(ServerOptions options, IReadOnlyList<string> ow
         )
         {
             var answers = await Task.WhenAll(
-                next.Select(address => ReportInquiry.AskAsync(address.Name, address.Urls, tls, timeout, stop))
+                next.Select(address => ReportInquiry.AskAsync(address.Name, address.Urls, request, tls, timeout, stop))
             );
             peers.AddRange(answers);
             foreach (var member in answers.SelectMany(static peer => peer.Report.Members).Select(Member.Of))

@@ -4,7 +4,7 @@ using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Node;
 using KvStore.PeerTransport;
-using KvStore.Primitives;
+using KvStore.Platform;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Starts;
@@ -13,22 +13,23 @@ using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 namespace KvStore.Server;
 
 /// <summary>
-/// The call with which a member without data gets a <see cref="MemberReport"/>. The caller has no IDs, so only the TLS
-/// of the peer listener restricts who may ask.
+/// The call with which a starting member or kvctl gets a <see cref="MemberReport"/>. The caller has no IDs, so only the
+/// TLS of the peer listener restricts who may ask.
 /// </summary>
 internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls calls, TimeSpan electionTimeout)
 {
-    public const string Method = "report";
+    public const string Method = PeerCallNames.Report;
 
     private static readonly TimeSpan _applyPoll = TimeSpan.FromMilliseconds(10);
 
     public void Handle(PeerNetwork network) =>
-        network.Handle(Method, (_, _, ended) => AnswerAsync(ended), openToStrangers: true);
+        network.Handle(Method, (_, body, ended) => AnswerAsync(Parse(body), ended), openToStrangers: true);
 
     /// <exception cref="OperationCanceledException"><paramref name="stop"/> was cancelled.</exception>
     public static async Task<AskedPeer> AskAsync(
         string name,
         IReadOnlyList<string> urls,
+        ReportRequest request,
         TlsClientOptions? tls,
         TimeSpan timeout,
         CancellationToken stop
@@ -39,7 +40,8 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
             var answer = await DialLimit.RunAsync(
                 urls.Select(EndpointName.OfMember),
                 timeout,
-                limit => PeerNetwork.AskAsync(urls, Method, default, tls, Timeout.InfiniteTimeSpan, limit),
+                limit =>
+                    PeerNetwork.AskAsync(urls, Method, request.ToByteArray(), tls, Timeout.InfiniteTimeSpan, limit),
                 stop
             );
             return new AskedPeer(name, urls, MemberReport.Parser.ParseFrom(answer.Span));
@@ -74,8 +76,22 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
             },
         };
 
-    private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(CancellationToken ended)
+    private static ReportRequest Parse(ReadOnlyMemory<byte> body)
     {
+        try
+        {
+            return ReportRequest.Parser.ParseFrom(body.Span);
+        }
+        catch (InvalidProtocolBufferException)
+        {
+            throw new GrpcException(StatusCode.InvalidArgument, "the request is malformed");
+        }
+    }
+
+    private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(ReportRequest request, CancellationToken ended)
+    {
+        if (request.AtOnce)
+            return gate.Report(node.Status).ToByteArray();
         var isConfirmed = node.Status.IsLeader && await IsConfirmedAsync(ended);
         // While a member replays its log, its member list is an old one, or lacks some of the founding members.
         var committed = node.Status.CommitIndex;
@@ -86,17 +102,8 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
         if (!status.Members.Any(member => member.Id == status.Self))
             throw new GrpcException(StatusCode.Unavailable, "the member is joining or leaving its cluster");
 
-        var report = new MemberReport
-        {
-            Kind = HasOnlyFounded(status) ? Kind.Founded : Kind.HasData,
-            Cluster = status.Cluster.Value,
-            Member = status.Self.Value,
-            History = gate.History,
-            Applied = status.AppliedIndex.Value,
-            Leads = isConfirmed && status.IsLeader,
-            Members = { status.Members.Select(static member => member.ToRecord()) },
-            Met = { status.Members.Where(member => gate.HasMet(member.Id)).Select(static member => member.Id.Value) },
-        };
+        var report = gate.Report(status);
+        report.Leads = isConfirmed && status.IsLeader;
         if (report.Leads)
         {
             var active = status.Peers.Where(static peer => peer.RecentlyActive).Select(static peer => peer.Member);
@@ -124,13 +131,4 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
             return false;
         }
     }
-
-    /// <summary>
-    /// A joining member opens an empty log, and a restored member has data without having had a leader.
-    /// </summary>
-    private bool HasOnlyFounded(NodeStatus status) =>
-        node.Opened is { HasHadLeader: false } opened
-        && opened.RestoredAt == Revision.Zero
-        && opened.LogEnd > LogIndex.Zero
-        && status.LastIndex <= opened.LogEnd;
 }

@@ -1,5 +1,4 @@
 using KvStore.Node;
-using KvStore.Protocol.Starts;
 
 namespace KvStore.Server;
 
@@ -27,18 +26,4 @@ internal sealed record StartFacts
 
     /// <summary>How long a leader has been reporting that this member's old member is silent.</summary>
     public required TimeSpan OldMemberSilentFor { get; init; }
-}
-
-/// <summary>An address of a member, and the answer from there.</summary>
-/// <param name="Name">The member's name, or its URLs if the name is not known.</param>
-/// <param name="Urls">Sorted.</param>
-/// <param name="Report">The answer.</param>
-internal sealed record AskedPeer(string Name, IReadOnlyList<string> Urls, MemberReport Report)
-{
-    /// <summary>Why there was no answer, or null.</summary>
-    public string? Error { get; init; }
-
-    public MemberReport.Types.Kind Kind => Report.Kind;
-
-    public bool HasLog => Kind is not (MemberReport.Types.Kind.Silent or MemberReport.Types.Kind.Empty);
 }

@@ -90,7 +90,7 @@ internal static class StartRules
     /// </summary>
     private static bool HasNeverRun(Member own, List<Member> members, StartFacts facts)
     {
-        if (facts.Peers.Any(peer => KnowsThatItRan(peer.Report, own.Id)))
+        if (facts.Peers.Any(peer => peer.KnowsThatItRan(own.Id)))
             return false;
         // An older release tells only which members have published a name. That is enough for an added member, as it
         // is with --initial-cluster-state=existing. A founding member has its name from the start.
@@ -108,10 +108,6 @@ internal static class StartRules
         // harm if the other members have a leader, which has every committed entry, or if the cluster is being founded.
         return others.TrueForAll(static other => other.HasLog) || hasLeader || FoundingObstacle(facts) is null;
     }
-
-    private static bool KnowsThatItRan(MemberReport report, MemberId member) =>
-        report.Met.Contains(member.Value)
-        || report.Members.Any(record => record.Id == member.Value && record.ClientUrls.Count > 0);
 
     /// <summary>
     /// A founding member writes the founding entries itself, because no leader may exist without its vote.

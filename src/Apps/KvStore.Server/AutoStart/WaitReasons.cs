@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Node;
 using KvStore.StateMachine;
 using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 

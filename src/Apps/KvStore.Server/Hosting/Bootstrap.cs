@@ -1,9 +1,11 @@
+using System.Diagnostics;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Node;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
-using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Starts;
+using KvStore.StateMachine;
 using Serilog;
 
 namespace KvStore.Server;
@@ -12,6 +14,7 @@ namespace KvStore.Server;
 /// Decides how a member starts, by etcd's rules. Without data, it creates a cluster with the other members of
 /// --initial-cluster, or joins a cluster that has added it. A member with data reads its identity from its log.
 /// With --initial-cluster-state=auto, <see cref="AutoStart"/> decides for a member without data.
+/// In each state, <see cref="FenceRules"/> have the last word.
 /// </summary>
 internal static class Bootstrap
 {
@@ -28,6 +31,8 @@ internal static class Bootstrap
     private static readonly TimeSpan _joinTimeout = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan _joinRetryDelay = TimeSpan.FromMilliseconds(200);
+
+    private static readonly TimeSpan _replayPoll = TimeSpan.FromMilliseconds(2);
 
     public static async Task<BootstrapPlan> PlanAsync(
         ServerOptions options,
@@ -56,15 +61,36 @@ internal static class Bootstrap
         var founding = FoundingPlan(options);
         if (options.JoinsExistingCluster)
             return hasLog ? BootstrapPlan.Restart : await JoinAsync(options, tls, logger, stop);
-        if (!hasLog)
-        {
-            await Task.WhenAll(
-                EtcdPeers.RefuseAsync(options, tls, AnswerTimeout(options), stop),
-                RefuseIfBootstrappedAsync(options, founding.Self, tls, stop)
-            );
-        }
-
+        if (hasLog)
+            return founding;
+        var etcd = EtcdPeers.FindAsync(options, tls, stop);
+        var others = options.InitialCluster.Where(entry => entry.Key != options.Name);
+        var timeout = AnswerTimeout(options);
+        var peers = await Task.WhenAll(others.Select(entry => AskAsync(entry.Key, entry.Value, tls, timeout, stop)));
+        RefuseIfFenced(options, founding, [.. peers, .. await etcd]);
         return founding;
+    }
+
+    /// <summary>Refuses another member's directory. Call this before the node is connected to its peers.</summary>
+    /// <exception cref="FencedException">The directory was swapped or cloned.</exception>
+    public static async Task CheckOwnerAsync(ServerOptions options, KvNode node, CancellationToken stop)
+    {
+        if (node.Opened.IsNew)
+            return;
+        var flags = new OwnFlags(options.Name, options.AdvertisePeer);
+        while (!FenceRules.KnowsOwner(node.Status, flags))
+            await Task.Delay(_replayPoll, stop);
+        var status = node.Status;
+        if (!FenceRules.MayBeForeign(status, flags))
+            return;
+        var tls = TlsSetup.ForPeers(options);
+        var timeout = AnswerTimeout(options);
+        var elsewhere = status.Members.Where(member => member.PeerUrls.Count > 0 && !flags.IsAt(member));
+        var peers = await Task.WhenAll(
+            elsewhere.Select(member => AskAsync(member.Name, member.PeerUrls, tls, timeout, stop))
+        );
+        if (NodeSetup.FenceOf(options).JudgeOwner(status, flags, peers) is { } fence)
+            throw new FencedException(fence, options.DataDirectory);
     }
 
     public static BootstrapPlan FoundingPlan(ServerOptions options) =>
@@ -104,31 +130,27 @@ internal static class Bootstrap
             stop
         );
 
-    /// <summary>
-    /// A member that lost its data must not restart under its old ID (failure C8). It has forgotten its votes, and
-    /// could elect a leader that lacks acknowledged writes. The other members know that it had started, because they
-    /// have its client URLs.
-    /// </summary>
-    private static async Task RefuseIfBootstrappedAsync(
-        ServerOptions options,
-        MemberId self,
+    private static Task<AskedPeer> AskAsync(
+        string name,
+        IReadOnlyList<string> urls,
         TlsClientOptions? tls,
+        TimeSpan timeout,
         CancellationToken stop
-    )
-    {
-        var answers = await Task.WhenAll(
-            options
-                .InitialCluster.Where(entry => entry.Key != options.Name)
-                .Select(entry => ClusterInquiry.AskAsync(entry.Value, tls, AnswerTimeout(options), stop))
+    ) =>
+        ReportInquiry.AskAsync(
+            name,
+            MemberIdentity.Ordered(urls),
+            new ReportRequest { AtOnce = true },
+            tls,
+            timeout,
+            stop
         );
-        foreach (var answer in answers)
-        {
-            if (
-                answer is not null
-                && answer.Members.Any(member => member.ID == self.Value && member.ClientURLs.Count > 0)
-            )
-                throw DataIsGone(self, options);
-        }
+
+    private static void RefuseIfFenced(ServerOptions options, BootstrapPlan plan, IReadOnlyList<AskedPeer> peers)
+    {
+        var start = new EmptyStart(plan, FoundingPlan(options).Cluster, options.DataDirectory);
+        if (NodeSetup.FenceOf(options).JudgeEmpty(start, peers) is { } fence)
+            throw new FencedException(fence, options.DataDirectory);
     }
 
     /// <summary>
@@ -145,25 +167,32 @@ internal static class Bootstrap
         CancellationToken stop
     )
     {
-        var others = options
-            .InitialCluster.Where(entry => entry.Key != options.Name)
-            .SelectMany(entry => entry.Value)
-            .ToArray();
-        var until =
-            TimeProvider.System.GetTimestamp()
-            + (long)(_joinTimeout.TotalSeconds * TimeProvider.System.TimestampFrequency);
+        var since = Stopwatch.GetTimestamp();
         while (true)
         {
-            var answer = await ClusterInquiry.AskAsync(others, tls, GrpcChannelOptions.ConnectTimeoutDefault, stop);
-            var isOver = TimeProvider.System.GetTimestamp() >= until;
-            // The answer may be from a member that has not yet applied the addition of this one. Then ask again.
-            if (answer is not null && (isOver || answer.Members.Count == options.InitialCluster.Count))
-                return await JoinAsync(options, answer, logger, stop);
+            var peers = await AskUntilAnsweredAsync(options, tls, stop);
+            var isOver = Stopwatch.GetElapsedTime(since) >= _joinTimeout;
+            // The answers may be from members that have not yet applied the addition of this one. Then ask again.
+            var usable = peers.Where(peer =>
+                peer.HasLog && (isOver || peer.Report.Members.Count == options.InitialCluster.Count)
+            );
+            if (usable.MaxBy(static peer => peer.Report.Applied) is { } source)
+            {
+                var plan = await JoiningPlanAsync(options, source.Report, logger, stop);
+                RefuseIfFenced(options, plan, peers);
+                // A founding member has its name before it runs, so the name is no reason for a fence.
+                return plan.Members.Any(member => member.Id == plan.Self && member.IsStarted)
+                    ? throw new StartException(FenceReasons.DataIsGone(plan.Self, options.DataDirectory))
+                    : plan;
+            }
+
             if (isOver)
             {
-                await EtcdPeers.RefuseAsync(options, tls, AnswerTimeout(options), stop);
+                if (await EtcdPeers.FindAsync(options, tls, stop) is [_, ..] etcd)
+                    RefuseIfFenced(options, FoundingPlan(options), etcd);
+                var urls = string.Join(',', peers.Select(static peer => peer.Address));
                 throw new StartException(
-                    $"cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs {string.Join(',', others)}"
+                    $"cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs {urls}"
                 );
             }
 
@@ -171,9 +200,39 @@ internal static class Bootstrap
         }
     }
 
-    private static async Task<BootstrapPlan> JoinAsync(
+    /// <summary>
+    /// Asks all other members. After the first answer with data, the rest have only a moment, because the cluster may
+    /// have no majority until this member has joined.
+    /// </summary>
+    private static async Task<AskedPeer[]> AskUntilAnsweredAsync(
         ServerOptions options,
-        MemberListResponse cluster,
+        TlsClientOptions? tls,
+        CancellationToken stop
+    )
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        async Task<AskedPeer> AskOneAsync(string name, IReadOnlyList<string> urls)
+        {
+            try
+            {
+                var peer = await AskAsync(name, urls, tls, GrpcChannelOptions.ConnectTimeoutDefault, limit.Token);
+                if (peer.HasLog)
+                    limit.CancelAfter(options.ElectionTimeout / 2);
+                return peer;
+            }
+            catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+            {
+                return new AskedPeer(name, MemberIdentity.Ordered(urls), new MemberReport());
+            }
+        }
+
+        var others = options.InitialCluster.Where(entry => entry.Key != options.Name);
+        return await Task.WhenAll(others.Select(entry => AskOneAsync(entry.Key, entry.Value)));
+    }
+
+    private static async Task<BootstrapPlan> JoiningPlanAsync(
+        ServerOptions options,
+        MemberReport cluster,
         ILogger logger,
         CancellationToken stop
     )
@@ -186,43 +245,24 @@ internal static class Bootstrap
         }
 
         var self = MemberId.None;
-        var members = new List<StateMachine.Member>(cluster.Members.Count);
-        foreach (var member in cluster.Members)
+        var members = cluster.Members.Select(Member.Of).ToList();
+        foreach (var member in members)
         {
-            var urls = member.PeerURLs.Order(StringComparer.Ordinal).ToArray();
+            var urls = member.PeerUrls.Order(StringComparer.Ordinal).ToArray();
             if (await NameOfAsync(options, urls, logger, stop) is not { } name)
                 throw new StartException(
                     $"error validating peerURLs: unmatched member while checking PeerURLs: {string.Join(',', urls)} is not in --initial-cluster"
                 );
             if (name == options.Name)
-                self = new MemberId(member.ID);
-            members.Add(
-                new StateMachine.Member
-                {
-                    Id = new MemberId(member.ID),
-                    Name = member.Name,
-                    PeerUrls = urls,
-                    ClientUrls = [.. member.ClientURLs],
-                    IsLearner = member.IsLearner,
-                }
-            );
+                self = member.Id;
         }
 
-        if (members.Find(member => member.Id == self) is not { } ours)
+        if (self.IsNone)
             throw new StartException(
                 $"error validating peerURLs: no member of the cluster has the URLs that --initial-cluster lists for {options.Name}"
             );
-        if (ours.IsStarted)
-            throw DataIsGone(self, options);
-        return BootstrapPlan.Join(new ClusterId(cluster.Header.ClusterId), self, members);
+        return BootstrapPlan.Join(new ClusterId(cluster.Cluster), self, members);
     }
-
-    private static StartException DataIsGone(MemberId self, ServerOptions options) =>
-        new(
-            $"member {self} has already been bootstrapped: its data is gone from {options.DataDirectory}; check --data-dir and its mount; "
-                + "if the data is lost, "
-                + Remedies.Rejoin
-        );
 
     /// <summary>The name of the member with these URLs in --initial-cluster, or null.</summary>
     private static async Task<string?> NameOfAsync(

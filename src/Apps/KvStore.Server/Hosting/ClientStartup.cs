@@ -56,8 +56,6 @@ internal sealed class ClientStartup(
         var ready = readiness.WaitAsync(stopping);
         var timeout = StrandedTimeouts * options.ElectionTimeout;
         var outcome = await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, timeout, TimeProvider.System);
-        if (outcome == StartOutcome.NoLeader)
-            ForeignDirectory.Refuse(member.Node.Status, options.Name, options.AdvertisePeer);
         await listeners.LetClientsInAsync();
         if (outcome == StartOutcome.NoLeader)
             parts.Logger.Warn("found no leader; opened the client ports for status, snapshots and serializable reads");

@@ -8,9 +8,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Server;
 
 /// <summary>
-/// Lets a member without data ask other members for the member list. The asking member does not know the cluster ID or
-/// any member ID yet, so the request is answered without checking IDs; only the TLS of the peer listener restricts who
-/// may ask.
+/// The member list, which older releases ask for and give in place of <see cref="ReportInquiry"/>. The request is
+/// answered without checking IDs; only the TLS of the peer listener restricts who may ask.
 /// </summary>
 internal static class ClusterInquiry
 {

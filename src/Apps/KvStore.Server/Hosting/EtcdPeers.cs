@@ -1,36 +1,35 @@
 using System.Text.Json;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Node;
+using KvStore.Protocol.Starts;
 
 namespace KvStore.Server;
 
 /// <summary>
-/// Refuses to start a member without data while another member of its cluster still runs etcd. If the wrong volumes
-/// were mounted, two such members would otherwise form an empty cluster with the IDs of the real one, and accept
-/// writes.
+/// Finds members that still run etcd. If the wrong volumes were mounted, two members without data would otherwise form
+/// an empty cluster with the IDs of the real one, and accept writes.
 /// </summary>
 internal static class EtcdPeers
 {
-    /// <exception cref="StartException">etcd answers at a peer URL of another member of --initial-cluster.</exception>
-    public static async Task RefuseAsync(
+    /// <summary>The other members of --initial-cluster at whose peer URLs etcd answers.</summary>
+    public static async Task<IReadOnlyList<AskedPeer>> FindAsync(
         ServerOptions options,
         TlsClientOptions? tls,
-        TimeSpan timeout,
         CancellationToken stop
     )
     {
-        var urls = options
-            .InitialCluster.Where(entry => entry.Key != options.Name)
-            .SelectMany(entry => entry.Value)
-            .ToList();
-        var answers = await Task.WhenAll(urls.Select(url => IsEtcdAsync(url, tls, timeout, stop)));
-        if (Array.IndexOf(answers, true) is >= 0 and var found)
+        var timeout = Bootstrap.AnswerTimeout(options);
+        async Task<AskedPeer?> AskAsync(string name, IReadOnlyList<string> urls)
         {
-            throw new StartException(
-                $"etcd runs at {urls[found]}, and this member has no data in {options.DataDirectory}; KvStore cannot join etcd: "
-                    + "start it on the data directory of the etcd member that it replaces (is its disk mounted?)"
-            );
+            var answers = await Task.WhenAll(urls.Select(url => IsEtcdAsync(url, tls, timeout, stop)));
+            var report = new MemberReport { Kind = MemberReport.Types.Kind.Etcd };
+            return answers.Contains(true) ? new AskedPeer(name, MemberIdentity.Ordered(urls), report) : null;
         }
+
+        var others = options.InitialCluster.Where(entry => entry.Key != options.Name);
+        var found = await Task.WhenAll(others.Select(entry => AskAsync(entry.Key, entry.Value)));
+        return [.. found.OfType<AskedPeer>()];
     }
 
     /// <summary>Probes /members, where etcd lists its members and KvStore answers 404.</summary>

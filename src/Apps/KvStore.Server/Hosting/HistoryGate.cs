@@ -6,6 +6,7 @@ using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Commands;
 using KvStore.Protocol.Identities;
+using KvStore.Protocol.Starts;
 using Serilog;
 
 namespace KvStore.Server;
@@ -46,7 +47,7 @@ internal sealed class HistoryGate : IPeerGate
     private (ulong History, string? Text) _brief;
     private Instant _saveDue;
     private Instant _proposeDue;
-    private volatile string? _ownFault;
+    private volatile Fence? _fence;
 
     /// <summary>Reads the identity file, and rewrites it if this start changes it.</summary>
     /// <exception cref="StorageException">The file is damaged or cannot be written.</exception>
@@ -72,9 +73,9 @@ internal sealed class HistoryGate : IPeerGate
     }
 
     /// <summary>
-    /// Why this member must stop, once a peer has shown that this member has the wrong data directory.
+    /// Why this member must stop. Set only when the fence is on disk, or the attempt to store it has failed.
     /// </summary>
-    public string? OwnFault => _ownFault;
+    public Fence? Fence => _fence;
 
     public RivalMembers Rivals { get; }
 
@@ -100,13 +101,15 @@ internal sealed class HistoryGate : IPeerGate
 
     /// <summary>
     /// True if this member has no leader, and the cluster seems to go on without it: too many voters come from another
-    /// bootstrap or restore or refuse its data, or a member has gone on alone. This member must then not serve its data
-    /// as the cluster's.
+    /// bootstrap or restore or refuse its data, or a member has gone on alone. Also true if this member is fenced. It
+    /// must then not serve its data as the cluster's.
     /// </summary>
     public bool IsOutvoted
     {
         get
         {
+            if (_node.IsHalted)
+                return true;
             var status = _node.Status;
             if (status.HasLeader)
                 return false;
@@ -128,11 +131,11 @@ internal sealed class HistoryGate : IPeerGate
         }
     }
 
-    /// <inheritdoc cref="Acquaintances.HasMet"/>
-    public bool HasMet(MemberId member)
+    /// <inheritdoc cref="Acquaintances.Report"/>
+    public MemberReport Report(NodeStatus status)
     {
         lock (_lock)
-            return _known.HasMet(member);
+            return _known.Report(status);
     }
 
     public string Introduce()
@@ -165,13 +168,16 @@ internal sealed class HistoryGate : IPeerGate
         lock (_lock)
         {
             var before = _known.LastNewId;
-            answer = _ownFault is { } fault
-                ? RefuseOwnDirectory(fault)
+            answer = _known.Fence is { } fence
+                ? PeerAnswer.Refuse(PeerRefusal.Other, fence.Reason)
                 : Answer(_known.Meet(from, peer, _node.Status), from, peer);
             needed = _known.NeededFor(from);
             learned = _known.LastNewId > before ? _known.LastNewId : 0;
         }
 
+        HaltIfFenced();
+        if (answer.Refusal == PeerRefusal.WrongDirectory)
+            return answer with { Introduction = Introduce() };
         if (IsOfRival(answer.Refusal))
         {
             Rivals.OnHeard(from, peer);
@@ -197,14 +203,21 @@ internal sealed class HistoryGate : IPeerGate
     /// </remarks>
     public void OnAnswer(MemberId peer, PeerAnswer answer)
     {
+        var introduction = TryDecode(peer, answer.Introduction, out var decoded) ? decoded : null;
         lock (_lock)
+        {
             _known.OnAnswer(peer, answer.Refusal);
+            if (answer.Refusal == PeerRefusal.WrongDirectory && introduction is not null)
+                _known.OnDirectoryRefused(peer, introduction, _node.Status);
+        }
+
+        HaltIfFenced();
         // A peer of an older release also refuses this member as "removed" if that peer was recovered or forced into a
         // new cluster without it. If this member has a leader and knows of no removal, assume that this happened.
         var isWorking = _node.Status is { HasLeader: true, IsRemoved: false } && Removal == Removal.None;
         var isOfOlderRival = answer.Refusal == PeerRefusal.RemovedOrLeftBehind && isWorking;
         if (IsOfRival(answer.Refusal) || isOfOlderRival)
-            Rivals.OnHeard(peer, TryDecode(peer, answer.Introduction, out var rival) ? rival : null);
+            Rivals.OnHeard(peer, introduction);
     }
 
     /// <summary>
@@ -220,6 +233,7 @@ internal sealed class HistoryGate : IPeerGate
         lock (_lock)
         {
             _known.Update(status);
+            _known.HasKeys = _node.Applied.RetainedBytes > 0;
             if (_known.History != _loggedHistory)
             {
                 learned = _known.History;
@@ -241,12 +255,28 @@ internal sealed class HistoryGate : IPeerGate
 
         if (learned != 0)
             _logger.Info("the cluster's history has an ID", ("history-id", $"{learned:x}"));
+        HaltIfFenced();
         _ = SaveUpTo(unsaved);
         return proposed is null ? null : new Command { MemberAttributes = proposed }.ToByteArray();
     }
 
     private static PeerAnswer Invalid =>
         PeerAnswer.Fail(StatusCode.InvalidArgument, "the peer's introduction is invalid");
+
+    /// <summary>Also begins to store the fence. If an earlier write is in progress, the next tick does that.</summary>
+    private void HaltIfFenced()
+    {
+        long changes;
+        lock (_lock)
+        {
+            if (_known.Fence is null || _fence is not null)
+                return;
+            changes = _known.Changes;
+        }
+
+        _node.Halt();
+        _ = SaveUpTo(changes);
+    }
 
     /// <summary>
     /// Saves the identity file up to change number <paramref name="changes"/>; null if it is already saved that far.
@@ -288,11 +318,15 @@ internal sealed class HistoryGate : IPeerGate
         }
         catch (StorageException failed)
         {
-            _logger.Warn(
-                "cannot store the IDs of the other members; new members cannot connect",
-                ("error", failed.Message)
-            );
+            var message = known.Fence is null
+                ? "cannot store the IDs of the other members; new members cannot connect"
+                : "cannot store the fence; keep this member stopped, because its next start will not know of it";
+            _logger.Warn(message, ("error", failed.Message));
             return false;
+        }
+        finally
+        {
+            _fence = known.Fence;
         }
 
         lock (_lock)
@@ -316,8 +350,8 @@ internal sealed class HistoryGate : IPeerGate
             ),
             PeerVerdict.DirectoryIsNew => Refuse(RefusalTexts.DirectoryIsNew(from)),
             PeerVerdict.DirectoryIsOld => Refuse(RefusalTexts.DirectoryIsOld(from)),
-            PeerVerdict.OwnDirectoryIsNew => RefuseOwnDirectory(RefusalTexts.DirectoryIsNew(self)),
-            PeerVerdict.OwnDirectoryIsOld => RefuseOwnDirectory(RefusalTexts.DirectoryIsOld(self)),
+            PeerVerdict.OwnDirectoryIsNew => Refuse(RefusalTexts.DirectoryIsNew(self)),
+            PeerVerdict.OwnDirectoryIsOld => Refuse(RefusalTexts.DirectoryIsOld(self)),
             PeerVerdict.LeftBehind => Refuse(
                 $"{RefusalTexts.OtherHistory}: member {self} was recovered or forced into a new cluster without member {from}, "
                     + "which may have later writes; stop the one whose data you do not want"
@@ -327,12 +361,6 @@ internal sealed class HistoryGate : IPeerGate
                     + "they were not founded or restored together, so stop the one whose data you do not want"
             ),
         };
-    }
-
-    private PeerAnswer RefuseOwnDirectory(string fault)
-    {
-        _ownFault = fault;
-        return PeerAnswer.Refuse(PeerRefusal.Other, fault);
     }
 
     private static string Describe(Introduction? member)

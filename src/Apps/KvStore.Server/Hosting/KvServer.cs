@@ -85,7 +85,7 @@ internal sealed class KvServer : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         var started = Stopwatch.GetTimestamp();
-        if (_node is { } node && _services is not null)
+        if (_node is { IsHalted: false } node && _services is not null)
             await TransferLeadershipAsync(node);
         _parts.Calls.EndProlonged();
         await _stopping.CancelAsync();
@@ -125,6 +125,7 @@ internal sealed class KvServer : IAsyncDisposable
         PrepareHost();
         var lateNetwork = new LatePeerNetwork();
         var node = await StartNodeAsync(lateNetwork, stop);
+        await Bootstrap.CheckOwnerAsync(Options, node, stop);
         var member = BuildAround(node, lateNetwork);
         var verification = new TakeoverVerification(_parts, member);
         await member.Peers.StartAsync();

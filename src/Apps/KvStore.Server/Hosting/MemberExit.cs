@@ -4,9 +4,8 @@ using KvStore.Node;
 namespace KvStore.Server;
 
 /// <summary>
-/// Ends the process when the member was removed, the peers reject its data directory, or its log does not match the
-/// cluster's (failure R10). <paramref name="ending"/> gets the exit code, or an exception that
-/// <see cref="MemberProcess"/> logs.
+/// Ends the process when the member was removed or fenced. <paramref name="ending"/> gets the exit code, or an
+/// exception that <see cref="MemberProcess"/> logs.
 /// </summary>
 internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCompletionSource<int> ending)
 {
@@ -27,8 +26,7 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
 
     public void OnTick()
     {
-        var isRejectedByPeers = member.Gate.Removal != Removal.None || member.Gate.OwnFault is not null;
-        if (isRejectedByPeers || member.Node.Status is { IsRemoved: true } or { Quarantine: not null })
+        if (member.Gate.Fence is not null || member.Gate.Removal != Removal.None || member.Node.Status.IsRemoved)
             _mustExit.TrySetResult();
     }
 
@@ -37,12 +35,10 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
         try
         {
             await _mustExit.Task.WaitAsync(stopping);
-            if (member.Gate.OwnFault is { } fault)
-                ending.TrySetException(new StartException(fault));
-            else if (member.Node.Status.Quarantine is null)
-                await ExitAsRemovedAsync(stopping);
+            if (member.Gate.Fence is { } fence)
+                ending.TrySetException(new FencedException(fence, parts.Options.DataDirectory));
             else
-                ExitAsQuarantined();
+                await ExitAsRemovedAsync(stopping);
         }
         catch (OperationCanceledException)
         {
@@ -76,16 +72,5 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
         var since = Stopwatch.GetTimestamp();
         while (member.Node.Status.IsLeaving && Stopwatch.GetElapsedTime(since) < _leavingMax)
             await poll.WaitForNextTickAsync(stopping);
-    }
-
-    private void ExitAsQuarantined()
-    {
-        parts.Logger.Fail(
-            null,
-            "this member's log does not match the cluster's, so it is stopping; " + Remedies.Rejoin,
-            ("reason", member.Node.Status.Quarantine),
-            ("data-dir", parts.Options.DataDirectory)
-        );
-        ending.TrySetResult(1);
     }
 }

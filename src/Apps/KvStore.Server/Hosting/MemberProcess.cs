@@ -53,7 +53,13 @@ internal static class MemberProcess
             return code;
         }
         catch (Exception exception)
-            when (exception is StartException or StorageException or IOException or UnauthorizedAccessException)
+            when (exception
+                    is StartException
+                        or Node.FencedException
+                        or StorageException
+                        or IOException
+                        or UnauthorizedAccessException
+            )
         {
             Refuse(
                 options,

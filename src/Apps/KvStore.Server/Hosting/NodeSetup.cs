@@ -114,6 +114,9 @@ internal static class NodeSetup
         return node with { WalDirectory = options.WalDirectory ?? node.WalDirectory };
     }
 
+    public static DirectoryFence FenceOf(ServerOptions options) =>
+        new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));
+
     public static ForceMarker MarkOf(ServerOptions options) =>
         new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));
 

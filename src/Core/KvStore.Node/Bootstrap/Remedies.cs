@@ -5,10 +5,10 @@ public static class Remedies
 {
     /// <summary>
     /// The advice for a member with unusable data. It covers both cases, because this member cannot know whether the
-    /// others have the majority needed to remove it.
+    /// others have the majority needed to remove it, or all its writes.
     /// </summary>
     public const string Rejoin =
-        "remove the member from the cluster and add it again with an empty data directory. If the other members have no majority, "
+        "remove the member from the cluster and add it again with an empty data directory, but keep the old one. If the other members have no majority, "
         + "stop all, and run \"kvctl member recover\" for the one with the newest data (--dry-run shows what each has), or restore a backup";
 
     /// <summary>

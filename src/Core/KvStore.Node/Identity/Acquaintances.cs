@@ -2,6 +2,7 @@ using System.Linq;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Identities;
+using KvStore.Protocol.Starts;
 
 namespace KvStore.Node;
 
@@ -52,13 +53,9 @@ public sealed class Acquaintances
     {
         _opened = opened;
         _run = NewId(prng);
-        // Use the stored identity only if it matches the data: the file may be left over from an earlier directory at
-        // this path.
-        var isOwn =
-            stored?.Member == opened.Self.Value
-            && !opened.IsNew
-            && (opened.RestoredAt == Revision.Zero || opened.RestoredAt.Value == stored.RestoredAt);
-        _own = isOwn ? stored!.Clone() : Begin(opened, prng);
+        _own = opened.IsDescribedBy(stored) ? stored!.Clone() : Begin(opened, prng);
+        // A start gets this far only if a stored fence has fallen (see DirectoryFence).
+        _own.Fence = null;
         // Clear IsFounded (the directory began empty) if the directory was converted from etcd, even if an older
         // identity file in it has the flag set.
         _own.IsFounded &= opened.MembersOfEtcd.Count == 0;
@@ -82,6 +79,15 @@ public sealed class Acquaintances
     /// --force-new-cluster); 0 until it is known.
     /// </summary>
     public ulong History => _own.History;
+
+    /// <summary>
+    /// Set once this member's data has turned out to be wrong. The caller must halt the node, store
+    /// <see cref="ToStore"/>, and only then end the process.
+    /// </summary>
+    public Fence? Fence => _own.Fence;
+
+    /// <summary>True if clients have written to this member's store. The caller keeps this current.</summary>
+    public bool HasKeys { get; set; }
 
     /// <summary>A version number that rises with each change of the data to be stored.</summary>
     public long Changes { get; private set; }
@@ -107,9 +113,30 @@ public sealed class Acquaintances
     /// </summary>
     public long NeededFor(MemberId peer) => Math.Max(_historyChange, _directoryChanges.GetValueOrDefault(peer.Value));
 
-    /// <summary>True if the member is known to have had a data directory: its own, a restored one or etcd's.</summary>
-    public bool HasMet(MemberId member) =>
-        Find(_own, member.Value) is { Directory: not 0 } or { IsRestoredToo: true } or { HasEtcdDirectory: true };
+    /// <summary>What this member tells a process that asks before it takes part.</summary>
+    public MemberReport Report(NodeStatus status)
+    {
+        // A joining member opens an empty log, and a restored member has data without having had a leader.
+        var hasOnlyFounded =
+            !_opened.HasHadLeader
+            && _opened.RestoredAt == Revision.Zero
+            && _opened.LogEnd > LogIndex.Zero
+            && status.LastIndex <= _opened.LogEnd;
+        var met = _own.Others.Where(static other =>
+            other.Directory != 0 || other.IsRestoredToo || other.HasEtcdDirectory
+        );
+        return new MemberReport
+        {
+            Kind = hasOnlyFounded ? MemberReport.Types.Kind.Founded : MemberReport.Types.Kind.HasData,
+            Cluster = status.Cluster.Value,
+            Member = status.Self.Value,
+            History = History,
+            Applied = status.AppliedIndex.Value,
+            Members = { status.Members.Select(static member => member.ToRecord()) },
+            Met = { met.Select(static other => other.Member) },
+            Removed = { status.RemovedMembers.Select(static member => member.Value) },
+        };
+    }
 
     public Introduction ToStore() => _own.Clone();
 
@@ -134,6 +161,7 @@ public sealed class Acquaintances
         introduction.Run = _run;
         introduction.Applied = status.AppliedIndex.Value;
         introduction.LogEnd = LogEnd(status);
+        introduction.HasLeader = status.HasLeader;
         foreach (var known in _own.Others)
         {
             if (!IsRemoved(status, known.Member))
@@ -162,8 +190,13 @@ public sealed class Acquaintances
             _ => PeerRefusal.Other,
         };
 
-    /// <summary>Takes the history ID from the log, unless one is known.</summary>
-    public void Update(NodeStatus status) => LearnHistory(status.History);
+    /// <summary>Takes the history ID from the log, unless one is known. Fences a member in quarantine.</summary>
+    public void Update(NodeStatus status)
+    {
+        LearnHistory(status.History);
+        if (status.Quarantine is { } why)
+            Raise(new Fence { Reason = FenceReasons.LogDiffers(why), LogEnd = status.LastIndex.Next.Value });
+    }
 
     /// <summary>
     /// Judges a peer that connects and claims to be <paramref name="from"/>, and learns from it if it is admitted. An
@@ -173,6 +206,7 @@ public sealed class Acquaintances
     {
         Update(status);
         var verdict = Judge(from, peer, status);
+        FenceIfAtFault(verdict, peer, status);
         if (verdict != PeerVerdict.OtherHistory)
             _foreign.Remove(from);
         else if (IsListed(status, from.Value))
@@ -305,6 +339,16 @@ public sealed class Acquaintances
         _isRemovalConfirmed |= refusal == PeerRefusal.Removed;
     }
 
+    /// <summary>
+    /// Judges the introduction with which a peer has refused this member's directory. The peer may stop before it dials
+    /// this member, or be unable to.
+    /// </summary>
+    public void OnDirectoryRefused(MemberId from, Introduction peer, NodeStatus status)
+    {
+        Update(status);
+        FenceIfAtFault(Judge(from, peer, status), peer, status);
+    }
+
     /// <summary>What the peers' answers say about this member's removal. A removed member must stop.</summary>
     /// <remarks>
     /// A peer of an older release also answers "removed" if it has gone on alone. That answer counts only if so many
@@ -390,18 +434,41 @@ public sealed class Acquaintances
         return own;
     }
 
+    private void FenceIfAtFault(PeerVerdict verdict, Introduction? peer, NodeStatus status)
+    {
+        if (verdict == PeerVerdict.OwnDirectoryIsNew)
+            Raise(new Fence { Reason = FenceReasons.OtherDirectory(_opened.Self) });
+        if (verdict != PeerVerdict.OwnDirectoryIsOld)
+            return;
+        // The log may have grown since the start, with other entries than those that it lacks.
+        var needed = Math.Max(Find(peer!, _own.Member)!.Applied, status.LastIndex.Next.Value);
+        Raise(new Fence { Reason = FenceReasons.OlderCopy(_opened.Self), LogEnd = needed });
+    }
+
+    private void Raise(Fence fence)
+    {
+        if (Fence is not null)
+            return;
+        _own.Fence = fence;
+        Changes++;
+    }
+
     /// <summary>
     /// Decides which side is wrong when the peer remembers another data directory ID for this member. True if this
     /// member is wrong and must stop. A leftover peer of an old cluster must not be able to stop a member that was
-    /// restored on purpose, or a cluster that has started again with other members.
+    /// restored on purpose, or a cluster that has started again.
     /// </summary>
     private bool IsOwnDirectoryAtFault(Introduction peer)
     {
         if (History != 0 && History == peer.History)
             return true;
-        // A restored peer knows the restored copy of this member, which says nothing against the original.
-        var isOriginal = peer.RestoredAt != 0 && _opened.HasHadLeader && History == 0;
-        return _own.RestoredAt == 0 && !isOriginal && (History == 0 || _own.Others.Count == 0);
+        if (_own.RestoredAt != 0)
+            return false;
+        var isAlone = History != 0 && _own.Others.Count == 0;
+        // The peer may be a stranger. Data that clients may have used yields to it in only one case: the emptied
+        // founder of a cluster that has grown serves alone, while that cluster works.
+        var mayBeInUse = _opened.HasHadLeader || HasKeys;
+        return mayBeInUse ? isAlone && peer.HasLeader : isAlone || History == 0;
     }
 
     /// <summary>OtherCluster counts too, because a restore with a new token gives the cluster another ID.</summary>

@@ -13,12 +13,21 @@ namespace KvStore.Node;
 /// <remarks>The file is beside the directories of the log and the store, where older releases do not look.</remarks>
 public sealed class IdentityFile(IFileSystem files, NodeOptions options)
 {
+    public const string NameWithoutLog = "fence";
+
     private const int SumBytes = 4;
 
     /// <summary>Each member takes about 50 bytes, so a longer file is damaged.</summary>
     private const int FileBytesMax = 64 * 1024;
 
-    public string Path { get; } = options.MemberDirectory + "/identity";
+    public string Path { get; private init; } = options.MemberDirectory + "/identity";
+
+    /// <summary>
+    /// The record of a directory without a log, which holds only a fence. It is outside member/, because scripts take
+    /// that directory for data, and move a restored one into its place.
+    /// </summary>
+    public static IdentityFile WithoutLog(IFileSystem files, NodeOptions options) =>
+        new(files, options) { Path = $"{options.DataDirectory}/{NameWithoutLog}" };
 
     /// <summary>Returns null if there is no file.</summary>
     /// <exception cref="StorageException">The file is damaged.</exception>
@@ -40,19 +49,32 @@ public sealed class IdentityFile(IFileSystem files, NodeOptions options)
         );
     }
 
-    /// <summary>Replaces the file durably. After a failure, either the old or the new file exists.</summary>
-    public void Write(Introduction known)
+    public static byte[] Encode(Introduction known)
     {
         var bytes = new byte[known.CalculateSize() + SumBytes];
         known.WriteTo(bytes.AsSpan(..^SumBytes));
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(^SumBytes..), Crc32C.Of(bytes.AsSpan(..^SumBytes)));
+        return bytes;
+    }
+
+    /// <summary>Replaces the file durably. After a failure, either the old or the new file exists.</summary>
+    public void Write(Introduction known)
+    {
         using (var file = files.Create(Path + ".new"))
         {
-            file.WriteAt(0, bytes);
+            file.WriteAt(0, Encode(known));
             file.Sync();
         }
 
         files.Rename(Path + ".new", Path);
-        files.SyncDirectory(options.MemberDirectory);
+        SyncName();
     }
+
+    public void Delete()
+    {
+        files.Delete(Path);
+        SyncName();
+    }
+
+    internal void SyncName() => files.SyncDirectory(Path[..Path.LastIndexOf('/')]);
 }

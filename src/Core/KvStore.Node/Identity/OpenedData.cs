@@ -1,4 +1,5 @@
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
 
 namespace KvStore.Node;
 
@@ -48,6 +49,12 @@ public sealed record OpenedData
     /// If this start converted an etcd data directory: the members that also have data from etcd. Otherwise empty.
     /// </summary>
     public IReadOnlyList<MemberId> MembersOfEtcd { get; init; } = [];
+
+    /// <summary>False if the identity file is missing, or left over from earlier data at this path.</summary>
+    internal bool IsDescribedBy(Introduction? stored) =>
+        stored?.Member == Self.Value
+        && !IsNew
+        && (RestoredAt == Revision.Zero || RestoredAt.Value == stored.RestoredAt);
 
     internal static OpenedData Of(MemberRestore restored, BootstrapPlan plan, NodeOptions options)
     {

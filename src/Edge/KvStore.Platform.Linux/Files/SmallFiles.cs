@@ -96,9 +96,13 @@ public static class SmallFiles
     }
 
     /// <summary>Replaces a file atomically and durably.</summary>
-    public static void Replace(string path, string text, UnixFileMode mode, FileOwner? owner)
+    public static void Replace(string path, string text, UnixFileMode mode, FileOwner? owner) =>
+        Replace(path, _strict.GetBytes(text), mode, owner);
+
+    /// <summary>Replaces a file atomically and durably.</summary>
+    public static void Replace(string path, ReadOnlySpan<byte> content, UnixFileMode mode, FileOwner? owner)
     {
-        Create(path + ".new", _strict.GetBytes(text), mode, owner);
+        Create(path + ".new", content, mode, owner);
         File.Move(path + ".new", path, overwrite: true);
         FileNames.Sync(path);
     }

@@ -1,0 +1,53 @@
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Platform.Linux;
+
+namespace KvStore.Ctl;
+
+/// <summary>Finds the member on this machine, by --data-dir and --wal-dir, or else in --config-dir.</summary>
+internal static class LocalMember
+{
+    /// <summary>Keeps the member from starting, and refuses if it runs.</summary>
+    public static MemberLocks Hold(OsFileSystem files, NodeOptions given)
+    {
+        try
+        {
+            return MemberLocks.Take(files, given);
+        }
+        catch (StorageException refused) when (refused.Failure == StorageFailure.Locked)
+        {
+            throw Outcome.Refusal(
+                $"a running member uses {given.DataDirectory}; stop it first (systemctl stop kvstore)"
+            );
+        }
+    }
+
+    public static NodeOptions GivenDirectories(Invocation call)
+    {
+        var given = DataDirectory.Options(call.Line);
+        var options = new NodeOptions { DataDirectory = Path.TrimEndingDirectorySeparator(given.DataDirectory) };
+        if (call.Line.GetRequiredValue(DataDirectory.WalFlag).Length == 0)
+            return options;
+        return options with { WalDirectory = Path.TrimEndingDirectorySeparator(given.WalDirectory) };
+    }
+
+    /// <summary>The settings of the member on this machine. Null if flags name its directories instead.</summary>
+    public static MemberSettings? Settings(Invocation call)
+    {
+        if (call.Line.GetRequiredValue(DataDirectory.Flag).Length > 0)
+            return null;
+        if (call.Line.GetRequiredValue(DataDirectory.WalFlag).Length > 0)
+            throw new CtlException(ExitCode.BadArguments, "--wal-dir needs --data-dir");
+        var path = Path.GetFullPath(
+            Path.Combine(GoText.ToUnicode(call.Line.GetRequiredValue(MemberMachineCommands.Directory)), "kvstore.env")
+        );
+        if (!File.Exists(path))
+            throw Outcome.Refusal($"cannot read {path}; use sudo, or name the member's directory with --data-dir");
+        var settings = new MemberSettings(EnvironmentFile.Read(path));
+        return settings["ETCD_CONFIG_FILE"] is { } other
+            ? throw Outcome.Refusal(
+                $"the member's settings are in {other}; name its directories with --data-dir and --wal-dir"
+            )
+            : settings;
+    }
+}

@@ -1,0 +1,27 @@
+using System.Linq;
+using KvStore.Primitives;
+using KvStore.Protocol.Starts;
+
+namespace KvStore.Node;
+
+/// <summary>An address of a member, and the answer from there.</summary>
+/// <param name="Name">The member's name, or its URLs if the name is not known.</param>
+/// <param name="Urls">Sorted.</param>
+/// <param name="Report">The answer.</param>
+public sealed record AskedPeer(string Name, IReadOnlyList<string> Urls, MemberReport Report)
+{
+    /// <summary>Why there was no answer, or null.</summary>
+    public string? Error { get; init; }
+
+    public string Address => string.Join(',', Urls);
+
+    public MemberReport.Types.Kind Kind => Report.Kind;
+
+    public bool HasLog => Kind is not (MemberReport.Types.Kind.Silent or MemberReport.Types.Kind.Empty);
+
+    /// <summary>True if the peer knows that the member has had a data directory, or that its ID is used up.</summary>
+    public bool KnowsThatItRan(MemberId member) =>
+        Report.Met.Contains(member.Value)
+        || Report.Removed.Contains(member.Value)
+        || Report.Members.Any(record => record.Id == member.Value && record.ClientUrls.Count > 0);
+}

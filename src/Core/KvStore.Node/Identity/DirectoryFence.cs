@@ -1,0 +1,60 @@
+using KvStore.Platform;
+using KvStore.Protocol.Identities;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Applies <see cref="FenceRules"/> to a data directory before its member runs. A fence is on disk before a caller
+/// learns of it. While the member runs, <see cref="Acquaintances"/> own the record. One caller at a time.
+/// </summary>
+public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
+{
+    private readonly IdentityFile _withLog = new(files, options);
+    private readonly IdentityFile _withoutLog = IdentityFile.WithoutLog(files, options);
+
+    public Fence? StoredWithoutLog => _withoutLog.Read()?.Fence;
+
+    /// <inheritdoc cref="FenceRules.OfEmpty"/>
+    public Fence? JudgeEmpty(EmptyStart start, IReadOnlyList<AskedPeer> peers) =>
+        Judge(_withoutLog, stored => FenceRules.OfEmpty(start, peers, stored.Fence));
+
+    /// <inheritdoc cref="FenceRules.OfOwner"/>
+    public Fence? JudgeOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers) =>
+        Judge(_withLog, stored => FenceRules.OfOwner(status, flags, peers, stored.Fence));
+
+    /// <summary>With --force-new-cluster, the operator has chosen this data, whatever it lacks.</summary>
+    internal Fence? JudgeLog(OpenedData opened)
+    {
+        if (files.Exists(_withoutLog.Path))
+            _withoutLog.Delete();
+        if (opened.IsNew || options.ForcesNewCluster)
+            return null;
+        return Judge(_withLog, stored => opened.IsDescribedBy(stored) ? FenceRules.OfLog(opened, stored.Fence) : null);
+    }
+
+    private static Fence? Judge(IdentityFile file, Func<Introduction, Fence?> rule)
+    {
+        var record = file.Read() ?? new Introduction();
+        var fence = rule(record);
+        if (fence is null)
+            return null;
+        if (fence.Equals(record.Fence))
+        {
+            // The process that stored the fence may have ended before its last sync.
+            file.SyncName();
+            return fence;
+        }
+
+        record.Fence = fence;
+        file.Write(record);
+        return fence;
+    }
+}
+
+/// <summary>The data directory must not take part. The message is the one line that the operator sees.</summary>
+public sealed class FencedException(Fence fence, string directory) : Exception(Describe(fence, directory))
+{
+    public static string Describe(Fence fence, string directory) =>
+        $"{fence.Reason}. The directory stays fenced until then. To use it nevertheless, which can lose acknowledged "
+        + $"writes, stop the members that object, and run \"kvctl member trust --data-dir {directory}\"";
+}

@@ -1,0 +1,127 @@
+using System.Linq;
+using KvStore.Primitives;
+using KvStore.Protocol.Identities;
+using KvStore.StateMachine;
+using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Decides whether a starting process may take part with its directory (ADR 0077). Each rule gets the fence that is
+/// stored, and returns the fence that holds now, or null. Pure.
+/// </summary>
+/// <remarks>
+/// Silence never raises a fence, because etcd's founders start one by one. It never lowers one either, because the
+/// silent member may be the only one that knows better.
+/// </remarks>
+public static class FenceRules
+{
+    /// <summary>Judges a directory without a log, whatever --initial-cluster-state has led to the plan.</summary>
+    public static Fence? OfEmpty(EmptyStart start, IReadOnlyList<AskedPeer> peers, Fence? stored)
+    {
+        var plan = start.Plan;
+        var earlier = stored is not null && Concerns(stored, plan) ? stored : new Fence();
+        Fence Raise(string reason, ulong member, IEnumerable<AskedPeer> witnesses) =>
+            new()
+            {
+                Reason = reason,
+                Member = member,
+                Cluster = start.Founding.Value,
+                Witnesses = { earlier.Witnesses.Union(witnesses.Select(static peer => peer.Address)) },
+            };
+
+        // Any member may hold writes that this ID has acknowledged (C8), so all are witnesses.
+        if (peers.Any(peer => peer.KnowsThatItRan(plan.Self)))
+            return Raise(FenceReasons.DataIsGone(plan.Self, start.DataDirectory), plan.Self.Value, peers);
+
+        var etcd = peers.Where(static peer => peer.Kind == Kind.Etcd).ToList();
+        if (etcd.Count > 0)
+            return Raise(FenceReasons.EtcdRuns(etcd[0], start.DataDirectory), earlier.Member, etcd);
+
+        // A stranger at one address does not keep a member that has never run from a cluster that exists already.
+        var withData = peers.Where(HasData).ToList();
+        var clusterExists = !plan.IsFounder || withData.Exists(peer => peer.Report.Cluster == plan.Cluster.Value);
+        if (clusterExists && earlier.Member == 0)
+            return null;
+        if (!clusterExists && withData.Count > 0)
+            return Raise(FenceReasons.OtherCluster(withData[0], plan.Cluster), earlier.Member, withData);
+
+        var answering = peers.Where(static peer => peer.Kind != Kind.Silent).Select(static peer => peer.Address);
+        return earlier.Witnesses.Except(answering).Any() ? earlier : null;
+    }
+
+    /// <summary>False if the member was added again, or its flags now describe another cluster.</summary>
+    public static bool Concerns(Fence fence, BootstrapPlan plan) =>
+        fence.Member == plan.Self.Value || (plan.IsFounder && fence.Cluster == plan.Cluster.Value);
+
+    /// <summary>
+    /// Judges a log that was just opened. The right directory has no fence, but with --wal-dir the right log can also
+    /// return alone. <see cref="OfOwner"/> judges a fence with a name.
+    /// </summary>
+    public static Fence? OfLog(OpenedData opened, Fence? stored) =>
+        stored is { Name: "" } && (stored.LogEnd == 0 || opened.LogEnd.Value < stored.LogEnd) ? stored : null;
+
+    /// <summary>
+    /// True if enough of the log is replayed for <see cref="MayBeForeign"/>. A member that its store already describes
+    /// does not wait, because the cluster may need its vote.
+    /// </summary>
+    public static bool KnowsOwner(NodeStatus status, OwnFlags flags)
+    {
+        if (status.IsRemoved || status.AppliedIndex >= status.CommitIndex)
+            return true;
+        var fits = OwnerOf(status) is { } owner && (flags.IsAt(owner) || owner.Name == flags.Name);
+        return fits && !MayBeForeign(status, flags);
+    }
+
+    /// <summary>
+    /// True if the flags do not describe the directory's member, so that <see cref="OfOwner"/> must decide. As in etcd,
+    /// a new name alone or a new address alone is no reason, and the only member of a cluster may change both.
+    /// </summary>
+    public static bool MayBeForeign(NodeStatus status, OwnFlags flags) =>
+        status.Members.Count > 1
+        && OwnerOf(status) is { } owner
+        && !flags.IsAt(owner)
+        && (owner.Name != flags.Name || status.Members.Any(flags.Describes));
+
+    /// <summary>Tells a swapped or cloned directory from a member that was renamed and moved on purpose.</summary>
+    public static Fence? OfOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers, Fence? stored)
+    {
+        if (!MayBeForeign(status, flags))
+            return null;
+        var owner = OwnerOf(status)!;
+        var ofCluster = peers.Where(peer => peer.HasLog && peer.Report.Cluster == status.Cluster.Value).ToList();
+        // The cluster may have given the address to this member while it was down.
+        var newest = ofCluster.MaxBy(static peer => peer.Report.Applied)?.Report;
+        var members =
+            newest?.Applied > status.AppliedIndex.Value ? [.. newest.Members.Select(Member.Of)] : status.Members;
+        if (members.Any(member => member.Id == owner.Id && flags.IsAt(member)))
+            return null;
+        if (members.FirstOrDefault(flags.Describes) is { } described)
+            return new Fence { Reason = FenceReasons.Swapped(owner, described.Id, flags.Name), Name = flags.Name };
+        if (ofCluster.Find(peer => peer.Report.Member == owner.Id.Value) is { } original)
+            return new Fence { Reason = FenceReasons.Cloned(owner, original), Name = flags.Name };
+        return stored?.Name == flags.Name ? stored : null;
+    }
+
+    /// <summary>An older release shows that its cluster has had a leader only by published client URLs.</summary>
+    private static bool HasData(AskedPeer peer) =>
+        peer.Kind == Kind.HasData || peer.Report.Members.Any(static member => member.ClientUrls.Count > 0);
+
+    private static Member? OwnerOf(NodeStatus status) =>
+        status.Members.FirstOrDefault(member => member.Id == status.Self);
+}
+
+/// <summary>What a process without a log is about to do.</summary>
+/// <param name="Plan">The cluster that it would found or join.</param>
+/// <param name="Founding">The cluster that its flags would found, also if it joins.</param>
+/// <param name="DataDirectory">The path, for messages.</param>
+public sealed record EmptyStart(BootstrapPlan Plan, ClusterId Founding, string DataDirectory);
+
+/// <summary>Who a process is according to --name and --initial-advertise-peer-urls.</summary>
+public sealed record OwnFlags(string Name, IReadOnlyList<string> PeerUrls)
+{
+    public bool IsAt(Member member) => member.PeerUrls.Intersect(PeerUrls, StringComparer.Ordinal).Any();
+
+    /// <summary>An added member has no name until it has started.</summary>
+    public bool Describes(Member member) => IsAt(member) && (member.Name == Name || !member.IsStarted);
+}
