@@ -138,8 +138,8 @@ public sealed class RecoveryTests : IDisposable
         await ShellAsync($"rm -r {DirectoryOf(old)}; mv copy {DirectoryOf(old)}");
 
         await StartAsync([newest, old], "opened the member");
-        await old.UntilLoggedAsync("is an older copy");
-        old.Process.Errors.Should().Contain("no majority").And.Contain("kvctl member recover");
+        await old.UntilLoggedAsync("stays fenced");
+        old.Process.Errors.Should().ContainAll("is an older copy", "no majority", "kvctl member recover");
         (await RecoverAsync(newest, "--dry-run")).Errors.Should().Contain("a running member uses");
         await newest.KillAsync();
 
@@ -156,8 +156,8 @@ public sealed class RecoveryTests : IDisposable
         (await SumsAsync("before-*")).Should().Be(before);
         (await RecoverAsync(newest)).Output.Should().StartWith("unchanged: ");
 
-        // The older copy and the second member are a majority, and could elect a leader before the third is back.
-        await old.KillAsync();
+        await old.Process.WaitForExitAsync(TimeSpan.FromMinutes(1));
+        (await RecoverAsync(old, "--dry-run")).Errors.Should().Contain("warning: this data was refused");
         await StartAsync([_members[1]], "opened the member");
         await StartAsync(newest);
         var (value, revision) = await GetAsync(newest);
@@ -177,6 +177,9 @@ public sealed class RecoveryTests : IDisposable
         (await CtlAsync([.. CtlWords.At(newest.Endpoint), "get", "k", $"--rev={seen}"]))
             .Errors.Should()
             .Contain("has been compacted");
+        var second = await RecoverAsync(old, "--dry-run");
+        second.ExitCode.Should().Be(1);
+        second.Errors.Should().Contain("m3 has gone on without this member");
     }
 
     [Fact]
@@ -232,7 +235,26 @@ public sealed class RecoveryTests : IDisposable
     }
 
     [Fact]
-    public async Task Recover_AsksWithTheMembersTlsSettings_AndWarnsIfTlsFails()
+    public async Task Recover_BesideMembersThatFoundedAgain_TellsTheirHistoryFromItsOwn()
+    {
+        var survivor = _members[0];
+        await StartAsync(_members, "history has an ID");
+        await UntilPutAsync(survivor, "acknowledged");
+        await survivor.TerminateAsync();
+        await KillAsync(_members[1..]);
+        foreach (var member in _members[1..])
+            Directory.Delete(DirectoryOf(member), recursive: true);
+        await StartAsync(_members[1..], "history has an ID");
+
+        var recovery = await RecoverAsync(survivor, "--command-timeout=1m");
+
+        recovery.Errors.Should().Contain("m2 serves another history").And.NotContain("still serves");
+        await StartAsync(survivor);
+        (await GetAsync(survivor)).Value.Should().Be("acknowledged");
+    }
+
+    [Fact]
+    public async Task Recover_AsksWithTheMembersTlsSettings_AndRefusesIfTlsFails()
     {
         var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "https", _ =>
             ["--auto-tls", "--peer-auto-tls"]
@@ -242,8 +264,9 @@ public sealed class RecoveryTests : IDisposable
         string[] flags = ["--dry-run", "--command-timeout=1m"];
 
         var withoutSettings = await RecoverAsync(members[2], flags);
-        withoutSettings.ExitCode.Should().Be(0);
+        withoutSettings.ExitCode.Should().Be(1);
         withoutSettings.Errors.Should().Contain("m1 may still serve").And.NotContain("not serving");
+        (await RecoverAsync(members[2], [.. flags, "--force"])).ExitCode.Should().Be(0);
 
         await File.WriteAllLinesAsync(
             _folder.Combine("kvstore.env"),

@@ -1,10 +1,12 @@
 using System.Security.Cryptography;
+using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Starts;
 using Member = KvStore.StateMachine.Member;
 
 namespace KvStore.Ctl;
@@ -29,6 +31,7 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
         // question there.
         var asClient = member.ClientUrls.Select(url => TryAsync(() => AskAsClientAsync(member, url, limit.Token)));
         var asPeer = member.PeerUrls.Select(url => TryAsync(() => AskPeerAsync(member, url, limit.Token)));
+        var reports = member.PeerUrls.Select(url => TryReportAsync(member, url)).ToList();
         var questions = asClient.Concat(asPeer).ToList();
         await foreach (var question in Task.WhenEach(questions))
         {
@@ -36,28 +39,52 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
                 await limit.CancelAsync();
         }
 
+        var report = (await Task.WhenAll(reports)).OfType<MemberReport>().FirstOrDefault();
         call.Stopping.ThrowIfCancellationRequested();
         var reasons = await Task.WhenAll(questions);
         if (reasons.Contains(null))
-            return new FormerMember(member, WhyNotServing: null);
-        var tlsFailure = Array.Find(reasons, static reason => reason is { IsTlsFailure: true });
-        return new FormerMember(member, tlsFailure ?? reasons.FirstOrDefault() ?? new Reason("it has no URL"));
+            return new FormerMember(member, WhyNotServing: null, report);
+        // A failure of TLS at one URL leaves no doubt if the member has answered at another.
+        var wasReached = report is not null || reasons.Contains(Reason.NoLeader);
+        var telling = Array.Find(reasons, reason => reason!.IsTlsFailure != wasReached);
+        return new FormerMember(member, telling ?? reasons.FirstOrDefault() ?? new Reason("it has no URL"), report);
     }
 
-    /// <summary>Returns null if the member serves, else the reason.</summary>
-    private async Task<Reason?> AskPeerAsync(Member member, string url, CancellationToken cancellationToken)
+    private async Task<MemberReport?> TryReportAsync(Member member, string url)
+    {
+        try
+        {
+            var request = new ReportRequest { AtOnce = true }.ToByteArray();
+            var body = await CallPeerAsync(url, PeerCallNames.Report, request, call.Stopping);
+            var report = MemberReport.Parser.ParseFrom(body.Span);
+            return report.Cluster == cluster.Value && report.Member == member.Id.Value ? report : null;
+        }
+        catch (Exception failed) when (IsFailureToAsk(failed))
+        {
+            return null;
+        }
+    }
+
+    private async Task<ReadOnlyMemory<byte>> CallPeerAsync(
+        string url,
+        string method,
+        ReadOnlyMemory<byte> request,
+        CancellationToken cancellationToken
+    )
     {
         using var channel = new GrpcChannel(
             [EndpointName.OfMember(url)],
             new GrpcChannelOptions { Tls = settings?.PeerTls ?? GivenTls() }
         );
-        var headers = new Metadata { { PeerCallNames.MethodHeader, PeerCallNames.Serves } };
-        var body = await channel.UnaryAsync(
-            PeerCallNames.Path,
-            ReadOnlyMemory<byte>.Empty,
-            new CallOptions { Headers = headers, Timeout = _timeout },
-            cancellationToken
-        );
+        var headers = new Metadata { { PeerCallNames.MethodHeader, method } };
+        var options = new CallOptions { Headers = headers, Timeout = _timeout };
+        return await channel.UnaryAsync(PeerCallNames.Path, request, options, cancellationToken);
+    }
+
+    /// <summary>Returns null if the member serves, else the reason.</summary>
+    private async Task<Reason?> AskPeerAsync(Member member, string url, CancellationToken cancellationToken)
+    {
+        var body = await CallPeerAsync(url, PeerCallNames.Serves, request: default, cancellationToken);
         var header = ResponseHeader.Parser.ParseFrom(body.Span);
         return header.ClusterId == cluster.Value && header.MemberId == member.Id.Value
             ? null
@@ -86,43 +113,49 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
             return new Reason("another server answers");
         var hasLeader = reading.Status is { Leader: not 0 } || reading.Metrics?.Value("etcd_server_has_leader") > 0;
         if (!hasLeader)
-            return new Reason("it has no leader");
+            return Reason.NoLeader;
         return reading.ReadFailure is { } failure ? Reason.Of(failure) : null;
     }
 
     private TlsClientOptions? GivenTls() => GlobalFlags.Tls(call.Line);
 
-    /// <summary>No failure to ask may prevent a recovery, so each becomes a reason.</summary>
+    /// <summary>Turns a failure to ask into a reason.</summary>
     private static async Task<Reason?> TryAsync(Func<Task<Reason?>> ask)
     {
         try
         {
             return await ask();
         }
-        catch (Exception failed)
-            when (failed
-                    is GrpcException
-                        or IOException
-                        or OperationCanceledException
-                        or ArgumentException
-                        or UnauthorizedAccessException
-                        or CryptographicException
-                        or CtlException
-            )
+        catch (Exception failed) when (IsFailureToAsk(failed))
         {
             return Reason.Of(failed);
         }
     }
+
+    private static bool IsFailureToAsk(Exception failed) =>
+        failed
+            is GrpcException
+                or IOException
+                or OperationCanceledException
+                or ArgumentException
+                or UnauthorizedAccessException
+                or CryptographicException
+                or CtlException;
 
     /// <summary>
     /// Why a member did not confirm that it serves. After a failure of TLS, the member may serve nevertheless.
     /// </summary>
     internal sealed record Reason(string Text, bool IsTlsFailure = false)
     {
+        public static readonly Reason NoLeader = new("it has no leader");
+
         public static Reason Of(Exception? failure) =>
             new(MemberReading.Words(failure), ConnectionFailure.Of(failure) is { IsTls: true, IsSlow: false });
     }
 }
 
-/// <summary>Another member of the cluster. <paramref name="WhyNotServing"/> is null if it serves.</summary>
-internal sealed record FormerMember(Member Member, FormerMembers.Reason? WhyNotServing);
+/// <summary>Another member of the cluster.</summary>
+/// <param name="Member">Its record in the stopped member's list.</param>
+/// <param name="WhyNotServing">Null if it serves.</param>
+/// <param name="Report">Null if its peer URLs cannot be reached, or it runs an older release.</param>
+internal sealed record FormerMember(Member Member, FormerMembers.Reason? WhyNotServing, MemberReport? Report);

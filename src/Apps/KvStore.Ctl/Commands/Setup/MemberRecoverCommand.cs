@@ -4,6 +4,7 @@ using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
 using KvStore.RocksDb;
 
 namespace KvStore.Ctl;
@@ -22,7 +23,7 @@ internal static class MemberRecoverCommand
 
     private static readonly Option<bool> _force = Flag.Boolean(
         "--force",
-        "Recover even if other members still serve, or disk space seems short"
+        "Recover even if other members may still serve, or disk space seems short"
     );
 
     public static Command Definition { get; } =
@@ -46,8 +47,8 @@ internal static class MemberRecoverCommand
                 "member recover takes no argument; name a data directory with --data-dir"
             );
         var bump = GivenBump(call.Line);
-        var settings = Settings(call);
-        var given = settings?.Directories ?? GivenDirectories(call);
+        var settings = LocalMember.Settings(call);
+        var given = settings?.Directories ?? LocalMember.GivenDirectories(call);
         var files = new OsFileSystem();
         if (!Directory.Exists(given.MemberDirectory))
             throw Outcome.Refusal($"there is no member's data in {given.DataDirectory}");
@@ -76,10 +77,13 @@ internal static class MemberRecoverCommand
                 call.Errors.Write(
                     "warning: the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup\n"
                 );
+            var identity = TryReadIdentity(files, given);
+            if (identity?.Fence is { } fence)
+                call.Errors.Write(GoText.Of($"warning: this data was refused: {TopText.Escaped(fence.Reason)}\n"));
             if (data.IsUnusedRestore)
                 return Outcome.Unchanged($"{given.DataDirectory} is already a new cluster of one; start the member");
             var revision = NewRevision(data.Revision, bump, call.Environment.Time);
-            RefuseIfOthersServe(call, data, settings);
+            RefuseIfOthersServe(call, data, identity?.History ?? 0, settings);
             if (RecoverySpace.Lack(files, given, data.Store.Sizes.TotalBytes) is { } lack)
                 ReportLackOfSpace(call, lack);
             return replace(data.Plan, revision, store =>
@@ -94,63 +98,74 @@ internal static class MemberRecoverCommand
         });
     }
 
-    private static void RefuseIfOthersServe(Invocation call, RecoveredData data, MemberSettings? settings)
+    /// <summary>A damaged identity file must not prevent the recovery of sound data.</summary>
+    private static Introduction? TryReadIdentity(OsFileSystem files, NodeOptions given)
+    {
+        try
+        {
+            return new IdentityFile(files, given).Read();
+        }
+        catch (StorageException)
+        {
+            return null;
+        }
+    }
+
+    private static void RefuseIfOthersServe(
+        Invocation call,
+        RecoveredData data,
+        ulong history,
+        MemberSettings? settings
+    )
     {
         var others = data.Members.Where(member => member.Id != data.Self.Id);
         var answers = new FormerMembers(call, data.Cluster, settings).AskAsync(others).GetAwaiter().GetResult();
         var serving = answers.Where(static answer => answer.WhyNotServing is null).ToList();
-        if (serving.Count == 0)
+        var apart = serving.FindAll(answer =>
+            history != 0 && answer.Report is { History: not 0 } report && report.History != history
+        );
+        var recovered = apart.FindAll(answer => answer.Report!.Removed.Contains(data.Self.Id.Value));
+        var unasked = answers.Where(static answer => answer.WhyNotServing is { IsTlsFailure: true }).ToList();
+        if (serving.Count > apart.Count)
         {
-            foreach (var (member, why) in answers)
-                call.Errors.Write(GoText.Of(Describe(member, why!)));
+            var fact = $"the cluster still serves, at {NamesOf(serving.Except(apart))}";
+            RefuseUnlessForced(call, fact, "start this member again, or stop the others first");
             return;
         }
 
-        var fact =
-            $"the cluster still serves, at {string.Join(", ", serving.Select(static answer => NameOf(answer.Member)))}";
-        if (!call.Line.GetValue(_force))
-            throw Outcome.Refusal(
-                $"{fact}, so a recovery would make a second cluster; start this member again, or stop the others first, or use --force"
+        foreach (var answer in answers.Except(recovered))
+            call.Errors.Write(GoText.Of(Describe(answer.Member, answer.WhyNotServing)));
+        if (recovered.Count > 0)
+            RefuseUnlessForced(
+                call,
+                $"{NamesOf(recovered)} has gone on without this member, and serves",
+                "keep this member's data, which may have later writes, and stop the others first if you prefer it"
             );
+        else if (unasked.Count > 0)
+            RefuseUnlessForced(
+                call,
+                $"the cluster may still serve, at {NamesOf(unasked)}",
+                "give --cacert, --cert and --key, or stop the others first"
+            );
+    }
+
+    private static void RefuseUnlessForced(Invocation call, string fact, string remedy)
+    {
+        if (!call.Line.GetValue(_force))
+            throw Outcome.Refusal($"{fact}, so a recovery would make a second cluster; {remedy}, or use --force");
         call.Errors.Write(
             GoText.Of($"warning: {fact}; there will be two clusters, and each will lack the other's writes\n")
         );
     }
+
+    private static string NamesOf(IEnumerable<FormerMember> answers) =>
+        string.Join(", ", answers.Select(static answer => NameOf(answer.Member)));
 
     private static void ReportLackOfSpace(Invocation call, string lack)
     {
         if (!Outcome.IsDryRun(call) && !call.Line.GetValue(_force))
             throw Outcome.Refusal($"{lack}; add space, but delete none of the member's data, or try it with --force");
         call.Errors.Write(GoText.Of($"warning: {lack}\n"));
-    }
-
-    private static NodeOptions GivenDirectories(Invocation call)
-    {
-        var given = DataDirectory.Options(call.Line);
-        var options = new NodeOptions { DataDirectory = Path.TrimEndingDirectorySeparator(given.DataDirectory) };
-        if (call.Line.GetRequiredValue(DataDirectory.WalFlag).Length == 0)
-            return options;
-        return options with { WalDirectory = Path.TrimEndingDirectorySeparator(given.WalDirectory) };
-    }
-
-    /// <summary>The settings of the member on this machine. Null if flags name its directories instead.</summary>
-    private static MemberSettings? Settings(Invocation call)
-    {
-        if (call.Line.GetRequiredValue(DataDirectory.Flag).Length > 0)
-            return null;
-        if (call.Line.GetRequiredValue(DataDirectory.WalFlag).Length > 0)
-            throw new CtlException(ExitCode.BadArguments, "--wal-dir needs --data-dir");
-        var path = Path.GetFullPath(
-            Path.Combine(GoText.ToUnicode(call.Line.GetRequiredValue(MemberMachineCommands.Directory)), "kvstore.env")
-        );
-        if (!File.Exists(path))
-            throw Outcome.Refusal($"cannot read {path}; use sudo, or name the member's directory with --data-dir");
-        var settings = new MemberSettings(EnvironmentFile.Read(path));
-        return settings["ETCD_CONFIG_FILE"] is { } other
-            ? throw Outcome.Refusal(
-                $"the member's settings are in {other}; name its directories with --data-dir and --wal-dir"
-            )
-            : settings;
     }
 
     /// <summary>The value of --bump-revision. Null: derive the revision from the clock.</summary>
@@ -202,10 +217,16 @@ internal static class MemberRecoverCommand
     private static string NameOf(StateMachine.Member member) =>
         member.Name.Length > 0 ? member.Name : member.Id.ToString();
 
-    private static string Describe(StateMachine.Member member, FormerMembers.Reason reason) =>
-        reason.IsTlsFailure
-            ? $"warning: {NameOf(member)} may still serve, but TLS prevents asking it ({TopText.Escaped(reason.Text)}); make sure that it is stopped\n"
-            : $"not serving:   {NameOf(member)} ({TopText.Escaped(reason.Text)})\n";
+    /// <summary>Describes a member that is not known to serve this member's history.</summary>
+    private static string Describe(StateMachine.Member member, FormerMembers.Reason? reason) =>
+        reason switch
+        {
+            null =>
+                $"warning: {NameOf(member)} serves another history, which was founded or restored without this member; stop it, and keep its data\n",
+            { IsTlsFailure: true } =>
+                $"warning: {NameOf(member)} may still serve, but TLS prevents asking it ({TopText.Escaped(reason.Text)}); make sure that it is stopped\n",
+            _ => $"not serving:   {NameOf(member)} ({TopText.Escaped(reason.Text)})\n",
+        };
 
     private static string Describe(RecoveredData data)
     {
