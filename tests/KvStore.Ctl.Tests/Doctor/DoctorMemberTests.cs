@@ -18,6 +18,18 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
+    [Fact]
+    public async Task AllowFounding_IsReported_UntilARestartWithoutIt()
+    {
+        using var member = NewMember(Checkout.Server, "--initial-cluster-state=auto");
+        using var founder = await StartAsync(member.With("--allow-founding"));
+        await UntilAsync(["FoundingAllowed"], member.Endpoint, Usual);
+
+        await founder.TerminateAsync();
+        await StartAsync(member);
+        await UntilAsync([], member.Endpoint, Usual);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -157,6 +157,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
             1,
             PrometheusText.Label("server_go_version", RuntimeInformation.FrameworkDescription)
         );
+        text.Only("kvstore_founding_allowed", options.AutoStart is { AllowsFounding: true } ? 1 : 0);
         text.Only("kvstore_build_info", 1, PrometheusText.Label("release", HelpText.Release));
         text.Only("kvstore_client_connections", clients.Open).Only("kvstore_client_connections_max", clients.Max);
         ProcessFacts.WriteTo(text);

@@ -44,6 +44,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment PeersSlow = new(nameof(PeersSlow));
     public static readonly Ailment CallsWait = new(nameof(CallsWait));
     public static readonly Ailment NoCompaction = new(nameof(NoCompaction));
+    public static readonly Ailment FoundingAllowed = new(nameof(FoundingAllowed));
     public static readonly Ailment EvenVoters = new(nameof(EvenVoters));
     public static readonly Ailment ZoneHasMajority = new(nameof(ZoneHasMajority));
     public static readonly Ailment VotersShareMachine = new(nameof(VotersShareMachine));
@@ -88,6 +89,7 @@ internal sealed record Ailment(string Name)
         PeersSlow,
         CallsWait,
         NoCompaction,
+        FoundingAllowed,
         EvenVoters,
         ZoneHasMajority,
         VotersShareMachine,

@@ -20,11 +20,23 @@ internal static class MembershipChecks
                 )
                 .OfType<Symptom>(),
             .. OfSharedUrls(cluster),
+            .. OfFounding(cluster),
             .. OfVoters(cluster),
             .. OfZones(cluster),
             .. OfMachines(cluster),
             .. OfReleases(cluster),
         ];
+
+    private static IEnumerable<Symptom> OfFounding(ExaminedCluster cluster) =>
+        from reading in cluster.Readings
+        where reading.Metrics?.Value("kvstore_founding_allowed") > 0
+        select new Symptom(
+            Ailment.FoundingAllowed,
+            Severity.Warning,
+            cluster.NameOf(reading),
+            "--allow-founding is still set, so members that all start without their data would found an empty cluster.",
+            cluster.Advice.EndFounding
+        );
 
     private static Symptom OfStray(ExaminedCluster cluster, MemberReading stray)
     {

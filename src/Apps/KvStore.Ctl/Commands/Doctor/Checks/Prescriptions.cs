@@ -59,6 +59,11 @@ internal sealed partial class Prescriptions
             _ => "follow troubleshoot/index.md#a-majority-is-lost in the manual.",
         };
 
+    public string EndFounding =>
+        _installation == Installation.Chart
+            ? "Restart the pods, one at a time. If you apply a rendered chart, first set its value founded."
+            : "Remove that flag or ETCD_ALLOW_FOUNDING, and restart the members, one at a time.";
+
     public string ChangeSize =>
         _installation switch
         {
