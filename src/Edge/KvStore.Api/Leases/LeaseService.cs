@@ -82,9 +82,7 @@ internal sealed class LeaseService(
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
-        var reply = await AskInTurnAsync(call, () =>
-                leader.TimeToLiveAsync(request, identity.Caller, context.CancellationToken)
-            )
+        var reply = await AskWithinBudgetAsync(call, () => AskInTurnAsync(call, request, identity.Caller))
             .ConfigureAwait(false);
         var response = LeaseTimeToLiveResponse.Parser.ParseFrom(reply.Body.Span);
         response.Header = headers.Current();
@@ -92,12 +90,12 @@ internal sealed class LeaseService(
         return response;
     }
 
-    private async ValueTask<Reply> AskInTurnAsync(GrpcCall call, Func<ValueTask<Reply>> ask)
+    private async ValueTask<Reply> AskInTurnAsync(GrpcCall call, LeaseTimeToLiveRequest request, Caller caller)
     {
         (await queues.LeaseQueries.TakeAsync(EtcdCall.Of(call), cost: 1).ConfigureAwait(false)).ThrowIfRefused();
         try
         {
-            return await AskWithinBudgetAsync(call, ask).ConfigureAwait(false);
+            return await leader.TimeToLiveAsync(request, caller, call.CancellationToken).ConfigureAwait(false);
         }
         finally
         {
