@@ -13,7 +13,7 @@ public sealed class WriteWindowTests
     [InlineData(2, 0, 2, 200_000, 1, 1000)]
     [InlineData(2, 0, 2, 200_000, 3, 2500)]
     [InlineData(2, 0, 2, 1_000_000, 1, 4000)]
-    [InlineData(0.3, 0, 2, 1000, 1, 1500)]
+    [InlineData(0.3, 0, 2, 1000, 1, 3000)]
     [InlineData(20, 100, 2, 10_000, 3, 600)]
     [InlineData(20, 0, 100, 10_000, 3, 900)]
     public void Flood_KeepsTheLogBusyAndShort(

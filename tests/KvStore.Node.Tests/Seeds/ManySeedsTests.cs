@@ -30,8 +30,8 @@ public sealed class ManySeedsTests
     [Fact]
     public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
     {
-        // In the last three, the backlog once waited in the leader's log for longer than the request timeout.
-        int[] seeds = [.. Enumerable.Range(1, 10), 503, 795, 2249];
+        // In the last two, the window shrinks to two writes on a slow disk, and must open again.
+        int[] seeds = [.. Enumerable.Range(1, 10), 748, 1789];
 
         var results = seeds.Select(static seed => NodeRun.RunOverloaded((ulong)seed));
 

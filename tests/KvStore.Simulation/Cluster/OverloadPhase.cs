@@ -57,7 +57,11 @@ internal sealed class OverloadPhase
     /// <summary>How long a member needs to apply one entry.</summary>
     private TimeSpan EntryTime { get; }
 
-    private TimeSpan QuietLatencyMax => TimeSpan.FromSeconds(1) + (10 * SlowSync);
+    /// <summary>
+    /// A short log has an entry of each member, and the windows hold three such commits. A quiet write may wait for
+    /// two windows to get room, and for one in the log. One second more covers the time until the rate is known.
+    /// </summary>
+    private TimeSpan QuietLatencyMax => TimeSpan.FromSeconds(1) + (9 * ((_run.Active.Count * EntryTime) + SlowSync));
 
     private SimulatedWorld World => _run.World;
 
@@ -113,7 +117,9 @@ internal sealed class OverloadPhase
 
         var doable = _stageTime / EntryTime;
         if (_doneWhileMeasured < RateShareMin * doable)
-            World.Fail($"the overloaded cluster did {_doneWhileMeasured} writes, and can do {doable:F0}");
+            World.Fail(
+                $"the overloaded cluster did {_doneWhileMeasured} writes, and can do {doable:F0} with syncs of {SlowSync}"
+            );
         if (_run.Active.Any(member => member.Node!.Status.Term != term))
             World.Fail("an overload has caused an election");
     }
@@ -211,7 +217,9 @@ internal sealed class OverloadPhase
             _doneWhileMeasured++;
         var took = World.Now - write.Began;
         if (write.Client == QuietClient && took > QuietLatencyMax)
-            World.Fail($"a write of the {QuietClient} took {took}, with syncs of {SlowSync}");
+            World.Fail(
+                $"a write of the {QuietClient} took {took} in the stage {write.Stage}, with syncs of {SlowSync}"
+            );
     }
 
     private void OnFailed(RequestId request, Write write, EtcdError error)

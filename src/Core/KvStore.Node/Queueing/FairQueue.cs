@@ -60,12 +60,11 @@ public sealed class FairQueue<T>(long memoryBytesMax)
     /// <summary>Removes the call whose turn it is. A late call must be refused, and costs its flow nothing.</summary>
     public T Take(Instant now, out bool isLate)
     {
-        Check.That(Count > 0, "a call waits");
-        var backlog = Overdue(now) ?? _byFinish.Min!;
+        var backlog = Next(now);
         var call = backlog.Calls.First!.Value;
         isLate = now > call.LatestTurn;
         if (!isLate)
-            Charge(backlog, call.Cost);
+            Charge(backlog, call.Cost, IsOverdue(backlog, now));
         Remove(call);
         return call;
     }
@@ -95,27 +94,25 @@ public sealed class FairQueue<T>(long memoryBytesMax)
             select new WaitingClient(client.Key, client.Sum(static calls => calls.Count), now - oldest),
         ];
 
-    private Backlog? Overdue(Instant now)
+    private Backlog Next(Instant now)
     {
-        var backlog = _byHalfTime.Min!;
-        if (_overdueCredit <= 0 || now < backlog.HalfTime)
-            return null;
-        return _servedCost >= _places[backlog.Calls.First!.Value].ServedInOrder ? backlog : null;
+        Check.That(Count > 0, "a call waits");
+        var mostUrgent = _byHalfTime.Min!;
+        return _overdueCredit > 0 && IsOverdue(mostUrgent, now) ? mostUrgent : _byFinish.Min!;
     }
 
-    private void Charge(Backlog backlog, long cost)
+    private bool IsOverdue(Backlog backlog, Instant now) =>
+        now >= backlog.HalfTime && _servedCost >= _places[backlog.Calls.First!.Value].ServedInOrder;
+
+    private void Charge(Backlog backlog, long cost, bool isOverdue)
     {
         _servedCost += cost;
-        if (backlog == _byFinish.Min)
-        {
-            _virtualTime = Math.Max(_virtualTime, backlog.Finish);
+        if (!isOverdue)
             _overdueCredit = Math.Min(_overdueCredit, 0) + (OverduePerFairCost * cost);
-        }
-        else
-        {
+        else if (_overdueCredit > 0)
             _overdueCredit -= cost;
-        }
-
+        if (backlog == _byFinish.Min)
+            _virtualTime = Math.Max(_virtualTime, backlog.Finish);
         backlog.Start = _virtualTime;
     }
 

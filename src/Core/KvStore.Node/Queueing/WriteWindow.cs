@@ -47,8 +47,8 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
         TimeSpan.FromTicks(Math.Clamp(TargetCommits * _commitTime.Ticks, TargetMin.Ticks, _targetMax.Ticks));
 
     /// <summary>
-    /// The size of the window. It opens gradually, so that after a passing stall, a quick write
-    /// corrects the commit time before the whole queue has entered the log.
+    /// The size of the window. It opens gradually, so that after a passing stall, a quick write corrects the
+    /// commit time before the whole queue has entered the log.
     /// </summary>
     public long BytesAt(Instant now)
     {
@@ -69,7 +69,7 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
         if (write.Took <= TimeSpan.Zero)
             return;
         var hasMovedLittle = write.ClusterBytes <= StalledBytesPerSecond * write.Took.TotalSeconds;
-        var hasStalled = hasMovedLittle && TargetCommits * write.Silence > write.Took;
+        var hasStalled = hasMovedLittle && write.FollowsPause;
         if (hasStalled)
             _commitTime = write.Took;
         var isLate = write.Took > Target;
@@ -79,15 +79,16 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
     }
 
     /// <summary>
-    /// Only a late write behind real work lowers the rate; any other shows just what was offered. A large write that was
-    /// alone in the log at most halves the rate, because it cannot tell a narrow link from a slow sync.
+    /// Only a late write behind real work lowers the rate; any other shows just what was offered. A large write that
+    /// was alone in the log at most halves the rate, because it cannot tell a narrow link from a slow sync.
     /// </summary>
     private void UpdateRate(in WriteSample write, bool isLate)
     {
         var bytesPerSecond = write.OwnBytes / write.OwnTime.TotalSeconds;
         if (write.ClusterBytes <= BytesMin + write.Cost)
             bytesPerSecond = Math.Max(bytesPerSecond, _bytesPerSecond / 2);
-        if (bytesPerSecond > _bytesPerSecond || (isLate && write.OwnBytes >= BytesMin))
+        var wasBehindWork = write.OwnBytes >= BytesMin || !write.FollowsPause;
+        if (bytesPerSecond > _bytesPerSecond || (isLate && wasBehindWork))
             _bytesPerSecond = bytesPerSecond;
     }
 
@@ -99,10 +100,14 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
     {
         var shortBytes = BytesMin + write.Cost;
         var wasLogShort = write.OwnBytes <= shortBytes && write.ClusterBytes <= write.Members * shortBytes;
+        // With large writes, a shrinking window can come to rest at two or three. A pause then shows the slow sync.
+        var wasLogNearlyShort = write.ClusterBytes <= shortBytes + (2 * write.Cost);
         // A far quicker write shows that a passing stall was measured. Its own time then becomes the target.
         var wasStall = TargetCommits * write.Took < _commitTime;
-        if (wasLogShort)
+        if (wasLogShort && isLate)
             _commitTime = write.Took;
+        else if (wasLogNearlyShort && isLate && write.Silence > _commitTime)
+            _commitTime = write.Silence;
         else if (wasStall)
             _commitTime = write.Took / TargetCommits;
         else if (write.Took < _commitTime)
@@ -128,4 +133,8 @@ public readonly record struct WriteSample(
     TimeSpan OwnTime,
     long ClusterBytes,
     int Members
-);
+)
+{
+    /// <summary>True after a slow sync or in an idle log; false while replies trickle in, as on a narrow link.</summary>
+    internal bool FollowsPause => Silence > Took / 3;
+}
