@@ -220,6 +220,7 @@ internal sealed record ReplacementState
 internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposable
 {
     private readonly HashSet<string> _endpoints = [.. call.ClientOptions.Endpoints];
+    private readonly MemberAddresses _addresses = new(call.ClientOptions.Endpoints);
     private KvClient? _learned;
     private long _since = Stopwatch.GetTimestamp();
 
@@ -245,10 +246,7 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     public void LearnEndpoints(ProgressResponse seen)
     {
         var members = seen.Members.Select(static progress => progress.Member);
-        var urls = members
-            .Where(static member => !member.IsLearner)
-            .SelectMany(member => AdvertisedUrls.Safe(member, call.ClientOptions.Endpoints))
-            .ToList();
+        var urls = members.Where(static member => !member.IsLearner).SelectMany(_addresses.Safe).ToList();
         if (urls.Count == 0 || urls.TrueForAll(_endpoints.Contains))
             return;
         _endpoints.UnionWith(urls);

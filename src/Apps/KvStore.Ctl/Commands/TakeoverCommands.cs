@@ -193,7 +193,7 @@ internal static class TakeoverCommands
         List<string> problems
     )
     {
-        var failure = member.ClientURLs.Count == 0 ? "it has never started" : AdvertisedUrls.NoneWithTls;
+        var failure = member.ClientURLs.Count == 0 ? "it has never started" : MemberAddresses.NoneWithTls;
         foreach (var url in urls)
         {
             try

@@ -18,6 +18,7 @@ internal sealed class Examination(Invocation call) : IDisposable
     private static readonly TimeSpan _settleTimeout = TimeSpan.FromSeconds(3);
 
     private readonly List<MemberVisit> _visits = [];
+    private readonly MemberAddresses _addresses = new(call.ClientOptions.Endpoints);
     private IReadOnlyList<Member> _members = [];
 
     /// <exception cref="ArgumentException">A given endpoint is invalid.</exception>
@@ -133,7 +134,7 @@ internal sealed class Examination(Invocation call) : IDisposable
     private bool IsAdvertised(MemberVisit visit, Member member) => UrlsOf(member).Any(url => IsAt(visit, url));
 
     private IEnumerable<string> UrlsOf(Member member) =>
-        AdvertisedUrls.Usable(member, _members, call.ClientOptions.Endpoints).Where(IsValid);
+        _addresses.Advertised(member, _members).Where(static url => MemberAddresses.TryParse(url) is not null);
 
     private static bool IsOf(MemberReading reading, Member member, ulong? clusterId) =>
         reading.Id == member.ID && !IsForeign(reading, clusterId);
@@ -145,22 +146,7 @@ internal sealed class Examination(Invocation call) : IDisposable
         reading is { Status: not null, Metrics: not null } && reading.Id == member.ID;
 
     private static bool IsAt(MemberVisit visit, string endpoint) =>
-        EndpointName.Parse(endpoint) is var name
-        && name.Address == visit.Reading.Name.Address
-        && name.SocketPath == visit.Reading.Name.SocketPath;
-
-    private static bool IsValid(string url)
-    {
-        try
-        {
-            EndpointName.Parse(url);
-            return true;
-        }
-        catch (ArgumentException)
-        {
-            return false;
-        }
-    }
+        MemberAddresses.IsSame(visit.Reading.Name, endpoint);
 
     /// <summary>
     /// The expiry of the client's certificate files. For a chain, the earliest counts; for a CA file, which may hold

@@ -36,6 +36,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
                 "the endpoints belong to different clusters; give only endpoints of one cluster"
             );
 
+        var addresses = new MemberAddresses(call.ClientOptions.Endpoints);
         // A member without client URLs has never run.
         var members = await Task.WhenAll(
             newest
@@ -53,7 +54,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
         _previous = report;
         return report;
 
-        string[] UrlsOf(Member member) => AdvertisedUrls.Usable(member, newest.Members, call.ClientOptions.Endpoints);
+        string[] UrlsOf(Member member) => addresses.Advertised(member, newest.Members);
     }
 
     public void Dispose()
@@ -75,7 +76,8 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
     {
         var found = given.FirstOrDefault(asked => asked.Answer?.Header.MemberId == member.ID)
             ?? given.FirstOrDefault(asked =>
-                asked.Answer is null && urls.Any(url => url == asked.Endpoint || url == "http://" + asked.Endpoint)
+                asked.Answer is null
+                && urls.Any(url => MemberAddresses.IsSame(MemberAddresses.TryParse(asked.Endpoint), url))
             )
             ?? await AskAdvertisedAsync(member, urls, request, cancellationToken);
         if (found.Answer is { } answer && answer.Header.MemberId != member.ID)
@@ -99,7 +101,10 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
     {
         if (urls.Length > 0)
             return await AskAsync(urls, request, cancellationToken);
-        var failure = new CtlException(ExitCode.Error, AdvertisedUrls.NoneWithTls + "; add its address to --endpoints");
+        var failure = new CtlException(
+            ExitCode.Error,
+            MemberAddresses.NoneWithTls + "; add its address to --endpoints"
+        );
         return new TopMember(string.Join(',', member.ClientURLs)) { Failure = failure };
     }
 

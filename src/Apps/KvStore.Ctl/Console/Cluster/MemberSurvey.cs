@@ -65,7 +65,7 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
                 "the member serves clients when it has caught up",
             { Failure: { } failure } => PageJson.Error(failure),
             not null => "another member answers at this address",
-            _ => member.ClientURLs.Count == 0 ? "the member has not started yet" : AdvertisedUrls.NoneWithTls,
+            _ => member.ClientURLs.Count == 0 ? "the member has not started yet" : MemberAddresses.NoneWithTls,
         };
         return new(
             member,
