@@ -72,6 +72,25 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
     }
 
     [Fact]
+    public async Task DeleteNewer_WithAForgottenSlash_WritesNothing_UnlessForced()
+    {
+        var meant = await DeleteManyAsync("/team1/");
+        await RunAsync("put /team10/colour red");
+        string[] slip = [.. meant.Select(static word => word == "/team1/" ? "/team1" : word), "--delete-newer"];
+
+        var refused = await member.CtlAsync(slip);
+
+        refused.ExitCode.Should().Be(128);
+        refused.Errors.Should().ContainAll("/team10/colour", "--force");
+        (await member.SucceedAsync("get", "--prefix", "/team1")).Should().Be("/team10/colour\nred\n");
+        var dry = await member.CtlAsync([.. slip, "--dry-run"]);
+        dry.ExitCode.Should().Be(0);
+        dry.Errors.Should().Contain("longer names");
+        await member.SucceedAsync([.. slip, "--exclude", "/team10/"]);
+        (await member.SucceedAsync([.. slip, "--force"])).Should().Be("delete \"/team10/colour\"\n");
+    }
+
+    [Fact]
     public async Task KeysChangedMeanwhile_AreNamedAndLeft_AndAllOthersComeBack()
     {
         var revert = await DeleteManyAsync("many/");

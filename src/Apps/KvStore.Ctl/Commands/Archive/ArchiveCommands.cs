@@ -94,6 +94,10 @@ internal static class ArchiveCommands
                             Flag.Boolean("--dry-run", "Only show what differs between then and now"),
                             Flag.Repeated("--exclude", "Leave the keys with this prefix as they are; can be repeated"),
                             Flag.Boolean(
+                                "--force",
+                                "With --delete-newer, go on although a prefix looks like a mistake"
+                            ),
+                            Flag.Boolean(
                                 "--other-cluster",
                                 "Write to the cluster even if the archive is that of another one"
                             ),

@@ -25,6 +25,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
 
     private long _comparedKeys;
     private long _keysToWrite;
+    private string? _doubt;
 
     public static async Task RunAsync(Invocation call)
     {
@@ -99,6 +100,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
                 )
             );
         var isDry = flags.GetValue<bool>("--dry-run");
+        command.CheckForSlip(isDry);
         foreach (var step in steps.Read().Where(step => isDry || !step.Writes))
         {
             call.Stopping.ThrowIfCancellationRequested();
@@ -144,7 +146,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
                 if (excluded.Find(left => step.Key.Span.StartsWith(left.Span)) is { } used)
                     _usedExclusions.Add(used);
                 else if (step.Action != PlannedAction.None)
-                    Add(step, steps);
+                    Add(step, prefix, steps);
             }
 
             if (_comparedKeys == comparedBefore)
@@ -152,11 +154,28 @@ internal sealed class ArchiveRevertCommand(Invocation call, ValueDisplay? displa
         }
     }
 
-    private void Add(PlannedStep step, StepSorter steps)
+    private void Add(PlannedStep step, ByteString prefix, StepSorter steps)
     {
+        if (step.Action is PlannedAction.Delete or PlannedAction.Change)
+            _doubt ??= DoubtAbout(step, prefix);
         steps.Add(step.Action == PlannedAction.Delete ? 0 : step.Wanted?.CreateRevision ?? long.MaxValue, step);
         if (step.Writes)
             _keysToWrite++;
+    }
+
+    private static string? DoubtAbout(PlannedStep step, ByteString prefix) =>
+        PrefixNeighbours.DoubtAbout(prefix, step.Key) is { } reason
+            ? $"the revert includes {PlanReport.Quote(step)}, because {reason}"
+            : null;
+
+    /// <summary>A revert that deletes nothing only warns, because a whole key is a usual prefix there.</summary>
+    private void CheckForSlip(bool isDry)
+    {
+        if (_doubt is null || call.Line.GetValue<bool>("--force"))
+            return;
+        if (!isDry && call.Line.GetValue<bool>("--delete-newer"))
+            throw new CtlException(ExitCode.BadArguments, $"nothing was written: {_doubt}. To insist, add --force");
+        call.Errors.Write(_doubt + "\n");
     }
 
     private static IEnumerable<PlannedStep> InWritingOrder(StepSorter steps)

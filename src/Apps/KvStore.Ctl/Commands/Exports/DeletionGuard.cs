@@ -17,14 +17,11 @@ internal sealed class DeletionGuard(ByteString source, ByteString target)
 
     public required bool IsUtf16 { get; init; }
 
-    /// <summary>What divides the parts of a key. The first of these that a key contains counts for that key.</summary>
-    private static ReadOnlySpan<byte> Separators => "/:."u8;
-
     /// <summary>Why a deletion or a change is probably not meant, or null.</summary>
     public string? DoubtAbout(PlannedStep step)
     {
-        if (IsOfNeighbour(step.Key.Span))
-            return $"the prefix {Quote(target)} also matches longer names; end it with its separator, such as a slash";
+        if (PrefixNeighbours.DoubtAbout(target, step.Key) is { } doubt)
+            return doubt;
         if (step.Action != PlannedAction.Delete)
             return null;
         if (!NamesItsPrefix)
@@ -37,32 +34,8 @@ internal sealed class DeletionGuard(ByteString source, ByteString target)
             return null;
         if (source.Span.EndsWith("/"u8) != target.Span.EndsWith("/"u8))
             return $"only one of the prefixes {Quote(source)} and {Quote(target)} ends with a slash";
-        if (source.Span.StartsWith(target.Span) || !target.Span.ContainsAnyExcept(Separators))
+        if (source.Span.StartsWith(target.Span) || !target.Span.ContainsAnyExcept(PrefixNeighbours.Separators))
             return $"--dest-prefix {Quote(target)} seems to lack its last part, as with an unset variable";
-        return null;
-    }
-
-    /// <summary>Whether the prefix ends within a part of the key, as /team1 does in /team10/colour.</summary>
-    private bool IsOfNeighbour(ReadOnlySpan<byte> key)
-    {
-        var rest = key[target.Length..];
-        if (target.IsEmpty || rest.IsEmpty || SeparatorOf(key) is not { } separator)
-            return false;
-        var last = target.Span[^1];
-        if (Separators.Contains(last) || rest[0] == separator)
-            return false;
-        // A prefix such as /flags/beta- selects keys of one folder on purpose.
-        return rest.Contains(separator) || char.IsAsciiLetterOrDigit((char)last);
-    }
-
-    private static byte? SeparatorOf(ReadOnlySpan<byte> key)
-    {
-        foreach (var separator in Separators)
-        {
-            if (key.Contains(separator))
-                return separator;
-        }
-
         return null;
     }
 
