@@ -106,11 +106,12 @@ internal static class Program
             }
 
             environment.ListenForSignals(command);
+            var hasFormatFlag = line.IsGiven("--write-out");
             // etcdutl reads no environment variables.
             if (ProgramName.Current != ProgramName.OfflineTool)
                 line = Variables.AddTo(line, CommandTree.Root, words, environment.Variables, errors);
             SystemLimits.CheckCommand(line, environment.HostSystem);
-            CommandChecks.Check(line, environment.Variables);
+            CommandChecks.Check(line, environment.Variables, hasFormatFlag);
             var needsCluster = command.NeedsCluster && !command.FileFlags.Any(line.IsGiven);
             var discovered = needsCluster ? await MeetClusterAsync(line, environment, stopping) : null;
             using var call = new Invocation

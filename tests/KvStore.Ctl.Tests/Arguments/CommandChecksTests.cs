@@ -29,7 +29,9 @@ public sealed class CommandChecksTests
             .ToList();
 
         lines.Should().HaveCountGreaterThan(10);
-        Assert.All(lines, line => Assert.Throws<CtlException>(() => CommandChecks.Check(line, variables)));
+        Assert.All(lines, line =>
+            Assert.Throws<CtlException>(() => CommandChecks.Check(line, variables, hasFormatFlag: false))
+        );
     }
 
     [Theory]
@@ -53,6 +55,9 @@ public sealed class CommandChecksTests
     [InlineData("KVCTL_DEST_PREFIX", "b/", "import --dest-prefix b/", false)]
     [InlineData("KVCTL_DRY_RUN", "true", "import --dry-run", false)]
     [InlineData("KVCTL_DRY_RUN", "false", "del a", false)]
+    [InlineData("KVCTL_DRY_RUN", "\"false\"\r", "del a", false)]
+    [InlineData("KVCTL_DEST_PREFIX", "''", "import", false)]
+    [InlineData("KVCTL_IGNORE_LEASE", "'true'", "put a 1", true)]
     [InlineData("KVCTL_DRY_RUN", "true", "get a", false)]
     [InlineData("KVCTL_PREFIX", "/app/", "del a", false)]
     [InlineData("ETCDCTL_LEASE", "7", "put a 1", false)]
@@ -68,6 +73,21 @@ public sealed class CommandChecksTests
         var code = await run.RunAsync(["--endpoints=", .. line.Split(' ')]);
 
         (code == 128).Should().Be(isRefused, run.Errors);
+    }
+
+    [Theory]
+    [InlineData("compaction 7", 2)]
+    [InlineData("export", 2)]
+    [InlineData("lock door true", 2)]
+    [InlineData("lock door", 4)]
+    [InlineData("lease revoke 7", 4)]
+    [InlineData("limit remove a", 4)]
+    [InlineData("member replace a", 4)]
+    public async Task UnknownFormat_InAVariable_StopsNoCommandThatIgnoresFormats(string line, int code)
+    {
+        var run = new CtlRun { Variables = { ["ETCDCTL_WRITE_OUT"] = "extended" } };
+
+        (await run.RunAsync(["--endpoints=", .. line.Split(' ')])).Should().Be(code, run.Errors);
     }
 
     private static string[] WordsOf(Command command) => Usage.PathOf(command).Split(' ')[1..];

@@ -9,13 +9,15 @@ internal static class CommandChecks
     private const string DryRun = "--dry-run";
 
     /// <exception cref="CtlException">The command must not run.</exception>
-    public static void Check(ParseResult line, IReadOnlyDictionary<string, string> variables)
+    public static void Check(ParseResult line, IReadOnlyDictionary<string, string> variables, bool hasFormatFlag)
     {
         // The path begins with the name of the program.
         var path = Usage.PathOf(line.CommandResult.Command).Split(' ')[1..];
         if (path[0] is "completion" or "help" or "options" or "version")
             return;
-        var format = line.GetRequiredValue<string>("--write-out");
+        // An exported format is meant for the commands that print one, and must not stop a backup.
+        var format =
+            !hasFormatFlag && IgnoresFormat(path, line) ? "simple" : line.GetRequiredValue<string>("--write-out");
         var printer = Printer.Create(format, hex: false, TextWriter.Null);
         if (ChangesNothing(path))
             return;
@@ -24,6 +26,18 @@ internal static class CommandChecks
         if (ProgramName.Current != ProgramName.OfflineTool)
             CheckVariables(line, variables);
     }
+
+    private static bool IgnoresFormat(string[] path, ParseResult line) =>
+        path switch
+        {
+            ["compaction" or "defrag" or "export" or "make-mirror" or "migrate" or "console"] => true,
+            ["cert" or "check" or "cluster" or "takeover", _] => true,
+            ["snapshot", "save" or "restore" or "bump"] or ["auth", "enable" or "disable"] => true,
+            ["member", "configure" or "install" or "recover"] => true,
+            // With a program to run, `lock` prints nothing.
+            ["lock"] => line.GetRequiredValue(CtlCommand.Words).Count > 1,
+            _ => false,
+        };
 
     /// <summary>A command that is not listed here counts as one that changes something.</summary>
     private static bool ChangesNothing(string[] path) =>
@@ -47,8 +61,7 @@ internal static class CommandChecks
                 is not (TablePrinter or FieldsPrinter),
             ["put" or "del" or "txn" or "elect"] or ["alarm" or "lease" or "role" or "user", _] => printer
                 is not TablePrinter,
-            // With a program to run, `lock` prints nothing.
-            ["lock"] => printer is not TablePrinter || line.GetRequiredValue(CtlCommand.Words).Count > 1,
+            ["lock"] => printer is not TablePrinter || IgnoresFormat(path, line),
             _ => true,
         };
 
@@ -74,7 +87,8 @@ internal static class CommandChecks
         // Other ETCDCTL_ variables only get a warning, because scripts for etcdctl must keep working.
         if (flag.Name == DryRun)
             return Array.Find([name, "ETCDCTL_DRY_RUN"], each => AsksForDryRun(variables, each));
-        if (!variables.TryGetValue(name, out var value) || value.Length == 0 || value == flag.HelpName)
+        var value = ValueOf(variables, name);
+        if (value.Length == 0 || value == flag.HelpName)
             return null;
         // A script's own KVCTL_PREFIX=/app/ does not mean the switch --prefix.
         var isMeant =
@@ -84,7 +98,10 @@ internal static class CommandChecks
     }
 
     private static bool AsksForDryRun(IReadOnlyDictionary<string, string> variables, string name) =>
-        variables.GetValueOrDefault(name, "").ToUpperInvariant() is not ("" or "0" or "F" or "FALSE" or "NO" or "OFF");
+        ValueOf(variables, name).ToUpperInvariant() is not ("" or "0" or "F" or "FALSE" or "NO" or "OFF");
+
+    private static string ValueOf(IReadOnlyDictionary<string, string> variables, string name) =>
+        Variables.Unquoted(variables.GetValueOrDefault(name, ""));
 
     private static CtlException Refusal(string variable, string reason) =>
         new(ExitCode.BadArguments, $"{variable} is set, but {reason}; nothing was done");

@@ -70,9 +70,7 @@ internal static class Variables
     /// </summary>
     private static string Clean(Option flag, string written)
     {
-        var value = GoText.Trim(written);
-        if (value is ['"', .., '"'] or ['\'', .., '\''])
-            value = value[1..^1];
+        var value = Unquoted(written);
         var isMeant =
             flag.Name is "--user" or "--password"
             || (
@@ -81,6 +79,12 @@ internal static class Variables
                 && File.Exists(GoText.ToShown(written))
             );
         return isMeant ? written : value;
+    }
+
+    public static string Unquoted(string written)
+    {
+        var value = GoText.Trim(written);
+        return value is ['"', .., '"'] or ['\'', .., '\''] ? value[1..^1] : value;
     }
 
     /// <summary>
