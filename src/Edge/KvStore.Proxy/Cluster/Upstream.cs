@@ -149,13 +149,24 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
             ObjectDisposedException.ThrowIf(Endpoints.Count == 0, this);
             if (_channels.Find(counted => counted.Calls < options.CallsPerConnectionMax) is not { } free)
             {
-                var channel = new GrpcChannel(Endpoints, options.Channel with { RepeatsMax = ReadRounds });
+                var channel = new GrpcChannel(Endpoints, ChannelOptions());
                 free = new CountedChannel(channel);
                 _channels.Add(free);
             }
             free.Calls++;
             return free;
         }
+    }
+
+    /// <summary>
+    /// A single endpoint may stand for many members. If its member has no leader, new calls go to another one.
+    /// </summary>
+    private GrpcChannelOptions ChannelOptions()
+    {
+        var usual = options.Channel with { RepeatsMax = ReadRounds };
+        if (Endpoints.Count > 1)
+            return usual;
+        return usual with { AvoidsLeaderless = true, SeeksMembers = true, Rotation = new AddressRotation() };
     }
 
     private void GiveBack(CountedChannel counted)
