@@ -117,6 +117,28 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
         run.Output.Should().Be(expected);
     }
 
+    [Theory]
+    [InlineData(2, 0, "keys exported: 2,")]
+    [InlineData(3, 1, "export from a snapshot")]
+    public async Task Compaction_DuringAnExport_BeginsItAgain_ButOnlyInPages(int compactions, int code, string text)
+    {
+        RangeResponse Answer(RangeRequest request) =>
+            request switch
+            {
+                { Revision: 0 } => Page("a1", more: true),
+                _ when compactions-- == 0 => Page("a2", more: false),
+                _ => throw new RpcException(new Status(StatusCode.OutOfRange, EtcdErrors.Compacted.Text)),
+            };
+        await using var stub = await StubMember.StartAsync(
+            (_, request, _) => Task.FromResult<IMessage>(Answer(RangeRequest.Parser.ParseFrom(request)))
+        );
+        var run = new CtlRun();
+
+        (await run.RunAtAsync(stub.Endpoint, "export", "a")).Should().Be(code, run.Errors);
+
+        run.Errors.Should().Contain(text);
+    }
+
     [Fact]
     public async Task Range_WithoutATemporaryFile_IsPrintedWhole()
     {

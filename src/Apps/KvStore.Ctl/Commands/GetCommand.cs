@@ -108,7 +108,12 @@ internal static class GetCommand
         var hasManyPairs = !request.RangeEnd.IsEmpty && !request.CountOnly;
         if (isInKeyOrder && hasManyPairs)
         {
-            var parts = HeldPages.ReadAsync(call, request, read => isStreamed ? Stream(call, read) : Pages(call, read));
+            var parts = HeldPages.ReadAsync(
+                call,
+                request,
+                read => isStreamed ? Stream(call, read) : Pages(call, read),
+                mayReadWhole: true
+            );
             await new RangePrinting(call, request, () => PrinterFor(call, request)).PrintAsync(parts);
             return;
         }

@@ -14,7 +14,7 @@ namespace KvStore.Ctl;
 /// </summary>
 internal sealed class HeldPages(Invocation command) : IDisposable
 {
-    /// <summary>How often a range is read in pages, before it is read in one answer.</summary>
+    /// <summary>How often a range is read in pages.</summary>
     private const int AttemptsMax = 3;
 
     /// <summary>etcdctl cannot receive more. The rest of a larger range is handed out as it arrives.</summary>
@@ -36,10 +36,12 @@ internal sealed class HeldPages(Invocation command) : IDisposable
     /// <param name="call">The command.</param>
     /// <param name="request">The whole range.</param>
     /// <param name="readPages">Begins to read the pages of a request, which it may change.</param>
+    /// <param name="mayReadWhole">Whether the last resort is a single answer, whose memory has no bound.</param>
     public static async IAsyncEnumerable<RangeResponse> ReadAsync(
         Invocation call,
         RangeRequest request,
-        Func<RangeRequest, IAsyncEnumerable<RangeResponse>> readPages
+        Func<RangeRequest, IAsyncEnumerable<RangeResponse>> readPages,
+        bool mayReadWhole
     )
     {
         var timeMax = call.Line.IsGiven("--command-timeout") ? TimeSpan.MaxValue : _usualTimeMax;
@@ -54,6 +56,8 @@ internal sealed class HeldPages(Invocation command) : IDisposable
             catch (GrpcException refused)
                 when (request.Revision <= 0 && refused.Status.Message == EtcdErrors.Compacted.Text)
             {
+                if (attempt == AttemptsMax - 1 && !mayReadWhole)
+                    throw;
                 continue;
             }
 

@@ -284,9 +284,13 @@ internal sealed class Mirror(Invocation call, KvClient destination, MirrorPlan p
         var request = new RangeRequest { Key = range.Key, RangeEnd = range.End };
         var pages = call.Pages(PageSizes.Small);
         var revision = 0L;
-        await foreach (
-            var page in HeldPages.ReadAsync(call, request, read => pages.ReadAsync(read, pinsRevision: true))
-        )
+        var held = HeldPages.ReadAsync(
+            call,
+            request,
+            read => pages.ReadAsync(read, pinsRevision: true),
+            mayReadWhole: true
+        );
+        await foreach (var page in held)
         {
             // All pages are read at the revision in the first page's header.
             if (revision == 0)

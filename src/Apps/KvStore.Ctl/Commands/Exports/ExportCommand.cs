@@ -127,17 +127,26 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
     {
         call.WaitAtBusyMembers();
         var leases = new LeaseTimes(call.Client, call.Stopping);
+        var pages = call.Pages(PageSizes.Small);
+        var held = HeldPages.ReadAsync(
+            call,
+            request,
+            read => pages.ReadAsync(read, pinsRevision: true),
+            mayReadWhole: false
+        );
+        var revision = request.Revision;
         try
         {
-            await foreach (
-                var page in call.Pages(PageSizes.Small).ReadAsync(request, pinsRevision: true, call.Stopping)
-            )
+            await foreach (var page in held)
             {
+                if (revision <= 0)
+                    revision = page.Header.Revision;
                 foreach (var pair in page.Kvs)
                     _writer.Add(pair, pair.Lease == 0 ? 0 : await leases.SecondsLeftAsync(pair.Lease));
             }
         }
-        catch (GrpcException refused) when (_writer.Count > 0 && refused.Status.Message == EtcdErrors.Compacted.Text)
+        catch (GrpcException refused)
+            when ((_writer.Count > 0 || request.Revision <= 0) && refused.Status.Message == EtcdErrors.Compacted.Text)
         {
             throw new CtlException(
                 ExitCode.Error,
@@ -145,7 +154,7 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
             );
         }
 
-        return request.Revision;
+        return revision;
     }
 
     private long FromSnapshot(SnapshotRange snapshot)
