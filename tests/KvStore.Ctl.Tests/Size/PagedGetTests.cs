@@ -139,6 +139,21 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
         run.Errors.Should().Contain(text);
     }
 
+    /// <summary>The pairs fit into the memory in their encoded form, but not as objects.</summary>
+    [Fact]
+    public async Task Range_OfManySmallPairs_WaitsInTheFile()
+    {
+        await FillAsync("value");
+        using var file = new MemoryStream();
+        var space = new SortSpace { RunBytes = 16 << 10, CreateFile = () => file };
+        var run = new CtlRun { SortSpace = space };
+
+        await run.RunAtAsync(member.Endpoint, "get", "--prefix", "paged/", "--print-value-only", SmallPages);
+
+        run.Output.Should().Be(string.Concat(Enumerable.Repeat("value\n", 120)));
+        file.ToArray().Should().NotBeEmpty();
+    }
+
     [Fact]
     public async Task Range_WithoutATemporaryFile_IsPrintedWhole()
     {

@@ -23,6 +23,9 @@ internal sealed class HeldPages(Invocation command) : IDisposable
     /// <summary>A <see cref="FileStream"/> does not buffer a write of this size.</summary>
     private const int WriteBytesMin = 8 << 10;
 
+    /// <summary>The objects of a parsed pair, rounded up. For small pairs, they far exceed the encoded size.</summary>
+    private const long PairOverheadBytes = 256;
+
     /// <summary>Three times etcdctl's default timeout. It limits how long `get | head` takes.</summary>
     private static readonly TimeSpan _usualTimeMax = TimeSpan.FromSeconds(15);
 
@@ -31,6 +34,7 @@ internal sealed class HeldPages(Invocation command) : IDisposable
     private RangeResponse? _unwritten;
     private TemporaryFile? _file;
     private long _bytes;
+    private long _pairs;
     private long _fileBytes;
 
     /// <param name="call">The command.</param>
@@ -96,7 +100,8 @@ internal sealed class HeldPages(Invocation command) : IDisposable
         var space = command.Environment.SortSpace;
         var length = page.CalculateSize();
         _bytes += length;
-        if (_inMemory.Count == 0 || _bytes <= space.RunBytes)
+        _pairs += page.Kvs.Count;
+        if (_inMemory.Count == 0 || _bytes + (_pairs * PairOverheadBytes) <= space.RunBytes)
         {
             _inMemory.Enqueue(page);
             return;
