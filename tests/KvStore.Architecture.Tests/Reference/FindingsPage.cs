@@ -110,7 +110,10 @@ internal static class FindingsPage
             $"There are {Count(Of("SpaceChecks.OldVersionsMax"))} old versions, or half of the quota is used, and there was no compaction yet. "
                 + $"This is a warning after {Time(Of("SpaceChecks._compactionPeriodMax"))} without a compaction, or with half of the quota used."
         ),
-        [Ailment.FoundingAllowed] = (Warning, "A member still runs with `--allow-founding`."),
+        [Ailment.FoundingAllowed] = (
+            Warning,
+            "A member still runs with `--allow-founding`. With the chart, this is only a notice."
+        ),
         [Ailment.EvenVoters] = (Warning, "The number of voting members is even."),
         [Ailment.ZoneHasMajority] = (
             Warning,

@@ -302,6 +302,18 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("https://kvstore-0.kvstore-peers.prod.svc:2380", "Notice FoundingAllowed")]
+    [InlineData("https://10.0.0.1:2380", "Warning FoundingAllowed")]
+    public void FoundingAllowed_InTheChart_IsOnlyANotice(string peerUrl, string expected)
+    {
+        var reading = Sound(1) with { Metrics = Page(Started(1), ("kvstore_founding_allowed", 1)) };
+        var founder = Listed(1, isUp: true) with { Reading = reading };
+        founder.Member.PeerURLs.Add(peerUrl);
+
+        Names(JudgeListed(founder, Listed(2, isUp: true), Listed(3, isUp: true))).Should().Be(expected);
+    }
+
+    [Theory]
     [InlineData(
         "https://db-kvstore-0.db-kvstore-peers.prod.svc:2380",
         "/certs/tls.crt",

@@ -27,12 +27,16 @@ internal static class MembershipChecks
             .. OfReleases(cluster),
         ];
 
+    /// <summary>
+    /// The chart turns the flag off for each pod's next start, without a restart. So the first processes of a sound
+    /// installation still show the flag.
+    /// </summary>
     private static IEnumerable<Symptom> OfFounding(ExaminedCluster cluster) =>
         from reading in cluster.Readings
         where reading.Metrics?.Value("kvstore_founding_allowed") > 0
         select new Symptom(
             Ailment.FoundingAllowed,
-            Severity.Warning,
+            cluster.Advice.IsChart ? Severity.Notice : Severity.Warning,
             cluster.NameOf(reading),
             "--allow-founding is still set, so members that all start without their data would found an empty cluster.",
             cluster.Advice.EndFounding

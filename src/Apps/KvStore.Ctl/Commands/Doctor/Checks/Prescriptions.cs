@@ -59,8 +59,10 @@ internal sealed partial class Prescriptions
             _ => "follow troubleshoot/index.md#a-majority-is-lost in the manual.",
         };
 
+    public bool IsChart => _installation == Installation.Chart;
+
     public string EndFounding =>
-        _installation == Installation.Chart
+        IsChart
             ? "Restart the pods, one at a time. If you apply a rendered chart, first set its value founded."
             : "Remove that flag or ETCD_ALLOW_FOUNDING, and restart the members, one at a time.";
 
