@@ -104,7 +104,7 @@ internal sealed class RestoreTarget
         );
     }
 
-    /// <summary>A refused start leaves a fence, where etcd leaves nothing. The restored member deletes it.</summary>
+    /// <summary>The fence of a refused start is no data. The restored member deletes it.</summary>
     private static bool IsEmptyDirectory(string path)
     {
         try
