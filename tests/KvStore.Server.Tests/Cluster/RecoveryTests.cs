@@ -180,6 +180,11 @@ public sealed class RecoveryTests : IDisposable
         var second = await RecoverAsync(old, "--dry-run");
         second.ExitCode.Should().Be(1);
         second.Errors.Should().Contain("m3 has gone on without this member");
+
+        // A recovery is no removal, because the data that it leaves behind may have later writes.
+        old.Start();
+        await old.Process.WaitForExitAsync(TimeSpan.FromMinutes(1));
+        old.Process.ExitCode.Should().Be(1);
     }
 
     [Fact]

@@ -126,6 +126,34 @@ public sealed class WrongDataTests : IDisposable
         await RestoreAsync(_members[2], backup);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task FencedMember_ThatIsRemoved_ExitsWithZero_AndStaysFenced(bool hasLog)
+    {
+        var removed = _members[2];
+        await StartAsync(_members);
+        await removed.UntilLoggedAsync(HasHistory);
+        var id = (await StatusAsync(removed)).Header.MemberId;
+        await removed.TerminateAsync();
+        if (hasLog)
+            File.Delete(Path.Combine(DirectoryOf(removed), "member/identity"));
+        else
+            Directory.Delete(DirectoryOf(removed), recursive: true);
+        await AssertFencedAsync(removed, "has already been bootstrapped");
+        await CtlAsync(_members[0], "member", "remove", $"{id:x}");
+        // After this write, the second member has applied the removal too.
+        await PutAsync(_members[1], "v");
+
+        removed.Start();
+
+        await removed.Process.WaitForExitAsync(Patience);
+        removed.Process.ExitCode.Should().Be(0);
+        removed.Process.Errors.Should().Contain("permanently removed").And.NotContain("opened the member");
+        await KillAsync(_members[..2]);
+        await AssertFencedAsync(removed, "has already been bootstrapped");
+    }
+
     [Fact]
     public async Task Founder_BesideAnotherCluster_IsFenced_UntilItIsAddedOrTrusted()
     {

@@ -64,11 +64,24 @@ internal static class Bootstrap
         if (hasLog)
             return founding;
         var etcd = EtcdPeers.FindAsync(options, tls, stop);
+        var peers = await AskOthersAsync(options, tls, stop);
+        try
+        {
+            RefuseIfFenced(options, founding, [.. peers, .. await etcd]);
+            return founding;
+        }
+        catch (FencedException) when (FenceRules.IsRemoved(founding.Self, history: 0, peers))
+        {
+            throw new RemovedException();
+        }
+    }
+
+    /// <summary>Asks the other members of --initial-cluster once.</summary>
+    public static Task<AskedPeer[]> AskOthersAsync(ServerOptions options, TlsClientOptions? tls, CancellationToken stop)
+    {
         var others = options.InitialCluster.Where(entry => entry.Key != options.Name);
         var timeout = AnswerTimeout(options);
-        var peers = await Task.WhenAll(others.Select(entry => AskAsync(entry.Key, entry.Value, tls, timeout, stop)));
-        RefuseIfFenced(options, founding, [.. peers, .. await etcd]);
-        return founding;
+        return Task.WhenAll(others.Select(entry => AskAsync(entry.Key, entry.Value, tls, timeout, stop)));
     }
 
     /// <summary>Refuses another member's directory. Call this before the node is connected to its peers.</summary>

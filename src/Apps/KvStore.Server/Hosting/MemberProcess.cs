@@ -163,6 +163,11 @@ internal static class MemberProcess
             // The member was stopped while joining the cluster, before the node started.
             return 0;
         }
+        catch (RemovedException removed)
+        {
+            logger.Warn(removed.Message, ("data-dir", options.DataDirectory));
+            return 0;
+        }
         finally
         {
             // Start the deadline even without a signal, because a removed member must exit in time, too.

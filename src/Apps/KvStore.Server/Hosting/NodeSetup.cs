@@ -58,7 +58,19 @@ internal static class NodeSetup
             !hasLog && options.AutoStart is { } auto
                 ? await new AutoStart(parts, auto).PlanAsync(() => MemberData.HasLog(platform.Files, node), stop)
                 : await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop);
-        return KvNode.Start(platform, node, plan);
+        try
+        {
+            return KvNode.Start(platform, node, plan);
+        }
+        catch (FencedException)
+        {
+            // A fenced member opens no stream, so it must ask to learn of its removal.
+            var own = new IdentityFile(platform.Files, node).Read();
+            var peers = await Bootstrap.AskOthersAsync(options, TlsSetup.ForPeers(options), stop);
+            if (own is not null && FenceRules.IsRemoved(new MemberId(own.Member), own.History, peers))
+                throw new RemovedException();
+            throw;
+        }
     }
 
     /// <summary>

@@ -103,6 +103,17 @@ public static class FenceRules
         return stored?.Name == flags.Name ? stored : null;
     }
 
+    /// <summary>
+    /// True if a peer has removed the member, and none still lists it. Only the directory's own history counts, unless
+    /// <paramref name="history"/> is 0: a peer that has gone on alone may lack the member's writes.
+    /// </summary>
+    public static bool IsRemoved(MemberId member, ulong history, IReadOnlyList<AskedPeer> peers)
+    {
+        var own = peers.Where(peer => history == 0 || peer.Report.History == history).ToList();
+        var isListed = own.SelectMany(static peer => peer.Report.Members).Any(record => record.Id == member.Value);
+        return !isListed && own.Exists(peer => peer.Report.Removed.Contains(member.Value));
+    }
+
     /// <summary>An older release shows that its cluster has had a leader only by published client URLs.</summary>
     private static bool HasData(AskedPeer peer) =>
         peer.Kind == Kind.HasData || peer.Report.Members.Any(static member => member.ClientUrls.Count > 0);
