@@ -29,6 +29,10 @@ internal sealed class ModelledLog
 
     public int SyncMillis { get; set; } = 2;
 
+    public double DiskMegabytesPerSecond { get; set; } = double.PositiveInfinity;
+
+    private long SyncingBytes => _syncing.Sum(id => _calls[id].Client.Cost);
+
     private LogProgress Progress => new(_now, _appliedBytes);
 
     public ModelledClient Add(ModelledClient client)
@@ -82,7 +86,7 @@ internal sealed class ModelledLog
     {
         if (_now < _syncEndsAt)
             return;
-        _appliedBytes += _syncing.Sum(id => _calls[id].Client.Cost);
+        _appliedBytes += SyncingBytes;
         foreach (var id in _syncing)
         {
             _calls.Remove(id, out var call);
@@ -94,7 +98,7 @@ internal sealed class ModelledLog
         while (_sent.TryPeek(out var entry) && entry.Arrival <= _now)
             _syncing.Add(_sent.Dequeue().Id);
         if (_syncing.Count > 0)
-            _syncEndsAt = _now + TimeSpan.FromMilliseconds(SyncMillis);
+            _syncEndsAt = _now + TimeSpan.FromMilliseconds(SyncMillis + (SyncingBytes / DiskMegabytesPerSecond / 1000));
     }
 }
 

@@ -38,6 +38,23 @@ public sealed class WriteWindowTests
         flooders.Sum(static client => client.DoneMegabytes).Should().BeGreaterThan(0.8 * 30 * megabytesPerSecond);
     }
 
+    /// <summary>Whole batches end after long pauses here, as they also do behind a follower's narrow link.</summary>
+    [Theory]
+    [InlineData(0.5, 50_000, 2000)]
+    [InlineData(2, 10_000, 500)]
+    [InlineData(30, 10_000, 100)]
+    public void NarrowDisk_IsNotTakenForASlowSync(double megabytesPerSecond, int valueBytes, int quietMillisMax)
+    {
+        _log.MegabytesPerSecond = 1000;
+        _log.DiskMegabytesPerSecond = megabytesPerSecond;
+        var quiet = AddQuiet(member: 0);
+        AddFlooder(member: 0, valueBytes);
+
+        _log.Run(seconds: 30);
+
+        quiet.LatencyMillis.Max().Should().BeLessThan(quietMillisMax);
+    }
+
     [Theory]
     [InlineData(0, 10_000)]
     [InlineData(1, 10_000)]

@@ -105,6 +105,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     {
         var node = _admitted[id];
         var write = node.Value;
+        var unfinishedBytes = _admittedBytes;
         while (node.List is not null)
             Free(_inOrder.First!);
         var silence = log.Now - _oldestSince;
@@ -113,11 +114,13 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         _oldestSince = log.Now;
         // The applied bytes lack the cost of the keys in ranges, which the member knows only for its own writes.
         var clusterBytes = Math.Max(log.AppliedBytes - write.At.AppliedBytes, write.OwnBytes);
+        // Later writes may have shared this write's batch, and made it slower.
+        var ownBatchBytes = Math.Min(Math.Max(write.OwnBytes, unfinishedBytes), clusterBytes);
         var took = log.Now - write.At.Now;
         // After a stall, replies come all at once, which would look like a rate above that of the admissions.
         var ownTime = TimeSpan.FromTicks(Math.Max((log.Now - write.OwnSince).Ticks, write.OldestAge.Ticks));
         window.Update(
-            new WriteSample(write.Cost, took, silence, write.OwnBytes, ownTime, clusterBytes, members),
+            new WriteSample(write.Cost, took, silence, write.OwnBytes, ownTime, ownBatchBytes, clusterBytes, members),
             log.Now
         );
     }

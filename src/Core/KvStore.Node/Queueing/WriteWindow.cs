@@ -69,7 +69,7 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
         if (write.Took <= TimeSpan.Zero)
             return;
         var hasMovedLittle = write.ClusterBytes <= StalledBytesPerSecond * write.Took.TotalSeconds;
-        var hasStalled = hasMovedLittle && write.FollowsPause;
+        var hasStalled = hasMovedLittle && write.FollowsPause && write.WasBatchSmall;
         if (hasStalled)
             _commitTime = write.Took;
         var isLate = write.Took > Target;
@@ -99,7 +99,8 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
     private void UpdateCommitTime(in WriteSample write, bool isLate)
     {
         var shortBytes = BytesMin + write.Cost;
-        var wasLogShort = write.OwnBytes <= shortBytes && write.ClusterBytes <= write.Members * shortBytes;
+        var wasLogShort =
+            write.WasBatchSmall && write.OwnBytes <= shortBytes && write.ClusterBytes <= write.Members * shortBytes;
         // With large writes, a shrinking window can come to rest at two or three. A pause then shows the slow sync.
         var wasLogNearlyShort = write.ClusterBytes <= shortBytes + (2 * write.Cost);
         // A far quicker write shows that a passing stall was measured. Its own time then becomes the target.
@@ -123,6 +124,7 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
 /// <param name="Silence">The last part of that time, in which no write of this member was applied.</param>
 /// <param name="OwnBytes">The cost of the member's unfinished writes at that admission, including this write.</param>
 /// <param name="OwnTime">The time that the log needed for all these unfinished writes.</param>
+/// <param name="OwnBatchBytes">At most this much of the member's writes was committed together with the write.</param>
 /// <param name="ClusterBytes">The cost of all members' entries that were applied since that admission.</param>
 /// <param name="Members">The number of members.</param>
 public readonly record struct WriteSample(
@@ -131,10 +133,14 @@ public readonly record struct WriteSample(
     TimeSpan Silence,
     long OwnBytes,
     TimeSpan OwnTime,
+    long OwnBatchBytes,
     long ClusterBytes,
     int Members
 )
 {
     /// <summary>True after a slow sync or in an idle log; false while replies trickle in, as on a narrow link.</summary>
     internal bool FollowsPause => Silence > Took / 3;
+
+    /// <summary>False if the size of the write's batch may explain its time, as on a narrow disk.</summary>
+    internal bool WasBatchSmall => OwnBatchBytes <= (2 * WriteWindow.BytesMin) + Cost;
 }
