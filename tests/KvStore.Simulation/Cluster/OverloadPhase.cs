@@ -15,9 +15,6 @@ internal sealed class OverloadPhase
     private const string Flooder = "flooder";
     private const string QuietClient = "quiet client";
 
-    /// <summary>The writes done in the measured time are at least this part of what the members can apply.</summary>
-    private const double RateShareMin = 0.75;
-
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan _quietInterval = TimeSpan.FromMilliseconds(400);
     private static readonly TimeSpan _compactionInterval = TimeSpan.FromSeconds(2);
@@ -62,6 +59,12 @@ internal sealed class OverloadPhase
     /// two windows to get room, and for one in the log. One second more covers the time until the rate is known.
     /// </summary>
     private TimeSpan QuietLatencyMax => TimeSpan.FromSeconds(1) + (9 * ((_run.Active.Count * EntryTime) + SlowSync));
+
+    /// <summary>
+    /// The writes done in the measured time are at least this part of what the members can apply. On slow disks, that
+    /// short time can be the one in which the window closes to measure a commit.
+    /// </summary>
+    private double RateShareMin => SlowSync > TimeSpan.Zero ? 0.5 : 0.75;
 
     private SimulatedWorld World => _run.World;
 
