@@ -11,6 +11,12 @@ namespace KvStore.Grpc.Client;
 internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
 {
     /// <summary>
+    /// The failures that get no probe after a probe has explained nothing. Behind a round-robin balancer, a probe takes
+    /// the next member's turn. This many attempts in a row reach every member of a cluster of seven.
+    /// </summary>
+    private const int UnprobedFailures = 6;
+
+    /// <summary>
     /// Timeout for testing whether the server expects the other scheme (http or https). The test only explains a
     /// failure, so it must not delay the error for long.
     /// </summary>
@@ -20,6 +26,7 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         ? new TlsClientHandshake(name, options.Tls ?? new TlsClientOptions())
         : null;
     private volatile bool _doubtsScheme = options.ChecksScheme;
+    private int _probesToSkip;
 
     /// <summary>
     /// Makes a connection, within the channel's time limit. Throws <see cref="SocketException"/> or
@@ -91,11 +98,11 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
             var isUnexplained = failure is DialException known
                 ? known is { Cause: ConnectionCause.Handshake, IsFromTlsServer: false }
                 : failure is IOException or SocketException;
-            if (
-                _doubtsScheme
-                && isUnexplained
-                && await ProbeAsync(cancellationToken).ConfigureAwait(false) is { } wrongScheme
-            )
+            if (!_doubtsScheme || !isUnexplained || Interlocked.Decrement(ref _probesToSkip) >= 0)
+                throw;
+            var wrongScheme = await ProbeAsync(cancellationToken).ConfigureAwait(false);
+            Volatile.Write(ref _probesToSkip, wrongScheme is null ? UnprobedFailures : 0);
+            if (wrongScheme is not null)
                 throw wrongScheme;
             throw;
         }
