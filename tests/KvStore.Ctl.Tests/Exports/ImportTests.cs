@@ -83,7 +83,7 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
     [Fact]
     public async Task Prefix_SelectsKeysOfTheFile_AndDeletesOnlyUnderTheDestination()
     {
-        await ImportAsync(Of("part", "/a/stays=1", "-copy/extra=1"));
+        await ImportAsync(Of("part", "/a/stays=1", "-copy/extra=1", "-copy/x=1"));
 
         var result = await ImportAsync(
             Of("part/", "a/x=1", "b/y=2"),
@@ -298,6 +298,8 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
     [InlineData("s3:team1", "s3:team1", "s3:team10:a", "longer names")]
     [InlineData("s4/template", "s4/team1/", "s4/team1/a", "ends with a slash")]
     [InlineData("s5/template/", "s5/", "s5/team1/a", "its last part")]
+    [InlineData("", "s6/team2/", "s6/team2/a", "a wrong prefix")]
+    [InlineData("s7/team1/", "s7/t/", "s7/t/a/1", "a wrong prefix")]
     public Task DeleteMissing_WithASlipInAPrefix_NeedsForce(string source, string target, string key, string doubt) =>
         ShouldNeedForceAsync(Of(source, "x=1"), key, doubt, "--prefix", source, "--dest-prefix", target);
 
@@ -403,6 +405,49 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
 
         (result.ExitCode, result.Output).Should().Be((0, Of("app.jsonl")));
         result.Errors.Should().Contain("no key has this prefix");
+    }
+
+    [Fact]
+    public async Task Export_WithoutKeys_LeavesAnExistingFile()
+    {
+        using var folder = new TestFolder();
+        var path = folder.Combine("good");
+        await File.WriteAllTextAsync(path, "good");
+
+        var result = await RunAsync("", new StringWriter(), "export", "typo/", "-o", path);
+
+        (result.ExitCode, await File.ReadAllTextAsync(path)).Should().Be((128, "good"));
+        result.Errors.Should().NotContain("use --output");
+        Directory.GetFiles(folder.Path).Should().Equal(path);
+    }
+
+    [Fact]
+    public async Task Export_ToALink_WritesItsTarget()
+    {
+        using var folder = new TestFolder();
+        Directory.CreateDirectory(folder.Combine("a/b"));
+        Directory.CreateSymbolicLink(folder.Combine("short"), "a/b");
+        File.CreateSymbolicLink(folder.Combine("a/b/link"), "../target");
+
+        await SucceedAsync("export", "linked/", "-o", folder.Combine("short/link"));
+
+        (await File.ReadAllTextAsync(folder.Combine("a/target"))).Should().Be(Of("linked/"));
+    }
+
+    [Theory]
+    [InlineData("fifo", "a regular file")]
+    [InlineData("link", "a regular file")]
+    [InlineData("missing/file", "does not exist")]
+    public async Task Export_ToWhatCannotBeAFile_IsRefused(string name, string cause)
+    {
+        using var folder = new TestFolder();
+        (await ChildProcess.RunAsync("mkfifo", [folder.Combine("fifo")])).ExitCode.Should().Be(0);
+        File.CreateSymbolicLink(folder.Combine("link"), "fifo");
+
+        var result = await RunAsync("", new StringWriter(), "export", "any/", "-o", folder.Combine(name));
+
+        result.ExitCode.Should().NotBe(0);
+        result.Errors.Should().Contain(cause).And.NotContain(".part");
     }
 
     private static IEnumerable<string> Numbered(int count, string value) =>

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Text;
 
 namespace KvStore.Platform.Linux;
 
@@ -72,6 +73,35 @@ public static class FileNames
             : null;
     }
 
+    /// <summary>
+    /// Whether a path leads to something other than a regular file, such as a directory, a FIFO or a device. On systems
+    /// other than Linux, only directories are recognized.
+    /// </summary>
+    public static bool IsIrregular(string path)
+    {
+        // stx_mode begins at byte 28 of struct statx.
+        const uint WantsType = 1;
+        const ulong TypeBits = 0xF000;
+        const ulong Regular = 0x8000;
+        var facts = new ulong[32];
+        if (!OperatingSystem.IsLinux() || Describe(Libc.CurrentDirectory, path, 0, WantsType, facts) != 0)
+            return Directory.Exists(path);
+        return ((facts[3] >> 32) & TypeBits) != Regular;
+    }
+
+    /// <summary>The full path of the file that a path leads to. The file need not exist.</summary>
+    public static string FollowLinks(string path)
+    {
+        const int PathBytesMax = 4096; // PATH_MAX
+        var file = new FileInfo(Path.GetFullPath(path));
+        var target = file.LinkTarget is null ? file : file.ResolveLinkTarget(returnFinalTarget: true)!;
+        // FullName removes ".." as text, which is wrong after a link to a directory. ToString keeps the dots.
+        var folder = new byte[PathBytesMax];
+        if (!OperatingSystem.IsLinux() || RealPath(Path.GetDirectoryName(target.ToString()) ?? "/", folder) == 0)
+            return target.FullName;
+        return Path.Join(Encoding.UTF8.GetString(folder, 0, Array.IndexOf(folder, (byte)0)), target.Name);
+    }
+
     /// <summary>Whether this process may read and write a file, or create files in a directory.</summary>
     public static bool MayChange(string path)
     {
@@ -99,6 +129,9 @@ public static class FileNames
                 throw new IOException(failed.Message, failed);
         }
     }
+
+    [DllImport("libc", EntryPoint = "realpath")]
+    private static extern nint RealPath([MarshalAs(UnmanagedType.LPUTF8Str)] string path, [Out] byte[] resolved);
 
     [DllImport("libc", EntryPoint = "statx")]
     private static extern int Describe(

@@ -39,5 +39,9 @@ internal sealed class DeletionGuard(ByteString source, ByteString target)
         return null;
     }
 
+    /// <summary>Why deleting is probably not meant if the destination has none of the file's keys, or null.</summary>
+    public string? DoubtWithoutSharedKeys() =>
+        source == target ? null : $"no key under --dest-prefix {Quote(target)} is in the file, as with a wrong prefix";
+
     private static string Quote(ByteString prefix) => GoText.Quote(GoText.OfBytes(prefix));
 }

@@ -4,6 +4,7 @@ using Google.Protobuf;
 using KvStore.Archive;
 using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Platform.Linux;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
@@ -63,17 +64,26 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
     private static Task<string> ExportToFileAsync(Invocation call, ByteString prefix, string path)
     {
         // The final rename would replace a device, or the snapshot that is being read.
-        var full = path.Length == 0 ? null : Path.GetFullPath(path);
-        if (full is null || Directory.Exists(full) || Path.GetDirectoryName(full) == "/dev")
+        if (path.Length == 0 || FileNames.IsIrregular(path) || Path.GetDirectoryName(Path.GetFullPath(path)) == "/dev")
             throw new CtlException(ExitCode.BadArguments, "--output needs the name of a regular file");
+        var target = FileNames.FollowLinks(path);
+        if (Path.GetDirectoryName(target) is { } folder && !Directory.Exists(folder))
+            throw new DirectoryNotFoundException($"the folder of --output does not exist: {folder}");
         var snapshot = GoText.ToUnicode(call.Line.GetRequiredValue<string>("--snapshot"));
-        if (snapshot.Length > 0 && Path.GetFullPath(snapshot) == full)
+        if (snapshot.Length > 0 && FileNames.FollowLinks(snapshot) == target)
             throw new CtlException(ExitCode.BadArguments, "--output and --snapshot name the same file");
-        var part = $"{path}{SnapshotDownload.Unfinished}-{Guid.NewGuid():N}";
-        return WholeFile.WriteAsync(path, part, async file =>
+        var part = $"{target}{SnapshotDownload.Unfinished}-{Guid.NewGuid():N}";
+        return WholeFile.WriteAsync(target, part, async file =>
         {
             await using var text = new StreamWriter(file, Encoding.Latin1, leaveOpen: true);
-            return await new ExportCommand(call, prefix, text).ExportAsync();
+            var export = new ExportCommand(call, prefix, text);
+            var summary = await export.ExportAsync();
+            if (export._writer.Count == 0 && new FileInfo(target) is { Exists: true, Length: > 0 })
+                throw new CtlException(
+                    ExitCode.BadArguments,
+                    "no key matches, so the file of --output was not replaced. To insist, delete it first"
+                );
+            return summary;
         });
     }
 
@@ -114,10 +124,9 @@ internal sealed class ExportCommand(Invocation call, ByteString prefix, TextWrit
         }
 
         _writer.End();
+        var advice = call.Line.IsGiven("--output") ? "" : "; to name a file, use --output";
         if (_writer.Count == 0 && !prefix.IsEmpty)
-            call.Errors.Write(
-                WarningLine.Of("no key has this prefix; to name a file, use --output", "prefix", prefix.ToStringUtf8())
-            );
+            call.Errors.Write(WarningLine.Of($"no key has this prefix{advice}", "prefix", prefix.ToStringUtf8()));
         return $"{Progress()}, at revision {Rows.Number(revision)}\n";
     }
 

@@ -98,21 +98,31 @@ internal sealed class ImportCommand(Invocation call)
     /// <summary>Checks the whole plan before anything is written, and collects the steps that come first.</summary>
     private async Task SurveyAsync(IAsyncEnumerable<PlannedStep> steps, DeletionGuard? guard, StepSorter early)
     {
+        PlannedStep? firstDeletion = null;
+        var sharesKeys = false;
         await foreach (var step in steps)
         {
             call.Stopping.ThrowIfCancellationRequested();
             var destroys = IsDeletion(step) || (step.Action == PlannedAction.Change && _overwrites);
             if (destroys && _doubt is null && guard?.DoubtAbout(step) is { } reason)
-            {
-                var verb = IsDeletion(step) ? "delete" : "change";
-                _doubt = $"this would {verb} {PlanReport.Quote(step)}, but {reason}. To insist, add --force";
-                if (!_isDry)
-                    throw new CtlException(ExitCode.BadArguments, $"nothing was written: {_doubt}");
-            }
-
+                RaiseDoubt(step, reason);
+            if (IsDeletion(step))
+                firstDeletion ??= step;
+            sharesKeys |= step is { Action: PlannedAction.None } or { Wanted: not null, SeenRevision: > 0 };
             if (IsEarly(step))
                 early.Add(step.Key.Memory, step);
         }
+
+        if (firstDeletion is not null && !sharesKeys && guard?.DoubtWithoutSharedKeys() is { } unrelated)
+            RaiseDoubt(firstDeletion, unrelated);
+    }
+
+    private void RaiseDoubt(PlannedStep step, string reason)
+    {
+        var verb = IsDeletion(step) ? "delete" : "change";
+        _doubt ??= $"this would {verb} {PlanReport.Quote(step)}, but {reason}. To insist, add --force";
+        if (!_isDry)
+            throw new CtlException(ExitCode.BadArguments, $"nothing was written: {_doubt}");
     }
 
     private async Task ImportAsync(
