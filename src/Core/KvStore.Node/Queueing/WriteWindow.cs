@@ -138,7 +138,7 @@ public readonly record struct WriteSample(
     int Members
 )
 {
-    /// <summary>True after a slow sync or in an idle log; false while replies trickle in, as on a narrow link.</summary>
+    /// <summary>True after a slow sync or in an idle log; false while replies trickle in.</summary>
     internal bool FollowsPause => Silence > Took / 3;
 
     /// <summary>False if the size of the write's batch may explain its time, as on a narrow disk.</summary>
