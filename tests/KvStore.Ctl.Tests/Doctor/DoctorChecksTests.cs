@@ -586,7 +586,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             .Should()
             .ContainAll(
                 changes.Select(static change =>
-                    $"# TYPE {change.Name.Replace("_count", "", StringComparison.Ordinal)} "
+                    $"# TYPE {change.Name.Split('{')[0].Replace("_count", "", StringComparison.Ordinal)} "
                 )
             );
         // The first sample of a name counts.

@@ -39,6 +39,7 @@ internal static class HelpTopics
         "member configure ETCD_LOG_LEVEL=debug",
         "member install member1.member",
         "member recover --dry-run",
+        "member trust --data-dir /var/lib/kvstore",
         "member replace member3 https://10.0.0.4:2380 --name member4",
         "migrate --data-dir /var/lib/kvstore --target-version 3.7",
         "snapshot bump backup.db",
