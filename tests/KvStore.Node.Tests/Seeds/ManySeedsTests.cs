@@ -30,8 +30,8 @@ public sealed class ManySeedsTests
     [Fact]
     public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
     {
-        // In the last two, the window shrinks to two writes on a slow disk, and must open again.
-        int[] seeds = [.. Enumerable.Range(1, 10), 748, 1789];
+        // In the last four, the window can shrink too far on a slow disk.
+        int[] seeds = [.. Enumerable.Range(1, 10), 748, 1789, 8141, 8253];
 
         var results = seeds.Select(static seed => NodeRun.RunOverloaded((ulong)seed));
 

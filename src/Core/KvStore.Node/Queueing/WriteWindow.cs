@@ -105,6 +105,8 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
         var wasLogNearlyShort = write.ClusterBytes <= shortBytes + (2 * write.Cost);
         // A far quicker write shows that a passing stall was measured. Its own time then becomes the target.
         var wasStall = TargetCommits * write.Took < _commitTime;
+        // A write counts by its part of the window, because the quickest write alone underrates an uneven disk.
+        var weight = (double)write.Cost / Math.Max(write.OwnBytes, _lastUpdate.Bytes);
         if (wasLogShort && isLate)
             _commitTime = write.Took;
         else if (wasLogNearlyShort && isLate && write.Silence > _commitTime)
@@ -112,9 +114,9 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
         else if (wasStall)
             _commitTime = write.Took / TargetCommits;
         else if (write.Took < _commitTime)
-            _commitTime = write.Took;
+            _commitTime -= (_commitTime - write.Took) * weight;
         else if (isLate)
-            _commitTime -= _commitTime * write.Cost / Math.Max(write.OwnBytes, _lastUpdate.Bytes) / FadingWindows;
+            _commitTime -= _commitTime * weight / FadingWindows;
     }
 }
 
