@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Node;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Tops;
@@ -23,6 +24,7 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
     private ApiHost _host = null!;
     private GrpcChannel _quiet = null!;
     private Task<long> _first = null!;
+    private Action? _duringFirstRefusal;
 
     private double Waiting => _host.Metric("kvstore_queue_calls{queue=\"writes\"}");
 
@@ -32,7 +34,7 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
         {
             Time = _time,
             SweepInterval = Timeout.InfiniteTimeSpan,
-            Refusals = new LoadRefusals(_time, (overload, _) => _causes.Add(overload.Cause)),
+            Refusals = new LoadRefusals(_time, (overload, _) => OnFirstRefusal(overload)),
             Memory = new() { QueueBytesMax = QueueBytes },
         };
         _host = await ApiHost.StartAsync(options);
@@ -160,6 +162,21 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Write_ThatTimesOutWhileItLeavesTheQueue_IsRefusedWithoutEffect()
+    {
+        var late = await QueueBulkAsync(calls: 2);
+        _time.Advance(TimeSpan.FromSeconds(8));
+        // At the first refusal, both writes have left the queue, and the second still awaits its answer.
+        _duringFirstRefusal = _host.ExpireCalls;
+
+        _host.Member.Release();
+
+        await ShouldBeRefusedAsync(late[0]);
+        await ShouldBeRefusedAsync(late[1]);
+        _host.Member.Proposals.Should().Be(1);
+    }
+
+    [Fact]
     public async Task FullQueue_RefusesFromTheLongestFlow()
     {
         var large = new List<Task<long>>();
@@ -259,6 +276,12 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
         while (bulk.Count < calls)
             bulk.Add(await QueueAsync(_host.Channel, "KV/Put", Put("bulk", BulkBytes)));
         return bulk;
+    }
+
+    private void OnFirstRefusal(Overload overload)
+    {
+        _causes.Add(overload.Cause);
+        _duringFirstRefusal?.Invoke();
     }
 
     private async Task ShouldBeRefusedAsync(Task call)

@@ -187,6 +187,9 @@ internal sealed class ApiHost : IAsyncDisposable
     /// <summary>Ends the streams, as a stopping server does.</summary>
     public void Stop() => _stopping.Cancel();
 
+    /// <summary>Runs the sweep of timed-out calls now.</summary>
+    public void ExpireCalls() => _calls.Expire();
+
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();

@@ -79,16 +79,15 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         return write;
     }
 
-    /// <summary>Removes a write from the queue. Returns null if the write does not wait.</summary>
-    public QueuedWrite? Withdraw(RequestId id)
+    /// <summary>Removes a write from the queue, if it waits there.</summary>
+    public void Withdraw(RequestId id)
     {
         if (!_waiting.Remove(id, out var waiting))
-            return null;
+            return;
         _queue.Remove(waiting.Write);
         var key = (waiting.Flow, waiting.Write.KeyHash);
         if (--_waitingKeys[key] == 0)
             _waitingKeys.Remove(key);
-        return waiting.Write;
     }
 
     /// <summary>

@@ -90,8 +90,15 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
             Complete(call, reply);
     }
 
-    internal void RestartTimeout(RequestId request) =>
-        StripeOf(request).SetDeadline(request, DeadlineFrom(_options.Time.GetTimestamp()));
+    /// <summary>Notes that a command waits for its turn. Call this before the command enters the queue.</summary>
+    internal void BeginWait(RequestId request, Instant now) => StripeOf(request).BeginWait(request, now);
+
+    /// <summary>
+    /// Notes that a command's turn has come. False if its call has ended meanwhile. The command must then stay out of
+    /// the log, because its caller may have been told that it had no effect.
+    /// </summary>
+    internal bool TryEndWait(RequestId request, bool restartsTimeout) =>
+        StripeOf(request).TryEndWait(request, restartsTimeout ? DeadlineFrom(_options.Time.GetTimestamp()) : null);
 
     public void Prolong(RequestId request)
     {
@@ -146,7 +153,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
             stripe.Remove(static (call, now) => call.Deadline <= now, now, _expired);
         foreach (var call in _expired)
         {
-            var hadNoTurn = Writes?.Withdraw(call.Request) == true;
+            var hadNoTurn = call.WaitsSince is { } since && Writes?.HasMovedSince(since) == true;
             Fail(call, hadNoTurn ? Overload.SlowWrites.Error : TimeoutError(call.Started));
         }
 
@@ -236,6 +243,27 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
             }
         }
 
+        public void BeginWait(RequestId request, Instant now)
+        {
+            lock (_lock)
+            {
+                if (_calls.TryGetValue(request, out var call))
+                    call.WaitsSince = now;
+            }
+        }
+
+        public bool TryEndWait(RequestId request, long? newDeadline)
+        {
+            lock (_lock)
+            {
+                if (!_calls.TryGetValue(request, out var call))
+                    return false;
+                call.WaitsSince = null;
+                call.Deadline = newDeadline ?? call.Deadline;
+                return true;
+            }
+        }
+
         public void Remove(Func<PendingCall, long, bool> isChosen, long now, List<PendingCall> removed)
         {
             lock (_lock)
@@ -267,6 +295,9 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
 
     /// <summary>The timestamp at which the call times out; long.MaxValue if its timeout was lifted.</summary>
     public long Deadline { get; set; } = deadline;
+
+    /// <summary>Since when the command waits for its turn; null once it may be in the log.</summary>
+    public Instant? WaitsSince { get; set; }
 
     public long Started => started;
 

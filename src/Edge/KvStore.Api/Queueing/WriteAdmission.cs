@@ -69,11 +69,17 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
     }
 
     /// <summary>Call this when a command's caller stops waiting.</summary>
-    /// <returns>True if the command never got its turn, because other writes came first.</returns>
-    public bool Withdraw(RequestId request)
+    public void Withdraw(RequestId request)
     {
         lock (_lock)
-            return _queue.Withdraw(request) is { } write && _queue.HasMovedSince(write.Since);
+            _queue.Withdraw(request);
+    }
+
+    /// <inheritdoc cref="WriteQueue.HasMovedSince"/>
+    public bool HasMovedSince(Instant time)
+    {
+        lock (_lock)
+            return _queue.HasMovedSince(time);
     }
 
     public void OnTick()
@@ -134,6 +140,7 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
             IsRemoval = target.IsRemoval,
         };
         var flow = call.Flow;
+        calls.BeginWait(proposal.Id, now);
         lock (_lock)
         {
             _queue.Add(flow, write);
@@ -161,25 +168,37 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
 
     private void Release()
     {
-        var admitted = new List<Proposal>();
-        var late = new List<Proposal>();
-        var delayed = new List<RequestId>();
+        var turns = NextTurns();
+        var admitted = new List<Proposal>(turns.Count);
+        foreach (var turn in turns.Where(static turn => !turn.IsLate))
+        {
+            // The wait behind other writes must not turn into a timeout in the log, whose outcome would be unknown.
+            if (calls.TryEndWait(turn.Proposal.Id, restartsTimeout: turn.WasBehindOthers))
+                admitted.Add(turn.Proposal);
+            else
+                OnReply(turn.Proposal.Id, isApplied: false);
+        }
+
+        _proposals.ProposeGroup(admitted);
+        foreach (var turn in turns.Where(static turn => turn.IsLate))
+            calls.Fail(turn.Proposal.Id, Overload.SlowWrites.Error);
+    }
+
+    private List<Turn> NextTurns()
+    {
+        var turns = new List<Turn>();
         lock (_lock)
         {
             var progress = Progress;
             while (_queue.HasNext(progress.Now))
             {
                 var write = _queue.TakeNext(progress, out var isLate);
-                (isLate ? late : admitted).Add(write.Proposal);
-                if (!isLate && _queue.HasMovedSince(write.Since))
-                    delayed.Add(write.Proposal.Id);
+                turns.Add(new Turn(write.Proposal, isLate, _queue.HasMovedSince(write.Since)));
             }
         }
 
-        // The wait behind other writes must not turn into a timeout in the log, whose outcome would be unknown.
-        delayed.ForEach(calls.RestartTimeout);
-        _proposals.ProposeGroup(admitted);
-        foreach (var proposal in late)
-            calls.Fail(proposal.Id, Overload.SlowWrites.Error);
+        return turns;
     }
+
+    private readonly record struct Turn(Proposal Proposal, bool IsLate, bool WasBehindOthers);
 }
