@@ -106,7 +106,7 @@ internal sealed class ApiHost : IAsyncDisposable
             security
         );
         var stopping = new CancellationTokenSource();
-        var limits = new GrpcKestrelOptions { ClientPingTimeMin = TimeSpan.FromSeconds(5) };
+        var limits = new GrpcKestrelOptions { Guard = new(PingTimeMin: TimeSpan.FromSeconds(5)) };
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder
             .WebHost.UseKestrelCore()

@@ -19,7 +19,7 @@ public sealed class SlowTransferTests
     {
         await using var host = await GrpcHost.StartAsync(
             table => table.AddText(_ => "done"),
-            kestrel: new GrpcKestrelOptions { ClientPingTimeMin = TimeSpan.FromSeconds(5) }
+            kestrel: new GrpcKestrelOptions { Guard = new(PingTimeMin: TimeSpan.FromSeconds(5)) }
         );
         await using var link = new FaultyLink(host.Port);
         link.Set(LinkFault.Trickles);

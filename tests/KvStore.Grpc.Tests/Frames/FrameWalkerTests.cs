@@ -13,7 +13,7 @@ public sealed class FrameWalkerTests
         for (var round = 0; round < 200; round++)
         {
             var (bytes, expected) = Frames(prng);
-            var walker = new FrameWalker(prefaceBytes: 24);
+            var walker = new FrameWalker();
             var found = new List<FrameHead>();
             for (var at = 0; at < bytes.Length; )
             {
@@ -32,7 +32,7 @@ public sealed class FrameWalkerTests
 
     private static (byte[] Bytes, List<FrameHead> Heads) Frames(Prng prng)
     {
-        var bytes = new List<byte>(Http2Wire.Preface);
+        var bytes = new List<byte>();
         var heads = new List<FrameHead>();
         for (var i = prng.Below(30); i >= 0; i--)
         {

@@ -12,8 +12,7 @@ public sealed class LateFrameTests
     private static readonly GrpcKestrelOptions _limits = new()
     {
         StreamsPerConnectionMax = 10,
-        ClientPingTimeMin = TimeSpan.FromSeconds(5),
-        CallsWaitingMax = int.MaxValue,
+        Guard = new(PingTimeMin: TimeSpan.FromSeconds(5)) { CallsWaitingMax = int.MaxValue },
     };
 
     private int _lastStream = -1;

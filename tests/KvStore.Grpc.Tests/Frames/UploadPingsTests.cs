@@ -1,13 +1,14 @@
 using System.Buffers;
-using System.IO.Pipelines;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
+using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
 public sealed class UploadPingsTests
 {
     private static readonly byte[] _ping = [0, 0, 8, 6, .. new byte[13]];
+    private static readonly byte[] _answer = Http2Wire.Frame(Http2Frame.Data, 0, 1, [1]);
 
     private readonly FakeTimeProvider _time = new();
 
@@ -17,47 +18,45 @@ public sealed class UploadPingsTests
     [InlineData(4096, 499, false)]
     public async Task Ping_IsSentOnce_AfterManyBytesAndSomeSilence(int bytes, int millis, bool isSent)
     {
-        var pipe = new Pipe();
-        var output = new UploadPings(pipe.Writer, _time);
-        await output.WriteAsync(new byte[] { 1 });
+        var pipes = new FilteredPipes(_time);
+        await pipes.Kestrel.Output.WriteAsync(_answer);
         _time.Advance(TimeSpan.FromMilliseconds(millis));
 
-        output.OnReceived(bytes - 1);
-        output.OnReceived(1);
-        output.OnReceived(0);
+        pipes.Deliver(Upload(bytes - 100));
+        pipes.Deliver(Upload(100));
+        if (isSent)
+            pipes.Deliver(Upload(10_000));
 
-        (await TakeAsync(pipe)).Should().Equal(isSent ? [1, .. _ping] : [1]);
+        pipes.TakeOutput().Should().Equal(isSent ? [.. _answer, .. _ping] : _answer);
     }
 
     [Fact]
     public async Task Ping_IsNotSent_BetweenAWriteAndItsFlush()
     {
-        var pipe = new Pipe();
-        var output = new UploadPings(pipe.Writer, _time);
-        await output.FlushAsync();
+        var pipes = new FilteredPipes(_time);
+        await pipes.Kestrel.Output.FlushAsync();
         _time.Advance(TimeSpan.FromSeconds(1));
-        output.Write<byte>([1]);
+        pipes.Kestrel.Output.Write(_answer);
 
-        output.OnReceived(10_000);
+        pipes.Deliver(Upload(10_000));
 
-        await output.WriteAsync(new byte[] { 2 });
-        (await TakeAsync(pipe)).Should().Equal(1, 2);
+        await pipes.Kestrel.Output.WriteAsync(_answer);
+        pipes.TakeOutput().Should().Equal([.. _answer, .. _answer]);
     }
 
     [Fact]
     public async Task Write_WhileAPingWaitsForTheClient_FollowsIt()
     {
-        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 10, resumeWriterThreshold: 5));
-        var output = new UploadPings(pipe.Writer, _time);
-        await output.FlushAsync();
+        var pipes = new FilteredPipes(_time, unreadBytesMax: _ping.Length - 1);
+        await pipes.Kestrel.Output.FlushAsync();
         _time.Advance(TimeSpan.FromSeconds(1));
-        output.OnReceived(10_000);
+        pipes.Deliver(Upload(10_000));
 
-        var writing = output.WriteAsync(new byte[] { 1 });
+        var writing = pipes.Kestrel.Output.WriteAsync(_answer);
 
-        (await TakeAsync(pipe)).Should().Equal(_ping);
+        pipes.TakeOutput().Should().Equal(_ping);
         await writing;
-        (await TakeAsync(pipe)).Should().Equal(1);
+        pipes.TakeOutput().Should().Equal(_answer);
     }
 
     /// <summary>Method: the server's clock races, so it pings at every chance, while it also writes answers.</summary>
@@ -69,7 +68,7 @@ public sealed class UploadPingsTests
             TestMethods.AddAll,
             kestrel: new GrpcKestrelOptions
             {
-                ClientPingTimeMin = TimeSpan.Zero,
+                Guard = new(PingTimeMin: TimeSpan.Zero),
                 Time = _time,
                 HandshakeTimeout = TimeSpan.FromDays(1),
             }
@@ -91,11 +90,7 @@ public sealed class UploadPingsTests
             .WaitAsync(TimeSpan.FromSeconds(60));
     }
 
-    private static async Task<byte[]> TakeAsync(Pipe pipe)
-    {
-        var read = await pipe.Reader.ReadAsync();
-        var bytes = read.Buffer.ToArray();
-        pipe.Reader.AdvanceTo(read.Buffer.End);
-        return bytes;
-    }
+    /// <summary>A frame of this total size.</summary>
+    private static byte[] Upload(int bytes) =>
+        Http2Wire.Frame(Http2Frame.Data, 0, 1, new byte[bytes - FrameHead.Bytes]);
 }

@@ -1,118 +1,102 @@
-using System.Buffers;
-using System.IO.Pipelines;
+using System.Buffers.Binary;
 using KvStore.Grpc.Server;
 using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// The parts are the pieces in which a client's frames arrive. What the web server gets must not depend on the pieces,
-/// and must be those frames, unless one of them is late.
+/// The parts are the pieces in which a client's frames arrive. Both directions must keep the invariants of FILTER.md.
 /// </summary>
 public sealed class Http2Target : FuzzTarget
 {
-    private static readonly byte[] _preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
+    private static readonly byte[] _headers = Http2Wire.Headers(1, Http2Wire.Head("/a"));
+    private static readonly byte[] _data = Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, 1, new byte[5]);
 
     public override IEnumerable<byte[]> StartingInputs()
     {
-        var settings = Frame(Http2Frame.Settings, 0, 0, []);
-        var ping = Frame(Http2Frame.Ping, 0, 0, new byte[8]);
-        var headers = Frame(Http2Frame.Headers, Http2Frame.EndHeaders, 1, Http2Wire.Head("/a"));
-        var data = Frame(Http2Frame.Data, Http2Frame.EndStream, 1, new byte[5]);
-        var next = Frame(Http2Frame.Headers, Http2Frame.EndHeaders, 3, Http2Wire.Head("/b"));
+        var settings = Http2Wire.Frame(Http2Frame.Settings, 0, 0, []);
+        var ping = Http2Wire.Frame(Http2Frame.Ping, 0, 0, new byte[8]);
+        var next = Http2Wire.Headers(3, Http2Wire.Head("/b"));
         byte[][] afterTheEnd =
         [
             [],
-            data,
-            headers,
+            _data,
+            _headers,
         ];
         foreach (var late in afterTheEnd)
-            yield return Parts.Join(settings, headers[..12], headers[12..], data, late, next, ping, ping);
+            yield return Parts.Join(settings, _headers[..12], _headers[12..], _data, late, next, ping, ping);
+        var upload = Http2Wire.Frame(Http2Frame.Data, 0, 1, new byte[4096]);
+        var afterTheReset = Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, 3, [1]);
+        yield return Parts.Join(settings, _headers, upload, next, afterTheReset);
+    }
+
+    [Fact]
+    public void ReservedBit_BehindALateFrame_IsPassedOn()
+    {
+        byte[] withReservedBit = [0, 0, 0, Http2Frame.Settings, 0, 0x80, 0, 0, 0];
+        Assert.True(Run(Parts.Join(_headers, _data, _data, withReservedBit)));
     }
 
     protected override bool Read(byte[] input)
     {
         var pieces = Parts.Split(input);
-        byte[] sent = [.. _preface, .. pieces.SelectMany(static piece => piece)];
-        var inPieces = Receive([_preface, .. pieces]);
-        var atOnce = Receive([sent]);
-        Assert.Equal(atOnce is null, inPieces is null);
-        if (inPieces is null)
+        byte[] bytes = [.. pieces.SelectMany(static piece => piece)];
+        var sent = Http2Exchange.WholeFrames(bytes).ToList();
+        var writeBytes = 1 + (input.Length % 16);
+        var atOnce = new Http2Exchange().Run([bytes]);
+        var inPieces = new Http2Exchange { WriteBytes = writeBytes }.Run(pieces);
+        var lively = new Http2Exchange { WriteBytes = writeBytes, IsLively = true }.Run(pieces);
+        CheckOutput(sent, atOnce);
+        CheckOutput(sent, inPieces);
+        CheckOutput(sent, lively);
+
+        // F-1
+        Assert.Equal(atOnce.HasTooManyPings, inPieces.HasTooManyPings);
+        AssertSame(atOnce.ServerGot, inPieces.ServerGot);
+        if (inPieces.HasTooManyPings)
             return false;
-        Assert.Equal(atOnce, inPieces);
-        var frames = new LateFrames();
-        if (Frames(sent).All(frame => frames.TryPass(FrameHead.Read(frame))))
-            Assert.Equal(Frames(sent), Frames(inPieces));
+        AssertSame(atOnce.ClientGot.Where(IsOfAStream), inPieces.ClientGot.Where(IsOfAStream));
+        var late = new LateFrames();
+        if (Heads(sent).All(frame => late.TryPass(frame)))
+            AssertSame(sent, inPieces.ServerGot);
         return true;
     }
 
-    private static byte[] Frame(byte type, byte flags, byte stream, byte[] payload) =>
-        [0, 0, (byte)payload.Length, type, flags, 0, 0, 0, stream, .. payload];
-
-    private static IEnumerable<byte[]> Frames(byte[] bytes)
+    private static void CheckOutput(List<byte[]> sent, Http2Exchange exchange)
     {
-        for (int at = _preface.Length, end; at + FrameHead.Bytes <= bytes.Length; at = end)
-        {
-            end = at + FrameHead.Bytes + (bytes[at] << 16) + (bytes[at + 1] << 8) + bytes[at + 2];
-            if (end <= bytes.Length)
-                yield return bytes[at..end];
-        }
+        // F-3
+        var got = Heads(exchange.ClientGot);
+        foreach (var (frame, next) in got.Zip(got.Skip(1)))
+            Assert.True(frame.NeedsContinuation == (next.Type == FrameHead.Continuation));
+        Assert.Equal(got.Count - 1, got.FindIndex(static frame => frame.Type == FrameHead.GoAway));
+        Assert.Equal(exchange.HasTooManyPings, exchange.ClientGot[^1].AsSpan().EndsWith("too_many_pings"u8));
+        if (exchange.HasTooManyPings)
+            return;
+
+        // F-2
+        Assert.True(exchange.ServerGot.Count >= sent.Count);
+
+        // F-4
+        var credit = exchange
+            .ClientGot.Where(static frame => FrameHead.Read(frame) is { Type: FrameHead.WindowUpdate, Stream: 0 })
+            .Sum(static frame => BinaryPrimitives.ReadInt32BigEndian(frame.AsSpan(FrameHead.Bytes)));
+        Assert.Equal(DataBytes(sent) - DataBytes(exchange.ServerGot), credit);
+        Assert.Equal(SettingsCount(sent), SettingsCount(exchange.ClientGot));
     }
 
-    /// <summary>All on this thread. Null if the guard has ended the connection.</summary>
-    private static byte[]? Receive(byte[][] pieces)
-    {
-        var pipe = new Pipe(
-            new PipeOptions(
-                readerScheduler: PipeScheduler.Inline,
-                pauseWriterThreshold: 0,
-                minimumSegmentSize: 16,
-                useSynchronizationContext: false
-            )
-        );
-        var time = new FakeTimeProvider();
-        var exit = new FrameExit();
-        var backlog = new CallBacklog(max: 2, time);
-        var reading = ReadAllAsync(
-            new GuardedInput(
-                new LateFrameReader(pipe.Reader, new LateFrames()),
-                new ClientPings(TimeSpan.FromSeconds(5), time),
-                backlog,
-                exit
-            ),
-            backlog
-        );
-        foreach (var piece in pieces)
-            Assert.True(pipe.Writer.WriteAsync(piece).AsTask().IsCompletedSuccessfully);
-        pipe.Writer.Complete();
-        Assert.True(reading.IsCompleted, "the reader waits although the connection has ended");
-        var received = reading.GetAwaiter().GetResult();
-        return exit.IsAskedFor ? null : received;
-    }
+    private static void AssertSame(IEnumerable<byte[]> expected, IEnumerable<byte[]> actual) =>
+        Assert.Equal(Hex(expected), Hex(actual));
 
-    /// <summary>As the web server does, it looks at bytes that it takes only later.</summary>
-    private static async Task<byte[]> ReadAllAsync(PipeReader reader, CallBacklog backlog)
-    {
-        var received = new List<byte>();
-        while (true)
-        {
-            while (backlog.IsFull)
-                backlog.OnBegun();
-            var read = await reader.ReadAsync().ConfigureAwait(false);
-            var taken = read.Buffer.Slice(
-                0,
-                read.IsCompleted ? read.Buffer.Length : WholeFrames(read.Buffer.ToArray(), received.Count == 0)
-            );
-            received.AddRange(taken.ToArray());
-            reader.AdvanceTo(taken.End, read.Buffer.End);
-            if (read.IsCompleted)
-                return [.. received];
-        }
-    }
+    private static string Hex(IEnumerable<byte[]> frames) => string.Join(' ', frames.Select(Convert.ToHexString));
 
-    private static int WholeFrames(byte[] bytes, bool isFirst) =>
-        isFirst && bytes.Length < _preface.Length
-            ? 0
-            : (isFirst ? _preface.Length : 0)
-                + Frames(isFirst ? bytes : [.. _preface, .. bytes]).Sum(static frame => frame.Length);
+    private static bool IsOfAStream(byte[] frame) => FrameHead.Read(frame).Stream != 0;
+
+    private static List<FrameHead> Heads(List<byte[]> frames) =>
+        frames.ConvertAll(static frame => FrameHead.Read(frame));
+
+    private static int DataBytes(List<byte[]> frames) =>
+        Heads(frames).Where(static frame => frame.Type == FrameHead.Data).Sum(static frame => frame.PayloadBytes);
+
+    private static int SettingsCount(List<byte[]> frames) =>
+        Heads(frames).Count(static frame => frame.Type == FrameHead.Settings);
 }

@@ -81,7 +81,7 @@ public sealed class KeepAliveTests
     private static Task<GrpcHost> StartAsync(TlsServerOptions? tls) =>
         GrpcHost.StartAsync(
             TestMethods.AddAll,
-            kestrel: new GrpcKestrelOptions { ClientPingTimeMin = TimeSpan.FromSeconds(5) },
+            kestrel: new GrpcKestrelOptions { Guard = new(PingTimeMin: TimeSpan.FromSeconds(5)) },
             tls: tls
         );
 

@@ -5,7 +5,7 @@ using KvStore.Grpc.Server;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// The guard's look at what an HTTP/2 client sends: the frames of 100 unary calls, HEADERS and DATA each.
+/// The HTTP/2 filter's search for frame headers: the frames of 100 unary calls, HEADERS and DATA each.
 /// </summary>
 public class FrameWalking
 {
@@ -21,7 +21,7 @@ public class FrameWalking
     [Benchmark(OperationsPerInvoke = Calls)]
     public int Call()
     {
-        var walker = new FrameWalker(prefaceBytes: 0);
+        var walker = new FrameWalker();
         ReadOnlySpan<byte> rest = _bytes;
         var payload = 0;
         while (walker.TryNext(ref rest, out var head))

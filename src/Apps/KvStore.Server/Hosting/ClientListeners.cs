@@ -88,7 +88,7 @@ internal sealed class ClientListeners : IAsyncDisposable
         {
             // Limit client pings only on the gRPC port. The limit counts only gRPC calls as activity, so elsewhere it
             // would close plain HTTP connections.
-            ClientPingTimeMin = flag == ClientUrls ? options.ClientPingTimeMin : null,
+            Guard = flag == ClientUrls ? new ClientGuardOptions(options.ClientPingTimeMin) : null,
             KeepAliveInterval = options.KeepAliveInterval,
             KeepAliveTimeout = options.KeepAliveTimeout,
             // Only the gRPC port limits the calls that wait for a thread. Elsewhere the number of streams has to bound

@@ -145,7 +145,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         new()
         {
             CloseTime = options.CloseTime,
-            ClientPingTimeMin = Hosting.ClientPingTimeMin,
+            Guard = new ClientGuardOptions(Hosting.ClientPingTimeMin),
             KeepAliveInterval = Hosting.KeepAliveInterval,
             KeepAliveTimeout = Hosting.KeepAliveTimeout,
             StreamsPerConnectionMax = Hosting.ConcurrentStreamsMax ?? Hosting.Memory.Streams(),

@@ -1,50 +1,63 @@
-using System.IO.Pipelines;
-using Microsoft.AspNetCore.Connections;
-
 namespace KvStore.Grpc.Server;
 
-/// <summary>
-/// Sits between a client's HTTP/2 connection and the web server, and checks the client's frames. The web server does
-/// not show its frames and has no limits for pings and waiting calls.
-/// </summary>
-internal sealed class ClientGuard : IDuplexPipe
+/// <summary>The limits of <see cref="GrpcKestrelOptions.Guard"/>.</summary>
+/// <param name="PingTimeMin">
+/// Minimum time between two pings of a client. The third ping that comes too early ends the connection. This is etcd's
+/// `--grpc-keepalive-min-time`, 5 s there.
+/// </param>
+public sealed record ClientGuardOptions(TimeSpan PingTimeMin)
 {
-    private ClientGuard(
-        IDuplexPipe transport,
-        ClientPings pings,
-        CallBacklog backlog,
-        FramedAnswers answers,
-        UploadPings output
-    )
+    /// <summary>
+    /// How many calls of a connection may wait for a thread before reading from it pauses. A call takes about 20 us, so
+    /// one connection can delay the others by 5 ms on one core. It is enough to keep the threads busy until reading
+    /// continues.
+    /// </summary>
+    public int CallsWaitingMax { get; init; } = 256;
+}
+
+/// <summary>
+/// The rules for a connection of a gRPC client. They see the frames as Kestrel reads and writes them, with Kestrel's
+/// stream numbers. One thread at a time reports the client's frames, and one the server's.
+/// </summary>
+internal sealed class ClientGuard(ClientGuardOptions options, ConnectionMemory? memory, TimeProvider time)
+{
+    private readonly ClientPings _pings = new(options.PingTimeMin, time);
+    private volatile bool _hasTooManyPings;
+
+    public CallBacklog Backlog { get; } = new(options.CallsWaitingMax, time) { Memory = memory };
+
+    public FramedAnswers Answers { get; } = new();
+
+    public UploadPings Upload { get; } = new(time);
+
+    public ConnectionMemory? Memory => Backlog.Memory;
+
+    public bool HasTooManyPings => _hasTooManyPings;
+
+    /// <summary>The last stream that was opened. It is final once <see cref="HasTooManyPings"/> is true.</summary>
+    public int LastStream => _pings.LastStream;
+
+    /// <summary>Whether Kestrel must get no further frame.</summary>
+    public bool EndsInput => _hasTooManyPings || Memory is { IsClosed: true };
+
+    /// <summary>Counts a frame that Kestrel is about to read. False if it is one ping too many.</summary>
+    public bool OnRead(in FrameHead frame)
     {
-        var exit = new FrameExit();
-        Input = new GuardedInput(transport.Input, pings, backlog, exit) { Output = output };
-        Output = new GuardedOutput(output, pings, answers, exit) { Memory = backlog.Memory };
+        if (frame.Type == FrameHead.Headers && frame.Stream > _pings.LastStream)
+            Backlog.OnOpened();
+        if (frame.EndsStream || frame.Type == FrameHead.Reset)
+            Backlog.OnEnded();
+        if (frame.HasHeaders && frame.PayloadBytes > ConnectionMemory.UsualHeaderBytes)
+            Memory?.OnHeaders(frame.PayloadBytes);
+        if (_pings.OnRead(frame))
+            return true;
+        _hasTooManyPings = true;
+        return false;
     }
 
-    public PipeReader Input { get; }
-
-    public PipeWriter Output { get; }
-
-    /// <summary>Installs the guard only if client pings are limited.</summary>
-    public static void Use(ConnectionContext connection, GrpcKestrelOptions options)
+    public void OnWritten(in FrameHead frame)
     {
-        if (options.ClientPingTimeMin is not { } timeMin)
-            return;
-        var backlog = new CallBacklog(options.CallsWaitingMax, options.Time)
-        {
-            Memory = connection.Features.Get<ConnectionMemory>(),
-        };
-        connection.Features.Set(backlog);
-        var answers = new FramedAnswers();
-        connection.Features.Set(answers);
-        var output = new UploadPings(connection.Transport.Output, options.Time);
-        connection.Transport = new ClientGuard(
-            connection.Transport,
-            new ClientPings(timeMin, options.Time),
-            backlog,
-            answers,
-            output
-        );
+        _pings.OnWritten(frame);
+        Answers.OnWritten(frame);
     }
 }

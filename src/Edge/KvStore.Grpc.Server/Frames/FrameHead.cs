@@ -25,6 +25,10 @@ internal readonly record struct FrameHead(int PayloadBytes, byte Type, byte Flag
 
     public bool EndsStream => Type <= Headers && (Flags & EndOrAck) != 0;
 
+    public bool HasHeaders => Type is Headers or Continuation;
+
+    public bool NeedsContinuation => HasHeaders && (Flags & EndHeaders) == 0;
+
     public bool AsksForPong => Type == Ping && (Flags & EndOrAck) == 0;
 
     public static FrameHead Read(ReadOnlySpan<byte> head) =>

@@ -1,13 +1,13 @@
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Finds the frame headers in one direction of an HTTP/2 connection, however its bytes are split. It stores no payload
-/// and checks nothing; the web server refuses frames that are too long. One caller at a time.
+/// Finds the frame headers in Kestrel's output, however its bytes are split. It stores no payload and checks nothing.
+/// One caller at a time.
 /// </summary>
-internal struct FrameWalker(int prefaceBytes)
+internal struct FrameWalker
 {
     /// <summary>Bytes until the next frame header.</summary>
-    private int _toSkip = prefaceBytes;
+    private int _toSkip;
 
     private int _headBytes;
     private HeadBuffer _head;

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
-using System.IO.Pipelines;
 
 namespace KvStore.Grpc.Server;
 
@@ -11,9 +10,8 @@ namespace KvStore.Grpc.Server;
 /// the client may still send, and replaces such frames on other streams.
 /// </summary>
 /// <remarks>
-/// <para>Late DATA is dropped, but the client must get its flow-control window back. Only Kestrel may start a write, so
-/// it gets an empty SETTINGS frame, and <see cref="LateFrameWriter"/> replaces the acknowledgement by
-/// WINDOW_UPDATE.</para>
+/// <para>Late DATA is dropped, but the client must get its flow-control window back. Kestrel gets an empty SETTINGS
+/// frame instead, which makes it flush, and counts as a sign of life. WINDOW_UPDATE replaces the answer.</para>
 /// <para>Late trailers cannot be dropped, because they may change the HPACK table. Kestrel gets them as a request on a
 /// stream that <see cref="StreamNumbers"/> inserts, and decodes and refuses it.</para>
 /// <para>One thread at a time reports the client's frames, and one the server's.</para>
@@ -29,6 +27,7 @@ internal sealed class LateFrames
     private const int StreamClosedError = 0x5;
 
     private readonly ConcurrentQueue<int> _newResets = new();
+    private readonly StreamNumbers _numbers = new();
 
     // The streams on which the client may still send, and those that the server reset before the client ended them.
     // Used only by the reader, with the client's stream numbers.
@@ -41,25 +40,18 @@ internal sealed class LateFrames
     /// </summary>
     private int _trailersStream;
 
+    // The reader adds to these two counts, and the writer takes from them.
     private int _ownSettings;
     private int _droppedBytes;
 
-    public StreamNumbers Numbers { get; } = new();
-
-    /// <summary>Whether the server's frames can go to the client as they are.</summary>
-    public bool IsOutputUnchanged => Volatile.Read(ref _ownSettings) == 0 && Numbers.AreSame;
+    /// <summary>Whether Kestrel has acknowledged injected SETTINGS since its last flush. Used by the writer.</summary>
+    private bool _owesCredit;
 
     /// <summary>
     /// The header `content-length: 1` in HPACK (RFC 7541, section 6.2.2). Late trailers are passed on as a request
     /// without a body, so this makes Kestrel refuse it even if it has a method and a path.
     /// </summary>
     private static ReadOnlySpan<byte> UnmetLength => [0x0f, 0x0d, 1, (byte)'1'];
-
-    public static IDuplexPipe Absorb(IDuplexPipe transport)
-    {
-        var frames = new LateFrames();
-        return new Duplex(new LateFrameReader(transport.Input, frames), new LateFrameWriter(transport.Output, frames));
-    }
 
     /// <summary>Closes the streams that the server has reset. Call it before the frames of each read.</summary>
     public void ApplyResets()
@@ -77,7 +69,7 @@ internal sealed class LateFrames
     /// <summary>True if Kestrel can get the client's frame as it is. Otherwise call <see cref="Rewrite"/>.</summary>
     public bool TryPass(in FrameHead frame)
     {
-        if (!Numbers.AreSame || IsLate(frame))
+        if (!_numbers.AreSame || IsLate(frame))
             return false;
         Follow(frame);
         return true;
@@ -91,7 +83,7 @@ internal sealed class LateFrames
         {
             DropData(frame, output);
         }
-        else if (isLate && _trailersStream == 0 && Numbers.TryInsertAfter(_lastStream, out _trailersStream))
+        else if (isLate && _trailersStream == 0 && _numbers.TryInsertAfter(_lastStream, out _trailersStream))
         {
             WriteTrailers(frame with { Flags = (byte)(frame.Flags | FrameHead.EndOrAck) }, payload, output);
         }
@@ -103,28 +95,41 @@ internal sealed class LateFrames
         {
             Follow(frame);
             // PRIORITY frames keep their stream number: Kestrel only checks that a stream does not depend on itself.
-            var stream = frame.Type == FrameHead.Priority ? frame.Stream : Numbers.ToServer(frame.Stream);
+            var stream = frame.Type == FrameHead.Priority ? frame.Stream : _numbers.ToServer(frame.Stream);
             Write(frame with { Stream = stream }, payload, output);
         }
     }
 
-    /// <summary>Called when the server resets a stream, with the client's number for it.</summary>
-    public void OnReset(int stream) => _newResets.Enqueue(stream);
-
     /// <summary>
-    /// True if the next SETTINGS acknowledgement answers a SETTINGS frame that this class injected, and so must be
-    /// dropped. Acknowledgements are identical, so counting them is enough.
+    /// Gives a frame of Kestrel the client's stream number. False if the frame answers an injected one, and so must be
+    /// dropped.
     /// </summary>
-    public bool TryTakeOwnSettings()
+    public bool TrySend(ref FrameHead frame)
     {
-        if (Volatile.Read(ref _ownSettings) == 0)
+        // Acknowledgements are identical, so counting them is enough.
+        if (frame is { Type: FrameHead.Settings, Flags: FrameHead.EndOrAck } && Volatile.Read(ref _ownSettings) > 0)
+        {
+            Interlocked.Decrement(ref _ownSettings);
+            _owesCredit = true;
             return false;
-        Interlocked.Decrement(ref _ownSettings);
+        }
+
+        if (_numbers.ToClient(frame.Stream) is not { } stream)
+            return false;
+        if (frame.Type == FrameHead.Reset)
+            _newResets.Enqueue(stream);
+        frame = frame with { Stream = stream };
         return true;
     }
 
-    /// <summary>Returns and resets the number of dropped DATA bytes, which the client's window must get back.</summary>
-    public int TakeDroppedBytes() => Interlocked.Exchange(ref _droppedBytes, 0);
+    /// <summary>The number of dropped DATA bytes that this flush must give back to the client's window (F-4).</summary>
+    public int TakeCredit()
+    {
+        if (!_owesCredit)
+            return 0;
+        _owesCredit = false;
+        return Interlocked.Exchange(ref _droppedBytes, 0);
+    }
 
     private bool IsLate(in FrameHead frame) =>
         frame.Type <= FrameHead.Headers
@@ -153,7 +158,7 @@ internal sealed class LateFrames
             // Inject RST_STREAM, so that Kestrel frees the stream now. It is ignored if the stream is already freed.
             Span<byte> code = stackalloc byte[sizeof(int)];
             BinaryPrimitives.WriteInt32BigEndian(code, StreamClosedError);
-            new FrameHead(code.Length, FrameHead.Reset, 0, Numbers.ToServer(frame.Stream)).WriteTo(output);
+            new FrameHead(code.Length, FrameHead.Reset, 0, _numbers.ToServer(frame.Stream)).WriteTo(output);
             output.Write(code);
             if (frame.PayloadBytes == 0)
                 return;
@@ -183,6 +188,4 @@ internal sealed class LateFrames
         foreach (var segment in payload)
             output.Write(segment.Span);
     }
-
-    private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }

@@ -68,12 +68,5 @@ public static class GrpcKestrel
         bool isHttp2,
         GrpcKestrelOptions options,
         ConnectionDelegate next
-    )
-    {
-        if (!isHttp2)
-            return HalfClose.RunAsync(connection, options.Time, next);
-        connection.Transport = LateFrames.Absorb(connection.Transport);
-        ClientGuard.Use(connection, options);
-        return next(connection);
-    }
+    ) => isHttp2 ? Http2Filter.RunAsync(connection, options, next) : HalfClose.RunAsync(connection, options.Time, next);
 }

@@ -5,7 +5,7 @@ public sealed record GrpcKestrelOptions
 {
     /// <summary>
     /// Enough for a port whose calls are short. It also bounds rapid resets (CVE-2023-44487) where
-    /// <see cref="CallsWaitingMax"/> does not apply, because a reset call counts until its handler has returned.
+    /// <see cref="Guard"/> does not apply, because a reset call counts until its handler has returned.
     /// </summary>
     public const int StreamsDefault = 4096;
 
@@ -45,18 +45,10 @@ public sealed record GrpcKestrelOptions
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
     /// <summary>
-    /// Minimum time between two pings of a client. The third ping that comes too early ends the connection. This is
-    /// etcd's `--grpc-keepalive-min-time`, 5 s there. Null: pings are not checked, as between members, which have few
-    /// connections.
+    /// Switches on the rules for gRPC clients: limits for pings and waiting calls, pings during slow uploads, and a
+    /// frame for each message (Frames/FILTER.md). Null between members, which have few connections.
     /// </summary>
-    public TimeSpan? ClientPingTimeMin { get; init; }
-
-    /// <summary>
-    /// How many calls of a connection may wait for a thread before reading from it pauses. Applies only if pings are
-    /// checked. A call takes about 20 us, so one connection can delay the others by 5 ms on one core. It is enough to
-    /// keep the threads busy until reading continues.
-    /// </summary>
-    public int CallsWaitingMax { get; init; } = 256;
+    public ClientGuardOptions? Guard { get; init; }
 
     /// <summary>
     /// How long a connection without calls stays open: for ever, as in etcd. Pings and the kernel detect dead clients,
