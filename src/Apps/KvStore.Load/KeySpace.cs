@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Google.Protobuf;
+using KvStore.Grpc.Client;
 using KvStore.Primitives;
 
 namespace KvStore.Load;
@@ -29,16 +30,8 @@ public sealed record KeySpace
     /// <summary>The end of the range of all keys with the prefix, which must not be empty.</summary>
     public ByteString End => EndOf(Prefix);
 
-    /// <summary>
-    /// The end of the range of all keys with a prefix, which must not be empty. UTF-8 has no byte 0xFF, so the last
-    /// byte can be incremented.
-    /// </summary>
-    public static ByteString EndOf(string prefix)
-    {
-        var end = ByteString.CopyFromUtf8(prefix).ToByteArray();
-        end[^1]++;
-        return ByteString.CopyFrom(end);
-    }
+    /// <summary>The end of the range of all keys with a prefix.</summary>
+    public static ByteString EndOf(string prefix) => RangeEnds.OfPrefix(ByteString.CopyFromUtf8(prefix).Span);
 
     /// <summary>A random value, so that compression does not improve the results.</summary>
     public ByteString Value(Prng random)

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using KvStore.Grpc.Client;
 
 namespace KvStore.Client;
 
@@ -64,24 +65,12 @@ public readonly record struct KeyRange
 public static class KeyRanges
 {
     /// <summary>The range end that means "no end".</summary>
-    public static ByteString FromKey { get; } = ByteString.CopyFrom(0);
+    public static ByteString FromKey => RangeEnds.Open;
 
     /// <summary>
     /// The range end for all keys with a prefix: the prefix, with its last byte below 255 incremented.
     /// </summary>
-    public static ByteString PrefixEnd(ReadOnlySpan<byte> prefix)
-    {
-        for (var last = prefix.Length - 1; last >= 0; last--)
-        {
-            if (prefix[last] == 0xff)
-                continue;
-            var end = prefix[..(last + 1)].ToArray();
-            end[last]++;
-            return ByteString.CopyFrom(end);
-        }
-
-        return FromKey;
-    }
+    public static ByteString PrefixEnd(ReadOnlySpan<byte> prefix) => RangeEnds.OfPrefix(prefix);
 
     /// <summary>The next possible key: the same key with an additional zero byte.</summary>
     public static ByteString Behind(ByteString key)

@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 using KvStore.Protocol.Etcd;
 
@@ -54,7 +55,7 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
         if (options.ResolverPrefix.Length > 0)
         {
             var prefix = KeyOf("");
-            var request = new RangeRequest { Key = prefix, RangeEnd = KeyNamespace.EndOf(prefix) };
+            var request = new RangeRequest { Key = prefix, RangeEnd = RangeEnds.OfPrefix(prefix.Span) };
             try
             {
                 var entries = await upstream
