@@ -38,9 +38,20 @@ internal sealed partial class MetricsPage(string text)
         new([
             .. _samples[name + "_bucket"]
                 .Where(bucket => bucket.Id("To") == peer)
-                .Select(static bucket => (Seconds: Number(bucket.Label("le")) ?? double.PositiveInfinity, bucket.Value))
+                .Select(static bucket => (Seconds: BoundOf(bucket), bucket.Value))
                 .OrderBy(static bucket => bucket.Seconds),
         ]);
+
+    /// <summary>The histogram with this name, added up over all its labels.</summary>
+    public Timings TotalTimings(string name) =>
+        new([
+            .. _samples[name + "_bucket"]
+                .GroupBy(BoundOf, static bucket => bucket.Value)
+                .OrderBy(static counts => counts.Key)
+                .Select(static counts => (counts.Key, counts.Sum())),
+        ]);
+
+    private static double BoundOf(MetricSample bucket) => Number(bucket.Label("le")) ?? double.PositiveInfinity;
 
     private static MetricSample? Parse(string line)
     {
@@ -95,5 +106,7 @@ internal sealed record Timings((double Seconds, double Count)[] Buckets)
         Count - Buckets.FirstOrDefault(bucket => bucket.Seconds >= seconds, (Seconds: seconds, Count)).Count;
 
     public Timings Since(Timings earlier) =>
-        new([.. Buckets.Zip(earlier.Buckets, static (now, then) => (now.Seconds, now.Count - then.Count))]);
+        new([.. Buckets.Select(bucket => (bucket.Seconds, bucket.Count - earlier.CountAt(bucket.Seconds)))]);
+
+    private double CountAt(double seconds) => Array.Find(Buckets, bucket => bucket.Seconds == seconds).Count;
 }

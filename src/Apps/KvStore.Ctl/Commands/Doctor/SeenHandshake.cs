@@ -46,7 +46,7 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
                     AllowTlsResume = false,
                     CertificateChainPolicy = HandshakePolicy.Create(),
                     RemoteCertificateValidationCallback = (_, shown, _, _) =>
-                        (expires = shown is X509Certificate2 leaf ? EndOf(leaf) : null) is not null,
+                        (expires = shown is X509Certificate2 leaf ? Certificates.EndOf(leaf) : null) is not null,
                     // .NET calls this before the handshake, and again with the server's certificate if the server asks
                     // for ours.
                     LocalCertificateSelectionCallback = (_, _, _, server, issuers) =>
@@ -72,8 +72,6 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
 
         return expires is { } end ? new SeenHandshake(end, isAsked) : null;
     }
-
-    public static DateTimeOffset EndOf(X509Certificate2 certificate) => new(certificate.NotAfter.ToUniversalTime());
 
     private static EndPoint AddressOf(EndpointName name) =>
         name switch

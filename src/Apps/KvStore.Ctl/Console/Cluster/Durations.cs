@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace KvStore.Ctl;
 
 /// <summary>The mean and 99th percentile of a member's latency histogram between two readings of its metrics.</summary>
@@ -13,13 +11,7 @@ internal sealed record Durations(double MeanMillis, double P99Millis)
     /// </summary>
     public static Durations? Between(MetricsPage earlier, MetricsPage later, string histogram)
     {
-        var added = (
-            from side in new[] { (Page: earlier, Sign: -1), (Page: later, Sign: 1) }
-            from bucket in side.Page.All(histogram + "_bucket")
-            group side.Sign * bucket.Value by BoundOf(bucket) into counts
-            orderby counts.Key
-            select (Bound: counts.Key, Count: counts.Sum())
-        ).ToList();
+        var added = later.TotalTimings(histogram).Since(earlier.TotalTimings(histogram)).Buckets.ToList();
         var seconds =
             later.All(histogram + "_sum").Sum(static sum => sum.Value)
             - earlier.All(histogram + "_sum").Sum(static sum => sum.Value);
@@ -29,16 +21,10 @@ internal sealed record Durations(double MeanMillis, double P99Millis)
             return null;
         // As Prometheus does, this assumes that the durations in a bucket are spread evenly.
         var index = added.FindIndex(bucket => bucket.Count >= Percentile * total);
-        var below = index == 0 ? (Bound: 0, Count: 0) : added[index - 1];
+        var below = index == 0 ? (Seconds: 0, Count: 0) : added[index - 1];
         var above = added[index];
-        var width = double.IsInfinity(above.Bound) ? 0 : above.Bound - below.Bound;
-        var p99 = below.Bound + (width * ((Percentile * total) - below.Count) / (above.Count - below.Count));
+        var width = double.IsInfinity(above.Seconds) ? 0 : above.Seconds - below.Seconds;
+        var p99 = below.Seconds + (width * ((Percentile * total) - below.Count) / (above.Count - below.Count));
         return new(MeanMillis: 1000 * seconds / total, P99Millis: 1000 * p99);
     }
-
-    private static double BoundOf(MetricsPage.MetricSample bucket) =>
-        double.TryParse(bucket.Label("le"), NumberStyles.Float, CultureInfo.InvariantCulture, out var bound)
-        && double.IsFinite(bound)
-            ? bound
-            : double.PositiveInfinity;
 }

@@ -95,9 +95,10 @@ internal static class SpeedChecks
     {
         if (reading.Metrics?.Timings(metric, peer) is not { } all)
             return null;
+        var earlier = reading.Earlier?.Metrics?.Timings(metric, peer);
         (Timings Timings, string When)[] periods =
         [
-            (all.Since(reading.Earlier?.Metrics?.Timings(metric, peer) ?? all), "just now"),
+            (all.Since(earlier is { Buckets: not [] } ? earlier : all), "just now"),
             (all, "since the member's start"),
         ];
         return (
