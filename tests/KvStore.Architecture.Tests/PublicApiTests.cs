@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Reflection;
 using PublicApiGenerator;
 
@@ -43,6 +44,31 @@ public sealed class PublicApiTests
             .Select(Path.GetFileName)
             .Should()
             .BeEquivalentTo(PackedProjects().Select(static project => $"KvStore.{project}.txt"));
+
+    /// <summary>The listed types are those that the client's signatures lead to.</summary>
+    [Fact]
+    public void PackagesBelowTheClient_ShowEditorsOnlyWhatUsersNeed()
+    {
+        string[] projects = ["Primitives", "Grpc", "Grpc.Client"];
+        var shown =
+            from project in projects
+            from type in Assembly.LoadFrom(Assemblies.PathOf(project)).GetExportedTypes()
+            where !type.IsNested && !type.IsDefined(typeof(EditorBrowsableAttribute), inherit: false)
+            select type.Name;
+        string[] needed =
+        [
+            "ConnectionCause",
+            "ConnectionFailure",
+            "GrpcException",
+            "GrpcStatus",
+            "LeaseId",
+            "Metadata",
+            "Revision",
+            "StatusCode",
+            "TlsClientOptions",
+        ];
+        shown.Should().BeEquivalentTo(needed, "a new type that only our projects share must be internal");
+    }
 
     // The messages in Protocol are generated, and ProtocolTests compares their source with wire-contract.txt.
     private static IEnumerable<string> PackedProjects() =>

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.Globalization;
 
 namespace KvStore.Primitives;
 
 /// <summary>The identity of a cluster, fixed at bootstrap. Printed in lower-case hexadecimal, as etcd does.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ClusterId(ulong Value)
 {
     public override string ToString() => Value.ToString("x", CultureInfo.InvariantCulture);
@@ -11,6 +13,7 @@ public readonly record struct ClusterId(ulong Value)
 /// <summary>
 /// The position of one change: the main revision of its transaction, and its position in that transaction, from 0.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ItemRevision(Revision Main, long Sub) : IComparable<ItemRevision>
 {
     public int CompareTo(ItemRevision other)
@@ -48,6 +51,7 @@ public readonly record struct LeaseId(long Value) : IComparable<LeaseId>
 /// <summary>
 /// The position of an entry in the raft log. The first entry has index 1; zero means "before the log".
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 {
     public static readonly LogIndex Zero;
@@ -91,6 +95,7 @@ public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 }
 
 /// <summary>The id of a member. Zero means "no member". Printed in lower-case hexadecimal, as etcd does.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct MemberId(ulong Value) : IComparable<MemberId>
 {
     public static readonly MemberId None;
@@ -105,6 +110,7 @@ public readonly record struct MemberId(ulong Value) : IComparable<MemberId>
 /// <summary>
 /// Connects a command or a read to the call that waits for it on this member. Zero means that no call waits.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct RequestId(ulong Value)
 {
     public static readonly RequestId None;
@@ -138,6 +144,7 @@ public readonly record struct Revision(long Value) : IComparable<Revision>
 }
 
 /// <summary>A raft term: the logical clock of elections. On one member it never decreases.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct Term(ulong Value) : IComparable<Term>
 {
     public static readonly Term Zero;

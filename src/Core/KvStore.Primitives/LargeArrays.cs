@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.ComponentModel;
 using System.Numerics;
 using System.Threading;
 
@@ -8,6 +9,7 @@ namespace KvStore.Primitives;
 /// A pool that holds large arrays only weakly, so the next full collection frees them. .NET's shared pool keeps dozens
 /// of each size for a minute, even while the heap runs out of memory; it serves only the small sizes here. Any thread.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class LargeArrays : ArrayPool<byte>
 {
     /// <summary>Smaller arrays are not worth a call of <see cref="Allocate"/>.</summary>
@@ -120,4 +122,5 @@ public sealed class LargeArrays : ArrayPool<byte>
 /// <param name="KeptBytesMax">An empty buffer keeps no larger array.</param>
 /// <param name="BeforeAllocation">Gets a large array's length before its allocation.</param>
 /// <param name="TryMakeRoom">Gets a failed allocation's length and attempt number. False if it cannot help.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record HeapLimit(int KeptBytesMax, Action<int> BeforeAllocation, Func<int, int, bool> TryMakeRoom);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Numerics;
 
 namespace KvStore.Primitives;
@@ -7,6 +8,7 @@ namespace KvStore.Primitives;
 /// gives the same numbers on every platform and version; the simulator relies on this. Not for secrets. One owner, one
 /// thread.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Prng
 {
     private ulong _s0;

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Grpc.Client;
 
 /// <summary>Options for a single call.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record CallOptions
 {
     public static readonly CallOptions None = new();
@@ -30,6 +33,7 @@ public sealed record CallOptions
 /// When a failed unary call may be retried. Only the caller knows whether executing it twice does harm. After an
 /// unreachable endpoint the next is always tried, because nothing was sent.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum RepeatRule
 {
     Never,
@@ -44,6 +48,7 @@ public enum RepeatRule
 /// What a unary call does about a server without a leader. It has an effect only with
 /// <see cref="GrpcChannelOptions.AvoidsLeaderless"/>.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum LeaderlessRule
 {
     /// <summary>The call waits for the server's answer.</summary>

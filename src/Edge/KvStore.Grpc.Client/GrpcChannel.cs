@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.ComponentModel;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -13,6 +14,7 @@ namespace KvStore.Grpc.Client;
 /// Grpc.Net.Client sends the calls. To behave like etcd's client, a wrapper around it handles retries and error texts,
 /// and an endpoint pool chooses endpoints and tracks their health (ADR 0001).
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class GrpcChannel : IDisposable
 {
     private readonly EndpointPool _pool;

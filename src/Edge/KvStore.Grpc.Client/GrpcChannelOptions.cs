@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.Net;
 
 namespace KvStore.Grpc.Client;
 
 /// <summary>Settings of a channel. Read when the channel is created.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record GrpcChannelOptions
 {
     /// <summary>The default of <see cref="ConnectTimeout"/>.</summary>

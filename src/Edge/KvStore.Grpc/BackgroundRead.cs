@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 
 namespace KvStore.Grpc;
@@ -14,6 +15,7 @@ namespace KvStore.Grpc;
 /// </remarks>
 /// <param name="read">Gets the last result, and returns the next.</param>
 /// <param name="patience">How long a caller waits before the read counts as hanging.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
     where T : class
 {

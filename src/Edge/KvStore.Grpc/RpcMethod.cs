@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using Google.Protobuf.Reflection;
 
 namespace KvStore.Grpc;
@@ -5,6 +6,7 @@ namespace KvStore.Grpc;
 /// <summary>
 /// A gRPC method: the full name of its service, its own name and its shape. The path is the value of `:path`.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RpcMethod(string Service, string Name, RpcShape Shape)
 {
     public string Path { get; } = $"/{Service}/{Name}";
@@ -37,6 +39,7 @@ public sealed record RpcMethod(string Service, string Name, RpcShape Shape)
 }
 
 /// <summary>Whether the client and the server send one message or a stream.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum RpcShape
 {
     Unary,

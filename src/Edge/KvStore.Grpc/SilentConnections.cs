@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net.Sockets;
 
 namespace KvStore.Grpc;
@@ -7,6 +8,7 @@ namespace KvStore.Grpc;
 /// cut cable. An option that the system refuses is skipped: older versions of Windows lack some, and the connection
 /// works without them.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class SilentConnections
 {
     private const int ProtocolTcp = 6;

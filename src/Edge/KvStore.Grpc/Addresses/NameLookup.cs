@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 
 namespace KvStore.Grpc;
@@ -10,6 +11,7 @@ namespace KvStore.Grpc;
 /// .NET runs the lookups of one name one after the other, on the thread pool. With a silent name server each takes 5 s,
 /// so the fourth connection to a host would wait for 20 s, and the blocked pool threads would delay other work.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class NameLookup
 {
     private readonly Lock _lock = new();

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.Text;
 
 namespace KvStore.Grpc;
 
 /// <summary>The Huffman code of HPACK (RFC 7541, appendix B), only for the characters of a host and a port.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class AuthorityHuffman
 {
     private const int BitsMin = 5;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text;
 
 namespace KvStore.Grpc;
@@ -7,6 +8,7 @@ namespace KvStore.Grpc;
 /// calls (`http://10.0.0.1:2379`), and Go's include an IPv6 zone. Go's server accepts both, but Kestrel would refuse
 /// them. KvStore's server accepts any authority without this class, which stays because it is part of the released API.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class AuthorityRepair
 {
     private const string Scheme = "http://";

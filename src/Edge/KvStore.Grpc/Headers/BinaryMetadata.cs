@@ -1,8 +1,10 @@
 using System.Buffers;
+using System.ComponentModel;
 
 namespace KvStore.Grpc;
 
 /// <summary>Values of `-bin` headers. They are base64, written without padding and read with or without it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class BinaryMetadata
 {
     private static readonly SearchValues<char> _alphabet = SearchValues.Create(

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace KvStore.Grpc;
 
 /// <summary>Names of the gRPC headers, in lower case as in HTTP/2.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class GrpcHeaders
 {
     public const string ContentType = "application/grpc";

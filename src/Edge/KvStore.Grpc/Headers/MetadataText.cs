@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Text;
 
 namespace KvStore.Grpc;
@@ -7,6 +8,7 @@ namespace KvStore.Grpc;
 /// so invalid UTF-8 neither breaks the connection nor is altered (Ada Logics' 2022 audit of etcd:
 /// `client-api-version`).
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class MetadataText
 {
     private static readonly UTF8Encoding _strictUtf8 = new(

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.Globalization;
 
 namespace KvStore.Grpc;
 
 /// <summary>The `grpc-timeout` header: one to eight digits and a unit (H M S m u n).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class TimeoutGrammar
 {
     private const int DigitsMax = 8;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -8,6 +9,7 @@ namespace KvStore.Grpc;
 /// Loads our own certificate with its key and its intermediate certificates from PEM files. Invalid files are refused
 /// here, with Go's error texts where Go has one. Otherwise the member would start, but every handshake would fail.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class CertificatePair
 {
     private const string Rsa = "1.2.840.113549.1.1.1";

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Formats.Asn1;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -8,6 +9,7 @@ namespace KvStore.Grpc;
 /// Reads the certificates of a PEM file, in order, with all labels that etcd accepts. Other text and blocks are
 /// ignored, and any kind of line end is accepted.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class PemCertificates
 {
     /// <summary>The accepted PEM labels. Old tools write the second, `openssl x509 -trustout` the third.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Security.Cryptography;
 
 namespace KvStore.Grpc;
@@ -9,6 +10,7 @@ namespace KvStore.Grpc;
 /// using the old ones. That happens when the key is replaced a moment after the certificate. Files that hang count as
 /// unreadable, and block no caller's thread. Thread-safe.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TlsMaterialSource
 {
     /// <summary>

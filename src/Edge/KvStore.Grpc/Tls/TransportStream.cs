@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.IO.Pipelines;
 
 namespace KvStore.Grpc;
@@ -5,6 +6,7 @@ namespace KvStore.Grpc;
 /// <summary>
 /// Joins the two pipes of a connection into the single stream that <see cref="System.Net.Security.SslStream"/> needs.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TransportStream(IDuplexPipe transport) : Stream
 {
     private readonly Stream _input = transport.Input.AsStream(leaveOpen: true);
