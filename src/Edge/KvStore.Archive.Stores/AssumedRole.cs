@@ -49,10 +49,10 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
                 RoleArn = found.RoleArn,
                 RoleSessionName = found.RoleSessionName,
                 WebIdentityToken = secrets.Note(
-                    (await File.ReadAllTextAsync(found.WebIdentityTokenFile, limit).ConfigureAwait(false)).Trim()
+                    (await File.ReadAllTextAsync(found.WebIdentityTokenFile, limit)).Trim()
                 ),
             };
-            return (await service.AssumeRoleWithWebIdentityAsync(request, limit).ConfigureAwait(false)).Credentials;
+            return (await service.AssumeRoleWithWebIdentityAsync(request, limit)).Credentials;
         });
 
     public static AssumedRole OfSource(
@@ -62,7 +62,7 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
         Secrets secrets
     ) => new(found.RoleArn, source, tokens, secrets, async (service, limit) =>
         {
-            secrets.Note(await source.GetCredentialsAsync().ConfigureAwait(false));
+            secrets.Note(await source.GetCredentialsAsync());
             var request = new AssumeRoleRequest
             {
                 RoleArn = found.RoleArn,
@@ -70,7 +70,7 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
                 ExternalId = found.Options.ExternalId,
                 DurationSeconds = found.Options.DurationSeconds,
             };
-            return (await service.AssumeRoleAsync(request, limit).ConfigureAwait(false)).Credentials;
+            return (await service.AssumeRoleAsync(request, limit)).Credentials;
         });
 
     protected override CredentialsRefreshState GenerateNewCredentials() =>
@@ -85,7 +85,7 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
             var config = _tokens.Configure();
             where = " at " + TokenService.HostOf(config);
             using var service = new AmazonSecurityTokenServiceClient(_signer, config);
-            var given = await _assume(service, limit.Token).ConfigureAwait(false);
+            var given = await _assume(service, limit.Token);
             if (given is not { AccessKeyId: not null, Expiration: { } end })
                 throw new AmazonClientException("the answer has no credentials");
             var credentials = new ImmutableCredentials(given.AccessKeyId, given.SecretAccessKey, given.SessionToken);

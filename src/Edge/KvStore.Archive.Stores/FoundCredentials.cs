@@ -19,13 +19,13 @@ internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenS
 
     public override async Task<ImmutableCredentials> GetCredentialsAsync()
     {
-        var found = await search().ConfigureAwait(false);
+        var found = await search();
         if (_last is not { } last || !ReferenceEquals(last.Found, found))
         {
             last = new Replacement(found, Replace(found));
             _last = last;
         }
-        return secrets.Note(await last.Used.GetCredentialsAsync().ConfigureAwait(false));
+        return secrets.Note(await last.Used.GetCredentialsAsync());
     }
 
     private AWSCredentials Replace(AWSCredentials found) =>

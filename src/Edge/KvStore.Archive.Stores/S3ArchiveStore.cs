@@ -53,7 +53,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         {
             RefuseInThePast();
             // Without conditional writes, two members can both pass this check. The operator has accepted that.
-            if (!_url.WritesConditionally && await ExistsAsync(name, limit.Token).ConfigureAwait(false))
+            if (!_url.WritesConditionally && await ExistsAsync(name, limit.Token))
                 return false;
             var bytes = MemoryMarshal.TryGetArray(content, out var array)
                 ? array
@@ -76,7 +76,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             limit.CancelAfter(timeout);
             try
             {
-                await client.PutObjectAsync(request, limit.Token).ConfigureAwait(false);
+                await client.PutObjectAsync(request, limit.Token);
                 return true;
             }
             catch (AmazonS3Exception taken) when (taken.StatusCode == HttpStatusCode.PreconditionFailed)
@@ -143,9 +143,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             RefuseInThePast();
             try
             {
-                return await _client
-                    .Value.DeleteObjectAsync(_url.Bucket, _url.Prefix + name, limit.Token)
-                    .ConfigureAwait(false);
+                return await _client.Value.DeleteObjectAsync(_url.Bucket, _url.Prefix + name, limit.Token);
             }
             catch (AmazonS3Exception missing) when (missing.ErrorCode == "NoSuchKey")
             {
@@ -186,13 +184,16 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         {
             try
             {
-                using var response = await _client
-                    .Value.GetObjectAsync(_url.Bucket, _url.Prefix + name, version, limit.Token)
-                    .ConfigureAwait(false);
+                using var response = await _client.Value.GetObjectAsync(
+                    _url.Bucket,
+                    _url.Prefix + name,
+                    version,
+                    limit.Token
+                );
                 if (response.ContentLength > Array.MaxLength)
                     throw new NotSupportedException("it is too large for an object of an archive");
                 using var content = new MemoryStream((int)Math.Max(response.ContentLength, 0));
-                await DownloadAsync(response.ResponseStream, content, limit).ConfigureAwait(false);
+                await DownloadAsync(response.ResponseStream, content, limit);
                 return content.Length == content.Capacity ? content.GetBuffer() : content.ToArray();
             }
             catch (AmazonS3Exception missing)
@@ -234,7 +235,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         do
         {
             limit.CancelAfter(_answerTimeMax);
-            length = await from.ReadAsync(piece, limit.Token).ConfigureAwait(false);
+            length = await from.ReadAsync(piece, limit.Token);
             to.Write(piece, 0, length);
         } while (length > 0);
     }
@@ -246,7 +247,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
     {
         try
         {
-            await _client.Value.GetObjectMetadataAsync(_url.Bucket, _url.Prefix + name, limit).ConfigureAwait(false);
+            await _client.Value.GetObjectMetadataAsync(_url.Bucket, _url.Prefix + name, limit);
             return true;
         }
         catch (AmazonS3Exception missing) when (missing.StatusCode == HttpStatusCode.NotFound)

@@ -117,22 +117,18 @@ public sealed class GrpcProxy : IAsyncDisposable
             // Clients probe a silent connection with a health check. Send the response headers now, so that the proxy
             // shows that it is alive even if the member does not answer.
             if (call.Method.Path == Paths.HealthCheck)
-                await context.WriteResponseHeadersAsync(global::Grpc.Core.Metadata.Empty).ConfigureAwait(false);
+                await context.WriteResponseHeadersAsync(global::Grpc.Core.Metadata.Empty);
             // Requests are copied, because a cancelled call to a member may still read them when the web server reuses
             // their memory.
             return new EncodedAnswer
             {
                 Body = call.Method.Path switch
                 {
-                    Paths.Range => await _forwarder
-                        .RangeAsync(call, request.Bytes.ToArray(), ending.Token)
-                        .ConfigureAwait(false),
+                    Paths.Range => await _forwarder.RangeAsync(call, request.Bytes.ToArray(), ending.Token),
                     Paths.MemberList when _options.AdvertisedUrl.Length > 0 => (
-                        await _registration.ListAsync(CallerHeaders.Of(call), ending.Token).ConfigureAwait(false)
+                        await _registration.ListAsync(CallerHeaders.Of(call), ending.Token)
                     ).ToByteArray(),
-                    _ => await _forwarder
-                        .ForwardAsync(call, request.Bytes.ToArray(), ending.Token)
-                        .ConfigureAwait(false),
+                    _ => await _forwarder.ForwardAsync(call, request.Bytes.ToArray(), ending.Token),
                 },
             };
         }

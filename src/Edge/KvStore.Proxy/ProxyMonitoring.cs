@@ -40,15 +40,13 @@ public sealed class ProxyMonitoring
     {
         try
         {
-            await _upstream
-                .CallAsync(
-                    Paths.Range,
-                    _healthRead,
-                    new CallerHeaders(Token: null, RequiresLeader: true),
-                    _healthTimeMax,
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
+            await _upstream.CallAsync(
+                Paths.Range,
+                _healthRead,
+                new CallerHeaders(Token: null, RequiresLeader: true),
+                _healthTimeMax,
+                cancellationToken
+            );
             return null;
         }
         catch (GrpcException failure)
@@ -70,9 +68,11 @@ public sealed class ProxyMonitoring
             using var channel = new GrpcChannel([endpoint], _options.Channel);
             try
             {
-                return await channel
-                    .GetTextAsync("/metrics", new CallOptions { Timeout = _options.AnswerTimeMax }, cancellationToken)
-                    .ConfigureAwait(false);
+                return await channel.GetTextAsync(
+                    "/metrics",
+                    new CallOptions { Timeout = _options.AnswerTimeMax },
+                    cancellationToken
+                );
             }
             catch (GrpcException)
             {

@@ -10,15 +10,15 @@ internal static class StreamTasks
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task? failed = null;
-        await foreach (var ended in Task.WhenEach(tasks.Select(run => run(ending.Token))).ConfigureAwait(false))
+        await foreach (var ended in Task.WhenEach(tasks.Select(run => run(ending.Token))))
         {
             if (ended.IsCompletedSuccessfully)
                 continue;
             failed ??= ended;
-            await ending.CancelAsync().ConfigureAwait(false);
+            await ending.CancelAsync();
         }
 
         if (failed is not null)
-            await failed.ConfigureAwait(false);
+            await failed;
     }
 }

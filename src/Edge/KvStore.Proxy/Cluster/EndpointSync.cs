@@ -13,18 +13,16 @@ internal static class EndpointSync
         var needsTls = options.Endpoints.All(static endpoint => endpoint.IsTls);
         while (true)
         {
-            await Task.Delay(LongTimes.Pause(options.SyncInterval), options.Time, stopping).ConfigureAwait(false);
+            await Task.Delay(LongTimes.Pause(options.SyncInterval), options.Time, stopping);
             try
             {
-                var list = await upstream
-                    .AskAsync(
-                        Paths.MemberList,
-                        new MemberListRequest { Linearizable = true },
-                        MemberListResponse.Parser,
-                        default,
-                        stopping
-                    )
-                    .ConfigureAwait(false);
+                var list = await upstream.AskAsync(
+                    Paths.MemberList,
+                    new MemberListRequest { Linearizable = true },
+                    MemberListResponse.Parser,
+                    default,
+                    stopping
+                );
                 var endpoints = list
                     .Members.Where(static member => !member.IsLearner)
                     .SelectMany(static member => member.ClientURLs)

@@ -25,7 +25,7 @@ public sealed class OwnCertificate(TlsClientOptions? tls)
     {
         if (_files is null || _hasHadName)
             return _hasHadName;
-        var material = await _files.CurrentAsync(cancellationToken).ConfigureAwait(false);
+        var material = await _files.CurrentAsync(cancellationToken);
         if (NameOf(material).Length > 0)
             _hasHadName = true;
         return _hasHadName || material.MayBeOutdated;

@@ -29,23 +29,21 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
         {
             while (true)
             {
-                await HoldAsync(stopping).ConfigureAwait(false);
-                await Task.Delay(_backoff, options.Time, stopping).ConfigureAwait(false);
+                await HoldAsync(stopping);
+                await Task.Delay(_backoff, options.Time, stopping);
             }
         }
         finally
         {
             // If this fails, the entry ends with its lease.
             if (_lease != 0)
-                await upstream
-                    .CallAsync(
-                        Paths.LeaseRevoke,
-                        new LeaseRevokeRequest { ID = _lease }.ToByteArray(),
-                        default,
-                        options.StopTime,
-                        CancellationToken.None
-                    )
-                    .ConfigureAwait(false);
+                await upstream.CallAsync(
+                    Paths.LeaseRevoke,
+                    new LeaseRevokeRequest { ID = _lease }.ToByteArray(),
+                    default,
+                    options.StopTime,
+                    CancellationToken.None
+                );
         }
     }
 
@@ -58,9 +56,13 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
             var request = new RangeRequest { Key = prefix, RangeEnd = RangeEnds.OfPrefix(prefix.Span) };
             try
             {
-                var entries = await upstream
-                    .AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken)
-                    .ConfigureAwait(false);
+                var entries = await upstream.AskAsync(
+                    Paths.Range,
+                    request,
+                    RangeResponse.Parser,
+                    caller,
+                    cancellationToken
+                );
                 list.Members.AddRange(entries.Kvs.Select(static entry => MemberOf(entry.Value)).OfType<Member>());
             }
             catch (GrpcException refused)
@@ -80,12 +82,16 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
     {
         try
         {
-            if (_lease == 0 || !await RenewAsync(stopping).ConfigureAwait(false))
+            if (_lease == 0 || !await RenewAsync(stopping))
             {
                 var grant = new LeaseGrantRequest { TTL = options.ResolverTtlSeconds };
-                var granted = await upstream
-                    .AskAsync(Paths.LeaseGrant, grant, LeaseGrantResponse.Parser, default, stopping)
-                    .ConfigureAwait(false);
+                var granted = await upstream.AskAsync(
+                    Paths.LeaseGrant,
+                    grant,
+                    LeaseGrantResponse.Parser,
+                    default,
+                    stopping
+                );
                 _lease = granted.ID;
             }
             var entry = new JsonObject
@@ -100,10 +106,10 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
                 Value = ByteString.CopyFromUtf8(entry.ToJsonString()),
                 Lease = _lease,
             };
-            await upstream.AskAsync(Paths.Put, put, PutResponse.Parser, default, stopping).ConfigureAwait(false);
+            await upstream.AskAsync(Paths.Put, put, PutResponse.Parser, default, stopping);
             var renewalPeriod = LongTimes.Pause(TimeSpan.FromSeconds(options.ResolverTtlSeconds) / RenewalsPerTtl);
-            do await Task.Delay(renewalPeriod, options.Time, stopping).ConfigureAwait(false);
-            while (await RenewAsync(stopping).ConfigureAwait(false));
+            do await Task.Delay(renewalPeriod, options.Time, stopping);
+            while (await RenewAsync(stopping));
         }
         catch (GrpcException failure)
         {
@@ -114,14 +120,13 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
 
     private async Task<bool> RenewAsync(CancellationToken stopping)
     {
-        using var call = await upstream.OpenAsync(Paths.LeaseKeepAlive, default, stopping).ConfigureAwait(false);
+        using var call = await upstream.OpenAsync(Paths.LeaseKeepAlive, default, stopping);
         var renewed = await call.ExchangeAsync(
-                [new LeaseKeepAliveRequest { ID = _lease }],
-                LeaseKeepAliveResponse.Parser,
-                options.AnswerTimeMax,
-                stopping
-            )
-            .ConfigureAwait(false);
+            [new LeaseKeepAliveRequest { ID = _lease }],
+            LeaseKeepAliveResponse.Parser,
+            options.AnswerTimeMax,
+            stopping
+        );
         return renewed.TTL > 0;
     }
 

@@ -33,11 +33,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
     )
     {
         var repeat = path is Paths.Range or Paths.LeaseTimeToLive ? RepeatRule.IfUnavailable : RepeatRule.Never;
-        var call = await OptionsOfAsync(caller, cancellationToken).ConfigureAwait(false) with
-        {
-            Timeout = timeout,
-            Repeat = repeat,
-        };
+        var call = await OptionsOfAsync(caller, cancellationToken) with { Timeout = timeout, Repeat = repeat };
         var started = options.Time.GetTimestamp();
         var counted = Take();
         try
@@ -46,13 +42,17 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
             {
                 try
                 {
-                    return await counted
-                        .Channel.UnaryAsync(path, request, static answer => answer.ToArray(), call, cancellationToken)
-                        .ConfigureAwait(false);
+                    return await counted.Channel.UnaryAsync(
+                        path,
+                        request,
+                        static answer => answer.ToArray(),
+                        call,
+                        cancellationToken
+                    );
                 }
                 catch (GrpcException refused) when (MayTryAnother(refused, refusals))
                 {
-                    await BackOffAsync(refusals, cancellationToken).ConfigureAwait(false);
+                    await BackOffAsync(refusals, cancellationToken);
                     call = call with { Timeout = timeout - options.Time.GetElapsedTime(started) };
                     if (call.Timeout <= TimeSpan.Zero)
                         throw;
@@ -80,7 +80,6 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         where T : IMessage<T> =>
         answers.ParseFrom(
             await CallAsync(path, request.ToByteArray(), caller, options.AnswerTimeMax, cancellationToken)
-                .ConfigureAwait(false)
         );
 
     public async ValueTask<UpstreamCall> OpenAsync(
@@ -89,7 +88,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         CancellationToken cancellationToken
     )
     {
-        var call = await OptionsOfAsync(caller, cancellationToken).ConfigureAwait(false);
+        var call = await OptionsOfAsync(caller, cancellationToken);
         var counted = Take();
         return new UpstreamCall(counted.Channel.OpenStream(path, call, CancellationToken.None), options, () =>
             GiveBack(counted)
@@ -137,7 +136,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         var headers = caller.ToHeaders();
         // This header makes members ignore the common name in the proxy's certificate. Otherwise clients without a
         // token would act as the user with that name.
-        if (await _certificate.MayHaveNameAsync(cancellationToken).ConfigureAwait(false))
+        if (await _certificate.MayHaveNameAsync(cancellationToken))
             headers.Add("grpcgateway-accept", "*/*");
         return new CallOptions { Headers = headers };
     }
@@ -196,7 +195,7 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
     {
         try
         {
-            await stream.WriteAsync(request, cancellationToken).ConfigureAwait(false);
+            await stream.WriteAsync(request, cancellationToken);
         }
         catch (GrpcException) when (request.Length <= options.Channel.SendBytesMax) { }
     }
@@ -206,7 +205,7 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
     /// </summary>
     public async Task<T> ReceiveAsync<T>(MessageParser<T> answers, CancellationToken cancellationToken)
         where T : IMessage<T> =>
-        await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false)
+        await stream.MoveNextAsync(cancellationToken)
             ? answers.ParseFrom(stream.Current.Span)
             : throw Failures.NoAnswer();
 
@@ -224,8 +223,8 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
         try
         {
             foreach (var request in requests)
-                await SendAsync(request.ToByteArray(), ending.Token).ConfigureAwait(false);
-            return await ReceiveAsync(answers, ending.Token).ConfigureAwait(false);
+                await SendAsync(request.ToByteArray(), ending.Token);
+            return await ReceiveAsync(answers, ending.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

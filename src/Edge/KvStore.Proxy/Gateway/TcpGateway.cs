@@ -48,13 +48,13 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         try
         {
             while (true)
-                await AcceptAsync(listener, stopping, closing.Token).ConfigureAwait(false);
+                await AcceptAsync(listener, stopping, closing.Token);
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
             listener.Close();
             closing.CancelAfter(options.StopTime);
-            await Task.WhenAll(_open.Keys).ConfigureAwait(false);
+            await Task.WhenAll(_open.Keys);
         }
     }
 
@@ -62,7 +62,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     {
         try
         {
-            var client = await listener.AcceptAsync(stopping).ConfigureAwait(false);
+            var client = await listener.AcceptAsync(stopping);
             if (_open.Count >= options.ConnectionsMax)
             {
                 client.Dispose();
@@ -77,7 +77,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         catch (SocketException failure)
         {
             OnRefused(failure.Message);
-            await Task.Delay(_acceptBackoff, options.Time, stopping).ConfigureAwait(false);
+            await Task.Delay(_acceptBackoff, options.Time, stopping);
         }
     }
 
@@ -91,7 +91,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     {
         try
         {
-            if (await ConnectAsync(closing).ConfigureAwait(false) is not var (member, target, roundTrip))
+            if (await ConnectAsync(closing) is not var (member, target, roundTrip))
             {
                 OnRefused("no endpoint can be reached");
                 return;
@@ -106,15 +106,13 @@ public sealed class TcpGateway(TcpGatewayOptions options)
             );
             using (member)
             {
-                await StreamTasks
-                    .RunAsync(
-                        [
-                            ending => CopyAsync(client, member, greeting.OnAsked, ending),
-                            ending => CopyAsync(member, client, greeting.OnAnswered, ending),
-                        ],
-                        closing
-                    )
-                    .ConfigureAwait(false);
+                await StreamTasks.RunAsync(
+                    [
+                        ending => CopyAsync(client, member, greeting.OnAsked, ending),
+                        ending => CopyAsync(member, client, greeting.OnAnswered, ending),
+                    ],
+                    closing
+                );
             }
         }
         catch (Exception ended) when (ended is SocketException or OperationCanceledException)
@@ -144,7 +142,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         Connected? connected = null;
         try
         {
-            connected = await race.RunAsync(closing).ConfigureAwait(false);
+            connected = await race.RunAsync(closing);
             if (_targets.OnConnected(connected.Target))
                 options.OnActivated(connected.Target);
         }
@@ -168,15 +166,13 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     {
         try
         {
-            var socket = await AddressRace
-                .ConnectAsync(
-                    target.Endpoint.ToDial(),
-                    static () => new Socket(SocketType.Stream, ProtocolType.Tcp),
-                    attempt,
-                    _dialing,
-                    ended
-                )
-                .ConfigureAwait(false);
+            var socket = await AddressRace.ConnectAsync(
+                target.Endpoint.ToDial(),
+                static () => new Socket(SocketType.Stream, ProtocolType.Tcp),
+                attempt,
+                _dialing,
+                ended
+            );
             return new Connected(socket, target, attempt.TimeInStep);
         }
         catch (SocketException failure) when (!ended.IsCancellationRequested)
@@ -207,14 +203,14 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         for (var length = -1; length != 0; )
         {
             // An idle connection holds no buffer.
-            await from.ReceiveAsync(Memory<byte>.Empty, ending).ConfigureAwait(false);
+            await from.ReceiveAsync(Memory<byte>.Empty, ending);
             using var buffer = MemoryPool<byte>.Shared.Rent(BufferBytes);
             var isFirst = length < 0;
-            length = await from.ReceiveAsync(buffer.Memory, ending).ConfigureAwait(false);
+            length = await from.ReceiveAsync(buffer.Memory, ending);
             if (isFirst)
                 onFirstBytes(buffer.Memory[..length]);
             for (var sent = 0; sent < length; )
-                sent += await to.SendAsync(buffer.Memory[sent..length], ending).ConfigureAwait(false);
+                sent += await to.SendAsync(buffer.Memory[sent..length], ending);
         }
 
         to.Shutdown(SocketShutdown.Send);

@@ -30,7 +30,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         var changed = KeySpan.ChangedBy(call.Method, request);
         if (
             call.Method.Path is Paths.Txn or Paths.DeleteRange
-            && !await call.UntilCommandFitsAsync(options.AnswerTimeMax).ConfigureAwait(false)
+            && !await call.UntilCommandFitsAsync(options.AnswerTimeMax)
         )
             throw EtcdErrors.TooManyRequests.ToException();
         try
@@ -38,8 +38,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
             var txn =
                 options.OrdersReads && call.Method.Path == Paths.Txn ? TxnRequest.Parser.ParseFrom(request) : null;
             var answer = txn is { Success: [], Failure: [] }
-                ? await CompareInOrderAsync(call, txn, cancellationToken).ConfigureAwait(false)
-                : await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken).ConfigureAwait(false);
+                ? await CompareInOrderAsync(call, txn, cancellationToken)
+                : await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken);
             if (
                 call.Method.Service
                 is "etcdserverpb.KV"
@@ -69,11 +69,10 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     {
         while (true)
         {
-            var answer = await ReadAsync(call, RangeRequest.Parser.ParseFrom(request), cancellationToken)
-                .ConfigureAwait(false);
+            var answer = await ReadAsync(call, RangeRequest.Parser.ParseFrom(request), cancellationToken);
             if (call.CanHoldAnswer(answer.Length))
                 return answer;
-            if (!await call.UntilAnswerFitsAsync(answer.Length, options.AnswerTimeMax).ConfigureAwait(false))
+            if (!await call.UntilAnswerFitsAsync(answer.Length, options.AnswerTimeMax))
                 throw EtcdErrors.TooManyRequests.ToException();
         }
     }
@@ -90,31 +89,28 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         {
             try
             {
-                await ForwardStreamAsync(call, entered, responses).ConfigureAwait(false);
+                await ForwardStreamAsync(call, entered, responses);
                 return;
             }
             catch (GrpcException refused) when (upstream.MayTryAnother(refused, refusals))
             {
                 // A member refuses a stream before its first response, so the caller has received nothing yet.
-                await upstream.BackOffAsync(refusals, call.CancellationToken).ConfigureAwait(false);
+                await upstream.BackOffAsync(refusals, call.CancellationToken);
             }
         }
     }
 
     private async Task ForwardStreamAsync(GrpcCall call, byte[] entered, IServerStreamWriter<EncodedAnswer> responses)
     {
-        using var source = await upstream
-            .OpenAsync(call.Method.Path, CallerHeaders.Of(call), call.CancellationToken)
-            .ConfigureAwait(false);
-        await source.SendAsync(entered, call.CancellationToken).ConfigureAwait(false);
-        await source.Stream.CompleteAsync().ConfigureAwait(false);
-        while (await source.Stream.MoveNextAsync(call.CancellationToken).ConfigureAwait(false))
+        using var source = await upstream.OpenAsync(call.Method.Path, CallerHeaders.Of(call), call.CancellationToken);
+        await source.SendAsync(entered, call.CancellationToken);
+        await source.Stream.CompleteAsync();
+        while (await source.Stream.MoveNextAsync(call.CancellationToken))
         {
             var answer = source.Stream.Current.ToArray();
             if (options.OrdersReads && call.Method.Path is Paths.RangeStream or Paths.Observe)
                 OnRevision(call.Method.Path == Paths.Observe ? RevisionOf(answer) : RevisionOfChunk(answer));
-            await call.WriteFrameAsync(responses, new EncodedAnswer { Body = keys.Leave(call.Method.Path, answer) })
-                .ConfigureAwait(false);
+            await call.WriteFrameAsync(responses, new EncodedAnswer { Body = keys.Leave(call.Method.Path, answer) });
         }
     }
 
@@ -147,9 +143,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
                     RequestRange = new RangeRequest { Key = txn.Compare[0].Key, CountOnly = true },
                 }
             );
-        var response = TxnResponse.Parser.ParseFrom(
-            await SendAsync(call, txn.ToByteArray(), cancellationToken).ConfigureAwait(false)
-        );
+        var response = TxnResponse.Parser.ParseFrom(await SendAsync(call, txn.ToByteArray(), cancellationToken));
         response.Responses.Clear();
         return response.ToByteArray();
     }
@@ -166,15 +160,14 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         if (maySerialize)
         {
             var span = new KeySpan(range.Key, range.RangeEnd);
-            var recent = await ReadSerializableAsync(call, caller, cacheKey, span, cancellationToken)
-                .ConfigureAwait(false);
+            var recent = await ReadSerializableAsync(call, caller, cacheKey, span, cancellationToken);
             if (recent is not null)
                 return recent;
         }
 
         range.Serializable = false;
         var before = Volatile.Read(ref _revision);
-        var answer = await SendAsync(call, range.ToByteArray(), cancellationToken).ConfigureAwait(false);
+        var answer = await SendAsync(call, range.ToByteArray(), cancellationToken);
         var revision = RevisionOf(answer);
         OnRevision(revision, wasRestored: revision < before);
         cache.Forget(cacheKey);
@@ -204,7 +197,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         // Read _revision after reserving the cache entry: a concurrent write has then either raised _revision already,
         // or will remove the entry.
         var before = Volatile.Read(ref _revision);
-        var answer = await SendAsync(call, cacheKey.Request.ToByteArray(), cancellationToken).ConfigureAwait(false);
+        var answer = await SendAsync(call, cacheKey.Request.ToByteArray(), cancellationToken);
         var revision = RevisionOf(answer);
         if (revision < before)
             return options.OrdersReads ? null : answer;
@@ -221,9 +214,13 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         call.MayHaveEffect = path != Paths.Range;
         try
         {
-            var answer = await upstream
-                .CallAsync(path, entered, CallerHeaders.Of(call), call.TimeUntilCutOff, cancellationToken)
-                .ConfigureAwait(false);
+            var answer = await upstream.CallAsync(
+                path,
+                entered,
+                CallerHeaders.Of(call),
+                call.TimeUntilCutOff,
+                cancellationToken
+            );
             return keys.Leave(path, answer);
         }
         catch (GrpcException refused) when (refused.Trailers[RefusalReasons.Trailer] is { } reason)

@@ -34,32 +34,32 @@ internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
         var renewals = Join(caller);
         try
         {
-            await StreamTasks.RunAsync([ReadAsync, WriteAsync], call.CancellationToken).ConfigureAwait(false);
+            await StreamTasks.RunAsync([ReadAsync, WriteAsync], call.CancellationToken);
         }
         finally
         {
             if (LeaveAsLast(caller))
-                await renewals.DisposeAsync().ConfigureAwait(false);
+                await renewals.DisposeAsync();
         }
 
         async Task ReadAsync(CancellationToken ending)
         {
-            while (await requests.MoveNext(ending).ConfigureAwait(false))
+            while (await requests.MoveNext(ending))
             {
                 var lease = LeaseKeepAliveRequest.Parser.ParseFrom(requests.Current.Bytes.Span).ID;
                 var renewal = renewals.RenewAsync(lease, ending);
-                await answers.Writer.WriteAsync(renewal, ending).ConfigureAwait(false);
+                await answers.Writer.WriteAsync(renewal, ending);
             }
             answers.Writer.Complete();
         }
 
         async Task WriteAsync(CancellationToken ending)
         {
-            await foreach (var answer in answers.Reader.ReadAllAsync(ending).ConfigureAwait(false))
+            await foreach (var answer in answers.Reader.ReadAllAsync(ending))
             {
-                var renewed = await answer.ConfigureAwait(false);
+                var renewed = await answer;
                 var encoded = new EncodedAnswer { Body = renewed.ToByteArray() };
-                await call.WriteFrameAsync(responses, encoded).ConfigureAwait(false);
+                await call.WriteFrameAsync(responses, encoded);
             }
         }
     }

@@ -37,13 +37,13 @@ internal sealed class Renewals : IAsyncDisposable
     public async Task<LeaseKeepAliveResponse> RenewAsync(long lease, CancellationToken cancellationToken)
     {
         var request = new Request(lease, new(TaskCreationOptions.RunContinuationsAsynchronously));
-        await _requests.Writer.WriteAsync(request, cancellationToken).ConfigureAwait(false);
-        return await request.Answer.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _requests.Writer.WriteAsync(request, cancellationToken);
+        return await request.Answer.Task.WaitAsync(cancellationToken);
     }
 
     public async ValueTask DisposeAsync()
     {
-        await _closing.CancelAsync().ConfigureAwait(false);
+        await _closing.CancelAsync();
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _call?.Dispose();
         _closing.Dispose();
@@ -51,12 +51,12 @@ internal sealed class Renewals : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        while (await _requests.Reader.WaitToReadAsync(_closing.Token).ConfigureAwait(false))
+        while (await _requests.Reader.WaitToReadAsync(_closing.Token))
         {
             var batch = new List<Request>();
             while (batch.Count < BatchMax && _requests.Reader.TryRead(out var request))
                 batch.Add(request);
-            await AnswerAsync(new(batch.GroupBy(static request => request.Lease))).ConfigureAwait(false);
+            await AnswerAsync(new(batch.GroupBy(static request => request.Lease)));
         }
     }
 
@@ -71,12 +71,9 @@ internal sealed class Renewals : IAsyncDisposable
             {
                 // The last attempt waits longer, because the whole cluster may be slow.
                 await SendAsync(
-                        leases,
-                        attemptsLeft > 1 && _upstream.Endpoints.Count > 1
-                            ? _options.RenewalTimeMax
-                            : _options.AnswerTimeMax
-                    )
-                    .ConfigureAwait(false);
+                    leases,
+                    attemptsLeft > 1 && _upstream.Endpoints.Count > 1 ? _options.RenewalTimeMax : _options.AnswerTimeMax
+                );
             }
             catch (Exception failure) when (!_closing.IsCancellationRequested)
             {
@@ -84,7 +81,7 @@ internal sealed class Renewals : IAsyncDisposable
                 _call = null;
                 if (failure is GrpcException misplaced && _upstream.MayTryAnother(misplaced, ++refusals))
                 {
-                    await _upstream.BackOffAsync(refusals, _closing.Token).ConfigureAwait(false);
+                    await _upstream.BackOffAsync(refusals, _closing.Token);
                     continue;
                 }
 
@@ -103,16 +100,14 @@ internal sealed class Renewals : IAsyncDisposable
 
     private async Task SendAsync(Queue<IGrouping<long, Request>> leases, TimeSpan limit)
     {
-        _call ??= await _upstream.OpenAsync(Paths.LeaseKeepAlive, _caller, _closing.Token).ConfigureAwait(false);
+        _call ??= await _upstream.OpenAsync(Paths.LeaseKeepAlive, _caller, _closing.Token);
         for (
             var unsent = leases.Select(static lease => new LeaseKeepAliveRequest { ID = lease.Key });
             leases.Count > 0;
             unsent = []
         )
         {
-            var answer = await _call
-                .ExchangeAsync(unsent, LeaseKeepAliveResponse.Parser, limit, _closing.Token)
-                .ConfigureAwait(false);
+            var answer = await _call.ExchangeAsync(unsent, LeaseKeepAliveResponse.Parser, limit, _closing.Token);
             if (answer.ID != leases.Peek().Key)
                 throw Failures.NoAnswer();
             foreach (var request in leases.Dequeue())

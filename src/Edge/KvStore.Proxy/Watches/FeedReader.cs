@@ -41,16 +41,15 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
         var refusals = 0;
         for (var backoff = _backoffMin; ; backoff = 2 * backoff < _backoffMax ? 2 * backoff : _backoffMax)
         {
-            var call = await upstream.OpenAsync(Paths.Watch, caller, cancellationToken).ConfigureAwait(false);
+            var call = await upstream.OpenAsync(Paths.Watch, caller, cancellationToken);
             try
             {
                 var answer = await call.ExchangeAsync(
-                        [request],
-                        WatchResponse.Parser,
-                        options.AnswerTimeMax,
-                        cancellationToken
-                    )
-                    .ConfigureAwait(false);
+                    [request],
+                    WatchResponse.Parser,
+                    options.AnswerTimeMax,
+                    cancellationToken
+                );
                 if (!answer.Canceled && begin(answer.Header) is { } feed)
                 {
                     _ = RunAsync(feed, call);
@@ -68,7 +67,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
             }
             catch (GrpcException refused) when (upstream.MayTryAnother(refused, ++refusals))
             {
-                await upstream.BackOffAsync(refusals, cancellationToken).ConfigureAwait(false);
+                await upstream.BackOffAsync(refusals, cancellationToken);
                 continue;
             }
             finally
@@ -76,7 +75,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
                 call?.Dispose();
             }
 
-            await Task.Delay(backoff, options.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(backoff, options.Time, cancellationToken);
         }
     }
 
@@ -99,9 +98,13 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
         {
             try
             {
-                var answer = await upstream
-                    .AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken)
-                    .ConfigureAwait(false);
+                var answer = await upstream.AskAsync(
+                    Paths.Range,
+                    request,
+                    RangeResponse.Parser,
+                    caller,
+                    cancellationToken
+                );
                 return answer.Header;
             }
             catch (GrpcException failure)
@@ -113,7 +116,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
                     return null;
             }
 
-            await Task.Delay(_backoffMax, options.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(_backoffMax, options.Time, cancellationToken);
         }
     }
 
@@ -121,16 +124,14 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     {
         try
         {
-            await StreamTasks
-                .RunAsync(
-                    [
-                        ending => UntilUnusedAsync(feed, ending),
-                        ending => ReadAsync(feed, call, ending),
-                        ending => AskForProgressAsync(feed, call, ending),
-                    ],
-                    CancellationToken.None
-                )
-                .ConfigureAwait(false);
+            await StreamTasks.RunAsync(
+                [
+                    ending => UntilUnusedAsync(feed, ending),
+                    ending => ReadAsync(feed, call, ending),
+                    ending => AskForProgressAsync(feed, call, ending),
+                ],
+                CancellationToken.None
+            );
         }
         catch (Exception failure)
         {
@@ -144,7 +145,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
 
     private static async Task UntilUnusedAsync(Feed feed, CancellationToken ending)
     {
-        await feed.Unused.WaitAsync(ending).ConfigureAwait(false);
+        await feed.Unused.WaitAsync(ending);
         throw new OperationCanceledException("the feed has no watchers");
     }
 
@@ -155,7 +156,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
         var fragments = new List<WatchResponse>();
         while (!ending.IsCancellationRequested)
         {
-            var response = await call.ReceiveAsync(WatchResponse.Parser, ending).ConfigureAwait(false);
+            var response = await call.ReceiveAsync(WatchResponse.Parser, ending);
             if (response.Canceled)
                 hub.OnCanceled(feed, response);
             else if (response.Events.Count == 0)
@@ -182,10 +183,10 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
         );
         while (true)
         {
-            await feed.ProgressWanted.WaitAsync(ending).ConfigureAwait(false);
+            await feed.ProgressWanted.WaitAsync(ending);
             if (!hub.AwaitsProgress(feed))
                 continue;
-            await call.SendAsync(_progressRequest, ending).ConfigureAwait(false);
+            await call.SendAsync(_progressRequest, ending);
             retry.Change(_progressRetryDelay, Timeout.InfiniteTimeSpan);
         }
     }

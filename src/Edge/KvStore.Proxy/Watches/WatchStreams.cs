@@ -24,19 +24,17 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     {
         var call = GrpcCall.Of(context);
         var caller = CallerHeaders.Of(call);
-        await context.WriteResponseHeadersAsync(Metadata.Empty).ConfigureAwait(false);
+        await context.WriteResponseHeadersAsync(Metadata.Empty);
         var client = hub.Open();
         try
         {
-            await StreamTasks
-                .RunAsync(
-                    [
-                        ending => WatchAsync(client, caller, requests, ending),
-                        ending => WriteAsync(client.Queue, call, responses, ending),
-                    ],
-                    call.CancellationToken
-                )
-                .ConfigureAwait(false);
+            await StreamTasks.RunAsync(
+                [
+                    ending => WatchAsync(client, caller, requests, ending),
+                    ending => WriteAsync(client.Queue, call, responses, ending),
+                ],
+                call.CancellationToken
+            );
         }
         finally
         {
@@ -57,16 +55,14 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     {
         try
         {
-            await StreamTasks
-                .RunAsync(
-                    [
-                        client.Outcome.Task.WaitAsync,
-                        ending => ResumeAsync(client, caller, ending),
-                        ending => ReadAsync(client, caller, requests, ending),
-                    ],
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
+            await StreamTasks.RunAsync(
+                [
+                    client.Outcome.Task.WaitAsync,
+                    ending => ResumeAsync(client, caller, ending),
+                    ending => ReadAsync(client, caller, requests, ending),
+                ],
+                cancellationToken
+            );
             client.Queue.Complete();
         }
         finally
@@ -84,7 +80,7 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
         CancellationToken ending
     )
     {
-        while (await requests.MoveNext(ending).ConfigureAwait(false))
+        while (await requests.MoveNext(ending))
         {
             var request = WatchRequest.Parser.ParseFrom(requests.Current.Bytes.Span);
             if (request.CancelRequest is { } cancel)
@@ -94,9 +90,9 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
             }
 
             if (client.Queue.IsFull)
-                await client.Queue.UntilRoomAsync(ending).ConfigureAwait(false);
+                await client.Queue.UntilRoomAsync(ending);
             if (request.CreateRequest is { } create)
-                await CreateAsync(client, caller, create, ending).ConfigureAwait(false);
+                await CreateAsync(client, caller, create, ending);
             else if (request.ProgressRequest is not null)
                 hub.RequestProgress(client);
         }
@@ -113,14 +109,12 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     {
         keys.Enter(request);
         var topic = Topic.Of(request, caller);
-        var answer = await feeds
-            .OpenAsync(
-                topic.From(request.StartRevision),
-                caller,
-                created => hub.Create(client, request, topic, created),
-                ending
-            )
-            .ConfigureAwait(false);
+        var answer = await feeds.OpenAsync(
+            topic.From(request.StartRevision),
+            caller,
+            created => hub.Create(client, request, topic, created),
+            ending
+        );
         if (answer.Canceled)
             client.Queue.Add(new WatchResponse(answer) { WatchId = WatchClient.NoWatcher });
     }
@@ -129,11 +123,11 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     {
         while (!client.Outcome.Task.IsCompleted)
         {
-            await client.HasPaused.WaitAsync(ending).ConfigureAwait(false);
+            await client.HasPaused.WaitAsync(ending);
             foreach (var watcher in hub.PausedOf(client))
             {
-                await client.Queue.UntilRoomAsync(ending).ConfigureAwait(false);
-                var answer = await ResumeAsync(watcher, caller, ending).ConfigureAwait(false);
+                await client.Queue.UntilRoomAsync(ending);
+                var answer = await ResumeAsync(watcher, caller, ending);
                 // Most likely the token has expired. After this status, clients log in and create their watches again.
                 if (answer.Canceled)
                     throw new GrpcException(
@@ -142,7 +136,7 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
                     );
             }
 
-            await Task.Delay(_resumeBackoff, options.Time, ending).ConfigureAwait(false);
+            await Task.Delay(_resumeBackoff, options.Time, ending);
         }
     }
 
@@ -154,21 +148,17 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     {
         var request = watcher.Topic.From(watcher.Next);
         var seen = watcher.Seen;
-        var answer = await feeds
-            .OpenAsync(
-                request,
-                caller,
-                created => created.Revision < seen ? null : hub.Resume(watcher, created),
-                ending
-            )
-            .ConfigureAwait(false);
+        var answer = await feeds.OpenAsync(
+            request,
+            caller,
+            created => created.Revision < seen ? null : hub.Resume(watcher, created),
+            ending
+        );
         if (answer.Canceled || answer.Header.Revision >= seen)
             return answer;
-        var current = await feeds.CurrentAsync(request.CreateRequest, caller, ending).ConfigureAwait(false);
+        var current = await feeds.CurrentAsync(request.CreateRequest, caller, ending);
         if (current is null || current.Revision >= seen)
-            return await feeds
-                .OpenAsync(request, caller, created => hub.Resume(watcher, created), ending)
-                .ConfigureAwait(false);
+            return await feeds.OpenAsync(request, caller, created => hub.Resume(watcher, created), ending);
         hub.OnReplaced(watcher, current);
         return answer;
     }
@@ -181,14 +171,14 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     )
     {
         var followsAnswer = false;
-        await foreach (var response in queue.Responses.ReadAllAsync(ending).ConfigureAwait(false))
+        await foreach (var response in queue.Responses.ReadAllAsync(ending))
         {
             // Some clients expect the answer to a request alone in its HTTP/2 frame (Erlang's eetcd).
             var isAnswer = response is not EventsResponse;
             if (isAnswer || followsAnswer)
-                await call.BeginFrameAsync(ending).ConfigureAwait(false);
+                await call.BeginFrameAsync(ending);
             followsAnswer = isAnswer;
-            await responses.WriteAsync(response, CancellationToken.None).ConfigureAwait(false);
+            await responses.WriteAsync(response, CancellationToken.None);
             queue.OnSent(response);
         }
     }
