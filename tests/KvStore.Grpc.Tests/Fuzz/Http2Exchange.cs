@@ -5,7 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// One connection through the filter, to a stand-in for Kestrel that acknowledges SETTINGS and answers all HEADERS.
+/// One connection through the filter, to a stand-in for Kestrel that acknowledges SETTINGS and answers valid HEADERS.
 /// </summary>
 internal sealed class Http2Exchange
 {
@@ -82,7 +82,8 @@ internal sealed class Http2Exchange
     {
         if (frame.Type == FrameHead.Settings)
             Write(Http2Wire.Frame(Http2Frame.Settings, Http2Frame.Acknowledged, 0, []));
-        if (frame.Type != FrameHead.Headers || int.IsEvenInteger(frame.Stream))
+        var isInvalid = int.IsEvenInteger(frame.Stream) || frame.PayloadBytes > 16 * 1024;
+        if (frame.Type != FrameHead.Headers || isInvalid)
             return;
         if (!IsLively)
         {
