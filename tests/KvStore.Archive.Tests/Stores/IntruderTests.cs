@@ -45,12 +45,19 @@ public sealed class IntruderTests(Minio minio) : IClassFixture<Minio>, IDisposab
         }
 
         names.Where(static (_, slot) => slot % 2 == 0).ToList().ForEach(store.Delete);
-        (await CtlAsync("verify", url)).ExitCode.Should().Be(1);
+        var kvctl = new Kvctl { Environment = Minio.Variables };
+        (await kvctl.RunAsync("archive", "verify", url)).ExitCode.Should().Be(1);
 
         var earlier = string.Create(CultureInfo.InvariantCulture, $"{url}&as-of={before:O}");
-        var verified = await CtlAsync("verify", earlier);
+        var verified = await kvctl.RunAsync("archive", "verify", earlier);
         verified.ExitCode.Should().Be(0, verified.Errors);
-        var restored = await CtlAsync("restore", earlier, "--to-snapshot", _folder.Combine("latest.db"));
+        var restored = await kvctl.RunAsync(
+            "archive",
+            "restore",
+            earlier,
+            "--to-snapshot",
+            _folder.Combine("latest.db")
+        );
         restored.ExitCode.Should().Be(0, restored.Errors);
 
         // With small pages, the versions of one object come in several responses.
@@ -77,9 +84,6 @@ public sealed class IntruderTests(Minio minio) : IClassFixture<Minio>, IDisposab
         result.ExitCode.Should().NotBe(0);
         (result.Output + result.Errors).Should().Contain("as-of is only for reading");
     }
-
-    private static Task<ProcessResult> CtlAsync(params string[] words) =>
-        ChildProcess.RunAsync(Checkout.Ctl, ["archive", .. words], environment: Minio.Variables);
 
     private static Task<PutObjectResponse> OverwriteAsync(AmazonS3Client client, string name) =>
         client.PutObjectAsync(

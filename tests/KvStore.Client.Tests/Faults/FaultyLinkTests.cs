@@ -46,10 +46,10 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
     private async Task RunAsync(string which)
     {
         output.WriteLine($"seed {_seed}");
-        using var cluster = await ThreeMembers.StartAsync(which);
-        await using FaultyLink first = new(cluster.All[0].ClientPort),
-            second = new(cluster.All[1].ClientPort),
-            third = new(cluster.All[2].ClientPort);
+        using var cluster = await ProcessCluster.StartAsync(Members.Three(which));
+        await using FaultyLink first = new(cluster.Members[0].ClientPort),
+            second = new(cluster.Members[1].ClientPort),
+            third = new(cluster.Members[2].ClientPort);
         FaultyLink[] links = [first, second, third];
         using var direct = new KvClient(
             new KvClientOptions { Endpoints = cluster.Endpoints, CallTimeout = Limits.Patience }

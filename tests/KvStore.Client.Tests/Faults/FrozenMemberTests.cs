@@ -17,7 +17,7 @@ public sealed class FrozenMemberTests(ITestOutputHelper output)
     [InlineData(Members.Etcd)]
     public async Task ReadsAndWaitingLocks_GoOnWithinFiveSeconds(string which)
     {
-        using var cluster = await ThreeMembers.StartAsync(which);
+        using var cluster = await ProcessCluster.StartAsync(Members.Three(which));
         using var client = new KvClient(cluster.Endpoints);
         await using var holder = await client.OpenSessionAsync(TimeSpan.FromMinutes(5));
         await using var waiter = await client.OpenSessionAsync(TimeSpan.FromMinutes(5));

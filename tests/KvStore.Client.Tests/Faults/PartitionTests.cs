@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Net;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Memberships;
 using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
@@ -12,7 +14,7 @@ namespace KvStore.Client.Tests;
 /// </summary>
 [Trait("Tier", "e2e")]
 [Trait("Machine", "quiet")]
-public sealed class PartitionTests
+public sealed class PartitionTests(ITestOutputHelper output) : IDisposable
 {
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(5);
 
@@ -21,12 +23,13 @@ public sealed class PartitionTests
         ? int.Parse(text, CultureInfo.InvariantCulture)
         : null;
 
+    private ProcessCluster? _cluster;
+
     [Theory]
     [MemberData(nameof(Members.Both), MemberType = typeof(Members))]
     public async Task EachMemberCutOffInTurn_NoCallFails_AndNoSessionIsLost(string which)
     {
-        await using var cluster = new PartitionedCluster(which);
-        await cluster.StartAsync();
+        var cluster = await StartAsync(which);
         var options = new KvClientOptions
         {
             Endpoints = cluster.Endpoints,
@@ -39,7 +42,7 @@ public sealed class PartitionTests
             Enumerable.Range(0, 10).Select(i => client.LockAsync($"lock-{i}", TimeSpan.FromSeconds(10)))
         );
 
-        var leader = await cluster.UntilOneLeaderAsync(options);
+        var leader = await UntilOneLeaderAsync(cluster, options);
         var turns = which == Members.Ours || _longSeconds is not null ? 3 : 1;
         for (var turn = 0; turn < turns; turn++)
             await CutOffAsync(cluster, (leader + turn) % 3, client);
@@ -50,9 +53,8 @@ public sealed class PartitionTests
     [Fact]
     public async Task ReplicaCutOff_NoCallFails()
     {
-        await using var cluster = new PartitionedCluster(Members.Ours);
-        await cluster.StartAsync();
-        var replica = await cluster.AddReplicaAsync();
+        var cluster = await StartAsync(Members.Ours);
+        var replica = await AddReplicaAsync(cluster);
         using var client = new KvClient(cluster.Endpoints[0], cluster.Endpoints[replica]);
         await using var session = await client.OpenSessionAsync(TimeSpan.FromSeconds(10));
 
@@ -65,8 +67,7 @@ public sealed class PartitionTests
     [MemberData(nameof(Members.Both), MemberType = typeof(Members))]
     public async Task MemberBehindABalancerCutOff_WatchesAndTheSessionMove(string which)
     {
-        await using var cluster = new PartitionedCluster(which);
-        await cluster.StartAsync();
+        var cluster = await StartAsync(which);
         await using var balancer = new FaultyLink(memberPort: 0)
         {
             Balance = number => IPEndPoint.Parse(cluster.Endpoints[(number - 1) % 3]),
@@ -82,7 +83,7 @@ public sealed class PartitionTests
         await using var session = await client.OpenSessionAsync(TimeSpan.FromSeconds(20));
         await using var watch = await client.Watch.StartAsync("key", new WatchOptions { RequiresLeader = false });
 
-        cluster.CutOff(0);
+        cluster.CutOff(cluster.Members[0]);
 
         await client.Kv.GetAsync("key");
         await client.Kv.PutAsync("key", "value");
@@ -91,7 +92,53 @@ public sealed class PartitionTests
         session.Lost.IsCancellationRequested.Should().BeFalse();
     }
 
-    private static async Task CutOffAsync(PartitionedCluster cluster, int member, KvClient client)
+    public void Dispose()
+    {
+        if (_cluster is null)
+            return;
+        // The test runner shows this output after a failure, and in a soak run.
+        output.WriteLine(_cluster.Logs);
+        _cluster.Dispose();
+    }
+
+    private async Task<ProcessCluster> StartAsync(string which)
+    {
+        _cluster = await ProcessCluster.StartAsync(Members.Three(which, "--bcrypt-cost=4") with { HasLinks = true });
+        return _cluster;
+    }
+
+    /// <summary>Adds a read replica, and returns its index.</summary>
+    private static async Task<int> AddReplicaAsync(ProcessCluster cluster)
+    {
+        using var client = new KvClient(cluster.Endpoints);
+        var replica = await cluster.MakeJoinerAsync();
+        var request = new SetReplicaRequest { PeerUrls = { cluster.PeerUrl(replica) }, IsReadReplica = true };
+        await client.Cluster.SetReplicaAsync(request);
+        replica.Start();
+        await replica.UntilReadyAsync();
+        return cluster.Members.Count - 1;
+    }
+
+    /// <summary>Waits until all members name the same leader, and returns its index.</summary>
+    private static async Task<int> UntilOneLeaderAsync(ProcessCluster cluster, KvClientOptions options)
+    {
+        var leader = -1;
+        await Until.TrueAsync("all members know one leader", async () =>
+        {
+            var statuses = new List<StatusResponse>();
+            foreach (var endpoint in cluster.Endpoints)
+            {
+                using var client = new KvClient(options with { Endpoints = [endpoint] });
+                statuses.Add(await client.Maintenance.StatusAsync());
+            }
+
+            leader = statuses.FindIndex(static status => status.Leader == status.Header.MemberId);
+            return leader >= 0 && statuses.TrueForAll(status => status.Leader == statuses[leader].Leader);
+        });
+        return leader;
+    }
+
+    private static async Task CutOffAsync(ProcessCluster cluster, int member, KvClient client)
     {
         var key = $"seen-{member}";
         // This client logs in before the cut, because the member can check no password during it.
@@ -99,7 +146,7 @@ public sealed class PartitionTests
         await direct.Kv.GetAsync(key);
         // Four watches use four streams, so that the member is likely to have one of them.
         var watches = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => client.Watch.StartAsync(key)));
-        cluster.CutOff(member);
+        cluster.CutOff(cluster.Members[member]);
         var clock = Stopwatch.StartNew();
         var duration = TimeSpan.FromSeconds(_longSeconds ?? 6);
         List<Task> judged = [];
@@ -123,8 +170,8 @@ public sealed class PartitionTests
 
         (await direct.Maintenance.StatusAsync()).Leader.Should().Be(0, "the member must really be cut off");
 
-        cluster.Heal();
-        await cluster.UntilOneLeaderAsync(client.Options);
+        cluster.Heal(losesBytes: true);
+        await UntilOneLeaderAsync(cluster, client.Options);
     }
 
     private static Task CallAsync(KvClient client, int kind) =>

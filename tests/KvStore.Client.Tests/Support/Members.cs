@@ -18,7 +18,11 @@ public sealed class Members : IAsyncLifetime
     public static TheoryData<string> Both => [Ours, Etcd];
 
     public static ServerProcess Make(string which, string folder, params string[] further) =>
-        ServerProcess.OneMember(which == Ours ? Checkout.Server : Checkout.Etcd, folder, further);
+        ServerProcess.OneMember(ProgramOf(which), folder, further);
+
+    /// <summary>Describes a cluster of three members that do not sync their disks.</summary>
+    public static ProcessClusterOptions Three(string which, params string[] further) =>
+        new() { Program = ProgramOf(which), Flags = _ => ["--unsafe-no-fsync", .. further] };
 
     public ServerProcess this[string which] => _running[which];
 
@@ -45,4 +49,6 @@ public sealed class Members : IAsyncLifetime
         _folder.Dispose();
         return ValueTask.CompletedTask;
     }
+
+    private static string ProgramOf(string which) => which == Ours ? Checkout.Server : Checkout.Etcd;
 }

@@ -19,8 +19,8 @@ public sealed class ClusterComparisonTests
     {
         var known = KnownDifference.ReadAll("cluster-differences.txt");
         using var certificates = new TestFolder();
-        await MakeCertificatesAsync(certificates.Path, "m1", "m2", "m3", "m4");
-        await MakeCertificatesAsync(certificates.Combine("other"));
+        await TestCertificates.MakeSetAsync(certificates.Path, members: 4);
+        await TestCertificates.MakeSetAsync(certificates.Combine("other"), members: 0);
         var ours = await CtlComparison.RunAsync(
             "cluster",
             known,
@@ -50,20 +50,8 @@ public sealed class ClusterComparisonTests
             File.Copy(Path.Combine(certificates, "other", name), Path.Combine(folder, "other-" + name));
         }
 
-        using var cluster = new ScriptCluster(program, folder, certificates);
-        await cluster.StartAsync();
+        using var cluster = new ScriptCluster(certificates);
+        await cluster.StartAsync(program);
         return await new ScriptRun(tool, cluster.Names["e1"], folder, cluster).RunAsync(script);
-    }
-
-    private static async Task MakeCertificatesAsync(string folder, params string[] members)
-    {
-        string[][] made =
-        [
-            ["ca"],
-            ["client", "client"],
-            .. members.Select(name => new[] { "member", name, "127.0.0.1,localhost" }),
-        ];
-        foreach (var words in made)
-            await TestCertificates.MakeAsync(folder, words);
     }
 }

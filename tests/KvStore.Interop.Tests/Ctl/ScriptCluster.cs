@@ -10,9 +10,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Three members over mutual TLS for a script, and a fourth that it may start. Clusters that run at once have other
-/// addresses and so other ids; here they are chosen so that all else is the same: m1 to m3 are sorted by id, all ids
-/// are as long as one another in every form, and m1 leads from the second term on.
+/// A <see cref="ProcessCluster"/> of three with TLS for a script, which may start a fourth member. IDs follow from
+/// ports, so the ports are chosen to make the outputs of two clusters comparable: m1 to m3 are sorted by ID, and all
+/// IDs have the same length in every format. m1 leads from the second term on.
 /// </summary>
 internal sealed partial class ScriptCluster : IDisposable
 {
@@ -20,30 +20,25 @@ internal sealed partial class ScriptCluster : IDisposable
     private const string Token = "etcd-cluster";
 
     /// <summary>
-    /// Only m1 is in a hurry to lead: there is one first term and one first leader, and no second one on a busy
-    /// machine.
+    /// Only m1 has a short election timeout, so that m1 wins the first election and stays leader on a busy machine.
     /// </summary>
     private const string HurriedElectionMillis = "1500",
         PatientElectionMillis = "10000";
 
-    private readonly string _program;
-    private readonly string _folder;
     private readonly string _certificates;
     private readonly int[] _clientPorts = FreePorts.Take(Founders + 1);
     private readonly int[] _peerPorts;
-    private readonly List<ServerProcess> _members = [];
 
     /// <summary>
-    /// Holds the ports of the member that starts last: until then any connection might be given one of them.
+    /// Holds the ports of m4 until m4 starts, so that no other socket takes them.
     /// </summary>
     private readonly List<Socket> _reserved = [];
+    private ProcessCluster? _cluster;
 
-    /// <param name="program">The server.</param>
-    /// <param name="folder">Of this cluster.</param>
-    /// <param name="certificates">With m1 to m4, client, and the authority of all, ca.crt.</param>
-    public ScriptCluster(string program, string folder, string certificates)
+    /// <param name="certificates">A folder with the certificates ca, client, and m1 to m4.</param>
+    public ScriptCluster(string certificates)
     {
-        (_program, _folder, _certificates) = (program, folder, certificates);
+        _certificates = certificates;
         MemberId[] ids;
         ClusterId cluster;
         do
@@ -86,13 +81,8 @@ internal sealed partial class ScriptCluster : IDisposable
     /// </summary>
     public Dictionary<string, string> Names { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>The flags of a line that says nothing of TLS.</summary>
-    public IReadOnlyList<string> TlsFlags =>
-        [
-            $"--cacert={Path.Combine(_certificates, "ca.crt")}",
-            $"--cert={Path.Combine(_certificates, "client.crt")}",
-            $"--key={Path.Combine(_certificates, "client.key")}",
-        ];
+    /// <summary>The TLS flags for a script line that has none of its own.</summary>
+    public IReadOnlyList<string> TlsFlags => TestCertificates.CtlFlags(_certificates, "client");
 
     public static bool IsOfTls(string word) =>
         word.Split('=')[0]
@@ -111,34 +101,40 @@ internal sealed partial class ScriptCluster : IDisposable
         return text.Append((char)number).ToString();
     }
 
-    public async Task StartAsync()
+    public async Task StartAsync(string program)
     {
-        for (var i = 0; i < Founders; i++)
-            Start(i, Founders, "new");
-        foreach (var member in _members)
-            await member.UntilReadyAsync().ConfigureAwait(false);
+        var options = new ProcessClusterOptions
+        {
+            Members = Founders,
+            Program = program,
+            HasTls = true,
+            Certificates = _certificates,
+            Ports = [.. _clientPorts.Zip(_peerPorts)],
+            Flags = FlagsOf,
+        };
+        _cluster = await ProcessCluster.StartAsync(options);
     }
 
-    /// <summary>"start m4": the member that was added just now, until it serves.</summary>
+    /// <summary>Runs the line "start m4": starts the newly added member, and waits until it serves.</summary>
     public async Task ActAsync(string[] words)
     {
         words.Should().Equal("start", "m4");
+        var joiner = await _cluster!.MakeJoinerAsync();
         Release();
-        Start(Founders, Founders + 1, "existing");
-        await _members[^1].UntilReadyAsync().ConfigureAwait(false);
+        joiner.Start();
+        await joiner.UntilReadyAsync();
     }
 
     /// <summary>
-    /// Without what chance decides: which of several members answered, how long a new id is when it is encoded, how
-    /// soon a refused certificate shows.
+    /// Masks the parts of an output that vary between runs: which of several members answered, the encoded length of a
+    /// new ID, and the error by which a refused certificate shows.
     /// </summary>
     public static string WithoutChance(string text, string[] words)
     {
         var endpoints = words.SkipWhile(word => word != "--endpoints").Skip(1).FirstOrDefault("");
         if (!words.Contains("endpoint") && endpoints.Contains(',', StringComparison.Ordinal))
             text = Answering().Replace(text, "$1<any>");
-        // As in the other formats. A start has more entries if a member repeats one, and KvStore has one for the ID of
-        // its history.
+        // Raft indexes vary: a starting member may repeat an entry, and KvStore adds an entry for its history ID.
         if (words.Contains("status"))
             text = RaftIndexes().Replace(text, "<number>");
         if (words.Any(IsOfTls))
@@ -147,8 +143,8 @@ internal sealed partial class ScriptCluster : IDisposable
     }
 
     /// <summary>
-    /// The parts of an answer, each about one member, in the order of their texts: the id of a new one is anywhere
-    /// among the others, and healths come as they come.
+    /// Splits an answer into one part for each member, and sorts the parts. A new member's ID may sort anywhere, and
+    /// health results arrive in any order.
     /// </summary>
     public static string Ordered(string text) =>
         string.Join(
@@ -159,8 +155,7 @@ internal sealed partial class ScriptCluster : IDisposable
     public void Dispose()
     {
         Release();
-        foreach (var member in _members)
-            member.Dispose();
+        _cluster?.Dispose();
     }
 
     private void Release()
@@ -170,63 +165,16 @@ internal sealed partial class ScriptCluster : IDisposable
         _reserved.Clear();
     }
 
-    private void Start(int index, int members, string state)
-    {
-        string File(string extension) => Path.Combine(_certificates, Name(index) + extension);
-        var authority = Path.Combine(_certificates, "ca.crt");
-        var member = new ServerProcess(
-            _program,
-            Name(index),
-            _clientPorts[index],
-            _peerPorts[index],
-            [
-                "--name",
-                Name(index),
-                "--data-dir",
-                Path.Combine(_folder, Name(index)),
-                "--listen-client-urls",
-                Url(_clientPorts[index]),
-                "--advertise-client-urls",
-                Url(_clientPorts[index]),
-                "--listen-peer-urls",
-                Url(_peerPorts[index]),
-                "--initial-advertise-peer-urls",
-                Url(_peerPorts[index]),
-                "--initial-cluster",
-                string.Join(',', Enumerable.Range(0, members).Select(i => $"{Name(i)}={Url(_peerPorts[i])}")),
-                "--initial-cluster-state",
-                state,
-                "--initial-cluster-token",
-                Token,
-                "--heartbeat-interval",
-                "100",
-                "--election-timeout",
-                index == 0 ? HurriedElectionMillis : PatientElectionMillis,
-                "--initial-election-tick-advance=false",
-                // Members are added and removed before they have been connected for the five seconds that are asked for
-                // otherwise.
-                "--strict-reconfig-check=false",
-                "--experimental-watch-progress-notify-interval",
-                "3s",
-                "--cert-file",
-                File(".crt"),
-                "--key-file",
-                File(".key"),
-                "--client-cert-auth",
-                "--trusted-ca-file",
-                authority,
-                "--peer-cert-file",
-                File(".crt"),
-                "--peer-key-file",
-                File(".key"),
-                "--peer-client-cert-auth",
-                "--peer-trusted-ca-file",
-                authority,
-            ]
-        );
-        _members.Add(member);
-        member.Start();
-    }
+    private static string[] FlagsOf(string name) =>
+        [
+            $"--initial-cluster-token={Token}",
+            "--heartbeat-interval=100",
+            $"--election-timeout={(name == "m1" ? HurriedElectionMillis : PatientElectionMillis)}",
+            "--initial-election-tick-advance=false",
+            // The strict check refuses to add or remove a member until the members have been connected for 5 seconds.
+            "--strict-reconfig-check=false",
+            "--experimental-watch-progress-notify-interval=3s",
+        ];
 
     private static MemberId IdOf(int peerPort) => MemberIdentity.OfFounder([Url(peerPort)], Token);
 
@@ -237,18 +185,18 @@ internal sealed partial class ScriptCluster : IDisposable
     private static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Before a member in JSON, in an encoded answer and among fields; behind an empty line, or, where there are no
-    /// fields, behind any.
+    /// Matches where a member's part begins in JSON, protobuf or fields. It also matches after an empty line, and after
+    /// each line of an output without fields.
     /// </summary>
     [GeneratedRegex(
         "(?s)(?=\\{\"(?:ID|Endpoint|endpoint)\":)|(?=[\u0012\u001a].\\x08<)|(?=\"ID\" : <)|(?<=\n\n)|(?<=^[^\"]*\n)"
     )]
     private static partial Regex Parts();
 
-    /// <summary>An id is filled up with blanks.</summary>
     [GeneratedRegex(@"(?<=false[^\da-z]+2[^\da-z]+(?:\d+[^\da-z]+)?)\d+")]
     private static partial Regex RaftIndexes();
 
+    /// <summary>Matches the blanks that pad a short ID.</summary>
     [GeneratedRegex(" +(?=<new>)")]
     private static partial Regex DigitsOfNew();
 

@@ -1,8 +1,6 @@
-using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using KvStore.Client;
-using KvStore.Grpc.Client;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
@@ -10,7 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Members with TLS and users. Each runs as etcd or as KvStore, with the same flags and the same directory.
+/// A <see cref="ProcessCluster"/> with TLS and users. Each member runs as etcd or as KvStore, with the same flags and
+/// the same directory.
 /// </summary>
 internal sealed class EtcdCluster : IDisposable
 {
@@ -18,28 +17,22 @@ internal sealed class EtcdCluster : IDisposable
 
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    private readonly TestFolder _folder = new();
-    private readonly List<ServerProcess> _started = [];
+    private readonly ProcessCluster _cluster;
+
+    private EtcdCluster(ProcessCluster cluster) => _cluster = cluster;
 
     public static string Etcdutl => Path.Combine(Path.GetDirectoryName(Checkout.Etcdctl)!, "etcdutl");
 
     /// <summary>The process that was last started for each member.</summary>
-    public List<ServerProcess> Members { get; } = [];
+    public List<ServerProcess> Members => [.. _cluster.Members];
 
+    /// <summary>The flags with which kvctl and etcdctl act as root.</summary>
     public string[] Access =>
-        [
-            "--cacert",
-            PathOf("ca.crt"),
-            "--cert",
-            PathOf("root.crt"),
-            "--key",
-            PathOf("root.key"),
-            "--dial-timeout=1m",
-            "--command-timeout=1m",
-        ];
+        [.. TestCertificates.CtlFlags(_cluster.Certificates, "root"), "--dial-timeout=1m", "--command-timeout=1m"];
 
     /// <summary>
-    /// Starts etcd. The user "writer" may write everything but users; the certificate is that of root.
+    /// Starts etcd with the users "root" and "writer", who may read and write all keys. <paramref name="flags"/> gives
+    /// further flags by a founder's data directory.
     /// </summary>
     public static async Task<EtcdCluster> StartAsync(
         int members,
@@ -48,10 +41,18 @@ internal sealed class EtcdCluster : IDisposable
         string? program = null
     )
     {
-        var cluster = new EtcdCluster();
+        var options = new ProcessClusterOptions
+        {
+            Members = members,
+            Program = Checkout.Etcd,
+            HasTls = true,
+            SharesCertificate = true,
+            Flags = static _ => ["--bcrypt-cost=4", "--strict-reconfig-check=false"],
+        };
+        var cluster = new EtcdCluster(await ProcessCluster.MakeAsync(options));
         try
         {
-            await cluster.FoundAsync(program ?? Checkout.Etcd, members, started ?? members, flags ?? (static _ => []));
+            await cluster.FoundAsync(program ?? Checkout.Etcd, started ?? members, flags ?? (static _ => []));
             return cluster;
         }
         catch
@@ -97,7 +98,7 @@ internal sealed class EtcdCluster : IDisposable
                 }),
         ];
 
-    /// <summary>Where one of <see cref="EtcdFiles"/> is now.</summary>
+    /// <summary>The current path of a file of etcd, which a takeover may have set aside.</summary>
     public static string SetAsideOr(string path) => File.Exists(path + SetAside) ? path + SetAside : path;
 
     /// <summary>The paths that etcd gave its files.</summary>
@@ -111,22 +112,16 @@ internal sealed class EtcdCluster : IDisposable
             .Where(static path => !path.EndsWith(SetAside, StringComparison.Ordinal))
             .Order(StringComparer.Ordinal);
 
-    public string PathOf(string name) => _folder.Combine(name);
+    public string PathOf(string name) => _cluster.Folder(name);
 
     /// <summary>Starts a program in the place of a member, which must have ended.</summary>
-    public ServerProcess Start(int member, string program) => Members[member] = StartBeside(Members[member], program);
+    public ServerProcess Start(int member, string program) =>
+        _cluster.Substitute(StartBeside(Members[member], program));
 
-    /// <summary>Starts a program with a member's flags, and further ones that win.</summary>
+    /// <summary>Starts a program with a member's flags, and with further flags that override them.</summary>
     public ServerProcess StartBeside(ServerProcess member, string program, params string[] further)
     {
-        var process = new ServerProcess(
-            program,
-            member.Name,
-            member.ClientPort,
-            member.PeerPort,
-            [.. member.Arguments, .. further]
-        );
-        _started.Add(process);
+        var process = _cluster.Own(member.RunBy(program).With(further));
         process.Start();
         return process;
     }
@@ -143,13 +138,8 @@ internal sealed class EtcdCluster : IDisposable
         new(
             new KvClientOptions
             {
-                Endpoints = [.. members.Select(static member => "https://" + member.Endpoint)],
-                Tls = new TlsClientOptions
-                {
-                    CaFile = PathOf("ca.crt"),
-                    CertificateFile = PathOf("root.crt"),
-                    KeyFile = PathOf("root.key"),
-                },
+                Endpoints = [.. members.Select(_cluster.Url)],
+                Tls = _cluster.ClientTls(name: "root"),
                 User = user,
                 Password = user is null ? null : "secret",
                 CallTimeout = Patience,
@@ -160,37 +150,10 @@ internal sealed class EtcdCluster : IDisposable
     /// <summary>Adds a member that is not started yet.</summary>
     public async Task AddLearnerAsync()
     {
-        var ports = FreePorts.Take(2);
-        var client = Url(ports[0]);
-        var peer = Url(ports[1]);
+        var learner = await _cluster.MakeJoinerAsync();
         using var root = Client(user: null, Members[0]);
-        await root.Cluster.AddAsync(new MemberAddRequest { PeerURLs = { peer }, IsLearner = true });
-        Members.Add(
-            new ServerProcess(
-                Checkout.Etcd,
-                "learner",
-                ports[0],
-                ports[1],
-                [
-                    .. Members[0].Arguments,
-                    "--name",
-                    "learner",
-                    "--data-dir",
-                    PathOf("learner"),
-                    "--listen-client-urls",
-                    client,
-                    "--advertise-client-urls",
-                    client,
-                    "--listen-peer-urls",
-                    peer,
-                    "--initial-advertise-peer-urls",
-                    peer,
-                    "--initial-cluster-state",
-                    "existing",
-                    "--initial-cluster",
-                    $"{FlagOf(Members[0], "--initial-cluster")},learner={peer}",
-                ]
-            )
+        await root.Cluster.AddAsync(
+            new MemberAddRequest { PeerURLs = { _cluster.PeerUrl(learner) }, IsLearner = true }
         );
     }
 
@@ -221,11 +184,11 @@ internal sealed class EtcdCluster : IDisposable
             "env",
             [
                 "-C",
-                _folder.Path,
+                PathOf(""),
                 $"PATH={Path.GetDirectoryName(Etcdutl)}:/usr/bin:/bin",
                 $"DATA={PathOf(member.Name)}",
                 $"NAME={member.Name}",
-                $"PEER_URL={Url(member.PeerPort)}",
+                $"PEER_URL={_cluster.PeerUrl(member)}",
                 $"CLUSTER={FlagOf(Members[^1], "--initial-cluster")}",
                 "bash",
                 "-uc",
@@ -240,36 +203,13 @@ internal sealed class EtcdCluster : IDisposable
             Enumerable.Range(0, Members.Count).Select(member => Start(member, program).UntilReadyAsync())
         );
 
-    public void Dispose()
-    {
-        _started.ForEach(static process => process.Dispose());
-        _folder.Dispose();
-    }
+    public void Dispose() => _cluster.Dispose();
 
-    private static string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"https://127.0.0.1:{port}");
-
-    private async Task FoundAsync(string program, int members, int started, Func<string, string[]> flags)
+    private async Task FoundAsync(string program, int started, Func<string, string[]> flags)
     {
-        await TestCertificates.MakeAsync(_folder.Path, "ca");
-        await TestCertificates.MakeAsync(_folder.Path, "member", "member", "localhost,127.0.0.1");
-        await TestCertificates.MakeAsync(_folder.Path, "client", "root");
-        var tls = new[] { "--", "--peer-" }.SelectMany(side =>
-            new[]
-            {
-                side + "cert-file",
-                PathOf("member.crt"),
-                side + "key-file",
-                PathOf("member.key"),
-                side + "trusted-ca-file",
-                PathOf("ca.crt"),
-                side + "client-cert-auth",
-            }
-        );
-        Members.AddRange(
-            ServerProcess.Cluster(Checkout.Etcd, _folder.Path, members, "https", name =>
-                [.. tls, "--bcrypt-cost=4", "--strict-reconfig-check=false", .. flags(PathOf(name))]
-            )
-        );
+        await TestCertificates.MakeAsync(_cluster.Certificates, "client", "root");
+        foreach (var founder in Members)
+            _cluster.Substitute(founder.With(flags(PathOf(founder.Name))));
         await Task.WhenAll(Enumerable.Range(0, started).Select(member => Start(member, program).UntilReadyAsync()));
         using var client = Client(user: null, Members[0]);
         foreach (var name in new[] { "root", "writer" })

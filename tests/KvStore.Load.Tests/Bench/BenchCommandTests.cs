@@ -110,7 +110,7 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
         using var folder = new TestFolder();
         var page = folder.Combine("page.html");
 
-        var result = await CtlAsync("bench", "put", "--total", "100", "--report", page);
+        var result = await Kvctl.At(member.Endpoint).RunAsync("bench", "put", "--total", "100", "--report", page);
 
         (result.ExitCode, result.Errors).Should().Be((0, ""));
         result.Output.Should().Contain("put\n  100 in ");
@@ -126,7 +126,7 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
     [InlineData("--key-prefix must not be empty, because all keys with it are watched", "watch", "--key-prefix=")]
     public async Task Bench_WithAValueOutOfBounds_NamesThem(string error, params string[] arguments)
     {
-        var result = await CtlAsync(["bench", .. arguments]);
+        var result = await Kvctl.At(member.Endpoint).RunAsync(["bench", .. arguments]);
 
         (result.ExitCode, result.Errors).Should().Be((128, $"Error: {error}\n"));
     }
@@ -163,17 +163,14 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
 
     private async Task<JsonElement> RunAsync(params string[] arguments)
     {
-        var result = await CtlAsync(["bench", .. arguments, "-w", "json"]);
+        var result = await Kvctl.At(member.Endpoint).RunAsync(["bench", .. arguments, "-w", "json"]);
         (result.ExitCode, result.Errors).Should().Be((0, ""));
         return JsonDocument.Parse(result.Output).RootElement;
     }
 
     private async Task<long> RevisionAsync()
     {
-        var result = await CtlAsync("get", "none", "-w", "json");
+        var result = await Kvctl.At(member.Endpoint).RunAsync("get", "none", "-w", "json");
         return JsonDocument.Parse(result.Output).RootElement.GetProperty("header").GetProperty("revision").GetInt64();
     }
-
-    private Task<ProcessResult> CtlAsync(params string[] arguments) =>
-        ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), .. arguments]);
 }

@@ -85,7 +85,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     [InlineData("Compact")]
     public async Task Run_ThatIsInterrupted_CleansUp_AndLeavesOtherKeys(string interruptedAt)
     {
-        await CtlAsync("put", "other", "kept");
+        await Kvctl.At(member.Endpoint).RunAsync("put", "other", "kept");
         var reached = new TaskCompletionSource();
         await using var store = new FaultyStore(member.Endpoint)
         {
@@ -107,7 +107,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         await run.WaitForExitAsync(Patience);
 
         (run.ExitCode, run.Output, run.Errors).Should().Be((128 + ChildProcess.SignalTerminate, "", ""));
-        (await CtlAsync("del", "other")).Output.Should().Be("1\n");
+        (await Kvctl.At(member.Endpoint).RunAsync("del", "other")).Output.Should().Be("1\n");
         await ShouldBeEmptyAsync();
     }
 
@@ -124,11 +124,11 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     )]
     public async Task Cluster_WithKeys_IsRefusedAndNotChanged(string key, string flag, string error)
     {
-        var put = await CtlAsync("put", key, "kept", "-w", "json");
+        var put = await Kvctl.At(member.Endpoint).RunAsync("put", key, "kept", "-w", "json");
 
-        var run = await CtlAsync([.. Short, "--key-prefix", "/p/", flag]);
+        var run = await Kvctl.At(member.Endpoint).RunAsync([.. Short, "--key-prefix", "/p/", flag]);
 
-        var deleted = await CtlAsync("del", key, "-w", "json");
+        var deleted = await Kvctl.At(member.Endpoint).RunAsync("del", key, "-w", "json");
         (run.ExitCode, run.Errors).Should().Be((3, $"Error: {error}\n"));
         RevisionOf(deleted).Should().Be(RevisionOf(put) + 1);
     }
@@ -192,7 +192,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     [InlineData("--key-prefix must not be empty, because all keys with it are deleted", "--nodes=1", "--key-prefix=")]
     public async Task Flags_OutOfBounds_AreRefused(string error, params string[] flags)
     {
-        var run = await CtlAsync(["bench", "kubernetes", .. flags]);
+        var run = await Kvctl.At(member.Endpoint).RunAsync(["bench", "kubernetes", .. flags]);
 
         (run.ExitCode, run.Errors).Should().Be((128, $"Error: {error}\n"));
     }
@@ -202,10 +202,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
 
     private async Task ShouldBeEmptyAsync()
     {
-        (await CtlAsync("get", "", "--prefix", "--keys-only")).Output.Should().BeEmpty();
-        (await CtlAsync("lease", "list")).Output.Should().Be("found 0 leases\n");
+        (await Kvctl.At(member.Endpoint).RunAsync("get", "", "--prefix", "--keys-only")).Output.Should().BeEmpty();
+        (await Kvctl.At(member.Endpoint).RunAsync("lease", "list")).Output.Should().Be("found 0 leases\n");
     }
-
-    private Task<ProcessResult> CtlAsync(params string[] arguments) =>
-        ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), .. arguments]);
 }

@@ -32,7 +32,7 @@ public sealed class AuditClusterTests
     public async Task RandomRun_LeavesEveryChangeOnceAndInOrder_OnTheMemberThatTookTheCall()
     {
         using var folder = new TestFolder();
-        using var cluster = await TlsCluster.StartAsync(3, name =>
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, name =>
             ["--audit-log", folder.Combine(name), "--bcrypt-cost", "4"]
         );
         using var first = cluster.Connect(cluster.Members[0]);
@@ -82,7 +82,7 @@ public sealed class AuditClusterTests
     }
 
     /// <summary>Waits for the line of a new command. The lines of all earlier commands come before it.</summary>
-    private static async Task UntilWrittenAsync(TlsCluster cluster, ServerProcess member, string path)
+    private static async Task UntilWrittenAsync(ProcessCluster cluster, ServerProcess member, string path)
     {
         using var channel = cluster.Connect(member);
         await RepeatAsync(channel, "KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("last") });
@@ -96,7 +96,7 @@ public sealed class AuditClusterTests
     private static List<JsonNode> WholeLines(string path) =>
         [.. File.ReadAllText(path).Split('\n')[..^1].Select(line => JsonNode.Parse(line)!)];
 
-    private static async Task UnlockByJsonAsync(TlsCluster cluster, ServerProcess member)
+    private static async Task UnlockByJsonAsync(ProcessCluster cluster, ServerProcess member)
     {
         using var http = GatewayTlsTests.Client(cluster);
         using var patience = new CancellationTokenSource(Patience);
@@ -166,7 +166,7 @@ public sealed class AuditClusterTests
         Text(line, "address").Should().StartWith("127.0.0.1:");
     }
 
-    private async Task RunAsync(TlsCluster cluster, ServerProcess member, string user, Random random)
+    private async Task RunAsync(ProcessCluster cluster, ServerProcess member, string user, Random random)
     {
         using var channel = cluster.Connect(member);
         var login = await RepeatAsync(
@@ -275,7 +275,7 @@ public sealed class AuditClusterTests
         while ((await RepeatAsync(channel, "KV/Put", new PutRequest { Key = Bytes(Expiring), Lease = lease })).IsEmpty);
     }
 
-    private static async Task MoveLeaderAsync(TlsCluster cluster)
+    private static async Task MoveLeaderAsync(ProcessCluster cluster)
     {
         foreach (var member in cluster.Members)
         {

@@ -1,6 +1,4 @@
-using System.Collections.Concurrent;
 using System.Net;
-using System.Text;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -10,10 +8,10 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Members with --initial-cluster-state=auto over mutual TLS, which reach each other through links that a test can cut.
+/// A <see cref="ProcessCluster"/> with TLS and links, whose members have --initial-cluster-state=auto and a probe port.
 /// A member is named by its index, and is not started until the test says so.
 /// </summary>
-internal sealed class AutoCluster : IAsyncDisposable
+internal sealed class AutoCluster : IDisposable
 {
     /// <summary>With a shorter election timeout, a leader on a busy machine does not last for a replacement.</summary>
     public const int ElectionMillisWhenBusy = 600;
@@ -22,32 +20,24 @@ internal sealed class AutoCluster : IAsyncDisposable
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(60) };
     private static readonly CallOptions Brief = new() { Timeout = TimeSpan.FromSeconds(10) };
 
-    private readonly TlsCluster _files;
+    private readonly ProcessCluster _cluster;
+
+    /// <summary>Each start copies one of these members, which never run themselves.</summary>
     private readonly ServerProcess[] _settings;
-    private readonly ServerProcess[] _members;
-    private readonly FaultyLink[] _links;
     private readonly int[] _probePorts;
-    private readonly ConcurrentDictionary<int, int> _indexOfProcess = [];
-    private readonly StringBuilder _earlierLogs = new();
     private int _wipes;
 
-    private AutoCluster(TlsCluster files, int members, int founders, int electionMillis)
+    private AutoCluster(ProcessCluster cluster, int founders, int electionMillis)
     {
         ElectionMillis = electionMillis;
-        _files = files;
-        // All members are on one host, so they can share a certificate, as the members of the chart do.
-        var plain = ServerProcess.Cluster(Checkout.Server, files.Folder(""), members, "https", _ =>
-            files.TlsFlags("m1")
-        );
-        _links = [.. plain.Select(member => new FaultyLink(member.PeerPort) { FindProcess = FindMember })];
-        _probePorts = FreePorts.Take(members);
-        var initial = string.Join(',', plain.Take(founders).Select((member, i) => $"{member.Name}={PeerUrl(i)}"));
+        _cluster = cluster;
+        _probePorts = FreePorts.Take(cluster.Members.Count);
+        var initial = cluster.InitialCluster(cluster.Members.Take(founders));
         _settings =
         [
-            .. plain.Select(
+            .. cluster.Members.Select(
                 (member, i) =>
                     member.With(
-                        $"--initial-advertise-peer-urls={PeerUrl(i)}",
                         $"--initial-cluster={initial}",
                         "--initial-cluster-state=auto",
                         $"--listen-metrics-urls=http://127.0.0.1:{_probePorts[i]}",
@@ -57,57 +47,58 @@ internal sealed class AutoCluster : IAsyncDisposable
                     )
             ),
         ];
-        _members = [.. _settings];
     }
 
-    public ServerProcess this[int index] => _members[index];
+    public ServerProcess this[int index] => _cluster.Members[index];
 
     public int ElectionMillis { get; }
 
     /// <summary>The logs of all processes so far.</summary>
-    public string Logs => _earlierLogs + string.Concat(Running.Select(LogOf));
+    public string Logs => _cluster.Logs;
 
-    private IEnumerable<ServerProcess> Running => _members.Where(static member => member.WasStarted);
+    private IEnumerable<ServerProcess> Running => _cluster.Members.Where(static member => member.WasStarted);
 
     /// <summary>--initial-cluster lists the first <paramref name="founders"/> members.</summary>
     public static async Task<AutoCluster> MakeAsync(
         int members,
         int founders,
         int electionMillis = ElectionMillisWhenBusy
-    ) => new(await TlsCluster.StartAsync(members: 0), members, founders, electionMillis);
+    )
+    {
+        var options = new ProcessClusterOptions
+        {
+            Members = members,
+            HasTls = true,
+            SharesCertificate = true,
+            HasLinks = true,
+        };
+        return new AutoCluster(await ProcessCluster.MakeAsync(options), founders, electionMillis);
+    }
 
-    public string PeerUrl(int index) => $"https://{_links[index].Endpoint}";
+    public string PeerUrl(int index) => _cluster.PeerUrl(this[index]);
 
-    public string DataOf(int index) => _files.Folder(_members[index].Name);
+    public string DataOf(int index) => _cluster.Folder(this[index].Name);
 
     public bool HasLog(int index) =>
         Path.Combine(DataOf(index), "member", "wal") is var log
         && Directory.Exists(log)
         && Directory.EnumerateFiles(log, "*.wal").Any();
 
-    public TlsClientOptions Certificate(string name) => _files.ClientTls(name: name);
+    public TlsClientOptions Certificate(string name) => _cluster.ClientTls(name: name);
 
-    public GrpcChannel Connect(params IEnumerable<int> indexes) => _files.Connect(indexes.Select(i => _members[i]));
+    public GrpcChannel Connect(params IEnumerable<int> indexes) => _cluster.Connect(indexes.Select(i => this[i]));
 
-    public void Start(int index, params string[] further)
-    {
-        _members[index] = _settings[index].With(further);
-        _members[index].Start();
-        _indexOfProcess[_members[index].Process.Id] = index;
-    }
+    public void Start(int index, params string[] further) =>
+        _cluster.Substitute(_settings[index].With(further)).Start();
 
+    /// <summary>Afterwards the member counts as not started, so <see cref="UntilAsync"/> accepts its exit.</summary>
     public async Task KillAsync(int index)
     {
-        var member = _members[index];
-        _indexOfProcess.TryRemove(member.Process.Id, out _);
-        if (!member.Process.HasExited)
-            await member.KillAsync();
-        _earlierLogs.Append(LogOf(member));
-        member.Dispose();
-        _members[index] = _settings[index];
+        await this[index].KillAsync();
+        _cluster.Substitute(_settings[index]);
     }
 
-    /// <summary>Kills the member and moves its data directory away. Returns where that is now.</summary>
+    /// <summary>Kills the member and moves its data directory away. Returns the directory's new path.</summary>
     public async Task<string> WipeAsync(int index)
     {
         await KillAsync(index);
@@ -117,26 +108,9 @@ internal sealed class AutoCluster : IAsyncDisposable
         return away;
     }
 
-    /// <summary>Cuts the member off from its peers, also after a restart. Clients still reach it.</summary>
-    public void CutOff(int index)
-    {
-        // End an earlier partition first. FreezeProcess would leave the bytes that it holds frozen for ever.
-        Heal(losesBytes: false);
-        foreach (var link in _links)
-            link.FreezeProcess(index);
-        _links[index].Set(LinkFault.Freezes);
-    }
+    public void CutOff(int index) => _cluster.CutOff(this[index]);
 
-    /// <summary>Ends a partition. The bytes that it has held up are lost, or arrive late.</summary>
-    public void Heal(bool losesBytes)
-    {
-        foreach (var link in _links)
-        {
-            if (losesBytes)
-                link.Set(LinkFault.Resets);
-            link.Set(LinkFault.None);
-        }
-    }
+    public void Heal(bool losesBytes) => _cluster.Heal(losesBytes);
 
     /// <summary>The status is null if the member does not listen.</summary>
     public async Task<(HttpStatusCode? Status, string Text)> ProbeAsync(int index, string path)
@@ -216,21 +190,5 @@ internal sealed class AutoCluster : IAsyncDisposable
         return answer!;
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        foreach (var member in _members)
-            member.Dispose();
-        foreach (var link in _links)
-            await link.DisposeAsync();
-        _files.Dispose();
-    }
-
-    private static string LogOf(ServerProcess member) => $"--- {member.Name}\n{member.Process.Errors}";
-
-    /// <summary>Returns the member's index instead of its process ID, so that a partition outlasts a restart.</summary>
-    private int? FindMember(int port) =>
-        SocketOwners.Find(port, _indexOfProcess.Keys) is { } process
-        && _indexOfProcess.TryGetValue(process, out var index)
-            ? index
-            : null;
+    public void Dispose() => _cluster.Dispose();
 }

@@ -20,7 +20,7 @@ public sealed class AutoStartTests
     [Fact]
     public async Task EmptyMember_ThatMayNotFound_IsAliveButNotReady_AndEndsOnSigterm()
     {
-        await using var cluster = await AutoCluster.MakeAsync(members: 1, founders: 1);
+        using var cluster = await AutoCluster.MakeAsync(members: 1, founders: 1);
         cluster.Start(0);
         await cluster[0].UntilLoggedAsync("no majority");
 
@@ -43,7 +43,7 @@ public sealed class AutoStartTests
     [Fact]
     public async Task WipedFounder_ThatHasSeenItsCluster_DoesNotFoundAfterARestart()
     {
-        await using var cluster = await AutoCluster.MakeAsync(members: 2, founders: 1);
+        using var cluster = await AutoCluster.MakeAsync(members: 2, founders: 1);
         cluster.Start(0, "--allow-founding");
         cluster.Start(1);
         await cluster[0].UntilReadyAsync();
@@ -68,7 +68,7 @@ public sealed class AutoStartTests
     [Fact]
     public async Task JoiningMember_KilledBeforeItsFirstEntry_DoesNotWriteFoundingEntries()
     {
-        await using var cluster = await AutoCluster.MakeAsync(members: 1, founders: 1);
+        using var cluster = await AutoCluster.MakeAsync(members: 1, founders: 1);
         var directory = Directory.CreateDirectory(Path.Combine(cluster.DataOf(0), "member", "wal")).FullName;
         WalRecovery OpenLog(WalOptions options)
         {
@@ -91,7 +91,7 @@ public sealed class AutoStartTests
     [Fact]
     public async Task GrownCluster_WithAuthentication_ReplacesWipedMembersInTheirRoles_AndRefusesOldDirectories()
     {
-        await using var cluster = await AutoCluster.MakeAsync(members: 4, founders: 1);
+        using var cluster = await AutoCluster.MakeAsync(members: 4, founders: 1);
         await GrowAsync(cluster);
         await EnableAuthenticationAsync(cluster);
         var before = await MembersAsync(cluster);

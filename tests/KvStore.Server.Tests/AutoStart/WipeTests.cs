@@ -20,7 +20,7 @@ public sealed class WipeTests(ITestOutputHelper output)
         var chance = new Random(Number(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1"));
         while (wipesLeft > 0)
         {
-            await using var cluster = await AutoCluster.MakeAsync(members: 3, founders: 3, electionMillis);
+            using var cluster = await AutoCluster.MakeAsync(members: 3, founders: 3, electionMillis);
             await using var rounds = new WipeRounds(cluster, chance, output);
             await rounds.WipeDuringTheFirstStartAsync();
             while (rounds.Serves && rounds.Wipes < wipesLeft - 2 && chance.Next(12) > 0)

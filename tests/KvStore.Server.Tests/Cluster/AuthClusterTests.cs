@@ -23,7 +23,7 @@ public sealed class AuthClusterTests
     [Fact]
     public async Task Users_AreTheSameOnEveryMember_AndTheirPasswordsNowhere()
     {
-        using var cluster = await TlsCluster.StartAsync(3, "--log-level", "debug", "--bcrypt-cost", "4");
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, "--log-level", "debug", "--bcrypt-cost", "4");
         var channels = cluster.Members.Select(member => cluster.Connect(member)).ToList();
         await PrepareAsync(channels[0]);
 
@@ -120,7 +120,7 @@ public sealed class AuthClusterTests
     }
 
     /// <summary>CVE-2018-16886: the common name of a certificate is nobody's through the JSON gateway.</summary>
-    private static async Task AssertGatewayIgnoresTheCertificateAsync(TlsCluster cluster)
+    private static async Task AssertGatewayIgnoresTheCertificateAsync(ProcessCluster cluster)
     {
         using var authority = X509Certificate2.CreateFromPem(
             await File.ReadAllTextAsync(Path.Combine(cluster.Certificates, "ca.crt"))
@@ -159,7 +159,7 @@ public sealed class AuthClusterTests
         string? token
     )
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, TlsCluster.Url(member) + "/v3/kv/range");
+        using var request = new HttpRequestMessage(HttpMethod.Post, $"https://{member.Endpoint}/v3/kv/range");
         request.Content = new StringContent($$"""{"key":"{{Convert.ToBase64String("k/1"u8)}}"}""");
         if (token is not null)
             request.Headers.Authorization = new AuthenticationHeaderValue("Bearer", token);
@@ -168,7 +168,7 @@ public sealed class AuthClusterTests
     }
 
     /// <summary>TOB-012, CVE-2021-28235: a password is in no file of a member's, and in nothing it prints.</summary>
-    private static async Task AssertNobodyWroteAsync(TlsCluster cluster, string secret)
+    private static async Task AssertNobodyWroteAsync(ProcessCluster cluster, string secret)
     {
         var searched = 0L;
         foreach (var member in cluster.Members)

@@ -44,7 +44,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
     [Fact(Skip = "set KVSTORE_CATCH_UP_MB", SkipUnless = nameof(IsAskedFor))]
     public async Task ReplacedMember_NeedsOneSnapshot_AndARestartedOneNone()
     {
-        using var cluster = await TlsCluster.StartAsync(3, name => Flags(name, members: 3));
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, name => Flags(name, members: 3));
         await UnderLoadAsync(cluster, StoreBytes, async (followers, load) =>
         {
             var joiner = await cluster.MakeJoinerAsync(Flags("m4", members: 4));
@@ -75,7 +75,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         var storeBytes = Math.Max(StoreBytes / 8, 150 * Mega);
         foreach (var name in new[] { "m1", "m2", "m3" })
             await MountAsync(_disks.Combine(name), (3 * storeBytes) + (750 * Mega));
-        using var cluster = await TlsCluster.StartAsync(3, name =>
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, name =>
             [.. Flags(name, members: 3), "--data-dir", Path.Combine(_disks.Combine(name), "data")]
         );
         await UnderLoadAsync(cluster, storeBytes, async (followers, load) =>
@@ -101,7 +101,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
 
     /// <summary>No write may fail or be lost meanwhile, and all members must end with the same data.</summary>
     private async Task UnderLoadAsync(
-        TlsCluster cluster,
+        ProcessCluster cluster,
         long storeBytes,
         Func<ServerProcess[], OverwriteLoad, Task> act
     )
@@ -128,7 +128,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         await cluster.AssertHoldsAsync(book.Acknowledged);
     }
 
-    private async Task UntilCaughtUpAsync(TlsCluster cluster, ServerProcess member, OverwriteLoad load)
+    private async Task UntilCaughtUpAsync(ProcessCluster cluster, ServerProcess member, OverwriteLoad load)
     {
         using var channel = cluster.Connect(member);
         var goal = long.MaxValue;

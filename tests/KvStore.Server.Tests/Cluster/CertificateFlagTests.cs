@@ -16,11 +16,11 @@ public sealed class CertificateFlagTests
     [Fact]
     public async Task TrustedCaFile_Alone_DemandsCertificates()
     {
-        using var cluster = await TlsCluster.StartAsync(1, "--client-cert-auth=false");
+        using var cluster = await ProcessCluster.StartWithTlsAsync(1, "--client-cert-auth=false");
         using var named = cluster.Connect(cluster.Members);
         await StatusAsync(named);
         using var nameless = new GrpcChannel(
-            TlsCluster.Url(cluster.Members[0]),
+            cluster.Url(cluster.Members[0]),
             new GrpcChannelOptions
             {
                 Tls = cluster.ClientTls() with { CertificateFile = null, KeyFile = null },
@@ -34,7 +34,7 @@ public sealed class CertificateFlagTests
     [Fact]
     public async Task ClientCertAllowedHostname_LetsOnlyThoseIn()
     {
-        using var cluster = await TlsCluster.StartAsync(1, "--client-cert-allowed-hostname=localhost");
+        using var cluster = await ProcessCluster.StartWithTlsAsync(1, "--client-cert-allowed-hostname=localhost");
         // A member's certificate names localhost, a client's names no host.
         using var allowed = Channel(cluster, "m1");
         await StatusAsync(allowed);
@@ -45,7 +45,7 @@ public sealed class CertificateFlagTests
     [Fact]
     public async Task PeerNames_NotAllowed_AreRefused()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var first = cluster.Members[0];
         foreach (
             var (allowing, refusing) in new[]
@@ -74,7 +74,7 @@ public sealed class CertificateFlagTests
     [Fact]
     public async Task PeerClientCertFile_IsShown_AndItsAddressCheckedUnlessSkipped()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         await TestCertificates.MakeAsync(cluster.Certificates, "member", "odd", "192.0.2.1");
         await cluster.Members[2].KillAsync();
         using var odd = cluster
@@ -112,7 +112,7 @@ public sealed class CertificateFlagTests
             System.Globalization.CultureInfo.InvariantCulture,
             $"http://127.0.0.1:{FreePorts.Take(1)[0]}"
         );
-        using var cluster = await TlsCluster.StartAsync(
+        using var cluster = await ProcessCluster.StartWithTlsAsync(
             1,
             "--client-cert-auth=true",
             "--peer-client-cert-auth=true",
@@ -134,9 +134,9 @@ public sealed class CertificateFlagTests
             (probe, (await http.GetAsync(new Uri(metrics + probe))).StatusCode).Should().Be((probe, HttpStatusCode.OK));
     }
 
-    private static GrpcChannel Channel(TlsCluster cluster, string name) =>
+    private static GrpcChannel Channel(ProcessCluster cluster, string name) =>
         new(
-            TlsCluster.Url(cluster.Members[0]),
+            cluster.Url(cluster.Members[0]),
             new GrpcChannelOptions { Tls = cluster.ClientTls(name: name), RepeatsMax = 0 }
         );
 

@@ -19,8 +19,8 @@ public sealed class CertificateRotationTests
     public async Task AuthorityAndCertificates_ReplacedUnderLoad_NobodyNotices()
     {
         // No put may fail, so a leader that waits for the processor must not lose its place.
-        using var cluster = await TlsCluster.StartAsync(3, "--election-timeout", "2500");
-        var next = await cluster.MakeNextCertificatesAsync();
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, "--election-timeout", "2500");
+        var next = await cluster.MakeForeignCertificatesAsync();
         string Now(string name) => Path.Combine(cluster.Certificates, name);
         string Next(string name) => Path.Combine(next, name);
         var before = cluster.Folder("before");
@@ -60,7 +60,7 @@ public sealed class CertificateRotationTests
         {
             // Every member refuses a client that still has a certificate from the old CA.
             using var late = new GrpcChannel(
-                TlsCluster.Url(member),
+                cluster.Url(member),
                 new GrpcChannelOptions { Tls = cluster.ClientTls(before) }
             );
             await Awaiting(() => late.GetAsync("a", TimeSpan.FromSeconds(5)))
@@ -85,16 +85,19 @@ public sealed class CertificateRotationTests
         using var folder = new TestFolder();
         var list = folder.Combine("crl.pem");
         await File.WriteAllTextAsync(list, RevocationLists.Empty);
-        using var cluster = await TlsCluster.StartAsync(1, "--client-crl-file", list, "--peer-crl-file", list);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(
+            1,
+            "--client-crl-file",
+            list,
+            "--peer-crl-file",
+            list
+        );
         await AssertAllServeAsync(cluster);
         Replace(list, RevocationLists.Of(Path.Combine(cluster.Certificates, "client.crt")));
         using var late = cluster.Connect(cluster.Members);
         await Awaiting(() => late.GetAsync("a", TimeSpan.FromSeconds(5))).Should().ThrowExactlyAsync<GrpcException>();
         await cluster.Members[0].UntilLoggedAsync("is revoked");
-        var ctl = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [.. cluster.CtlFlags(), "--dial-timeout=1m", "--command-timeout=8s", "get", "a"]
-        );
+        var ctl = await cluster.Ctl().RunAsync("--dial-timeout=1m", "--command-timeout=8s", "get", "a");
         ctl.Errors.Should().Contain("it may have refused the client certificate");
         using var peer = new GrpcChannel(
             $"https://127.0.0.1:{cluster.Members[0].PeerPort}",
@@ -107,7 +110,7 @@ public sealed class CertificateRotationTests
     [Fact]
     public async Task Rubbish_InPlaceOfACertificate_KeepsTheOneBeforeAndIsSaidOnce()
     {
-        using var cluster = await TlsCluster.StartAsync(1);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(1);
         Replace(Path.Combine(cluster.Certificates, "m1.crt"), "rubbish");
         for (var i = 0; i < 3; i++)
             await AssertAllServeAsync(cluster);
@@ -117,12 +120,12 @@ public sealed class CertificateRotationTests
     }
 
     // With connections of their own: those of the load are older than the change.
-    private static async Task AssertAllServeAsync(TlsCluster cluster, string? certificates = null)
+    private static async Task AssertAllServeAsync(ProcessCluster cluster, string? certificates = null)
     {
         foreach (var member in cluster.Members)
         {
             using var channel = new GrpcChannel(
-                TlsCluster.Url(member),
+                cluster.Url(member),
                 new GrpcChannelOptions { Tls = cluster.ClientTls(certificates) }
             );
             await channel.UnaryAsync(

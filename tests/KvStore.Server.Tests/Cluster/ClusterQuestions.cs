@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
@@ -7,51 +6,12 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Queries for tests: the current leader, the value of a key, and whether all members have the same data.
+/// Queries for tests: the value of a key, the members, and whether all members have the same data.
 /// </summary>
 internal static class ClusterQuestions
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
     private static readonly CallOptions Patient = new() { Timeout = Patience };
-
-    /// <summary>The member that leads by its own word; asked until there is one.</summary>
-    public static async Task<ServerProcess> LeaderAsync(this TlsCluster cluster)
-    {
-        using var timeout = new CancellationTokenSource(Patience);
-        var leader = await Until.ResultAsync(
-            FindLeaderAsync,
-            static found => found is not null,
-            interval: TimeSpan.FromMilliseconds(20),
-            cancellationToken: timeout.Token
-        );
-        return leader!;
-
-        async Task<ServerProcess?> FindLeaderAsync()
-        {
-            foreach (var member in cluster.Members)
-            {
-                using var channel = cluster.Connect(member);
-                try
-                {
-                    var status = await channel.UnaryAsync(
-                        "/etcdserverpb.Maintenance/Status",
-                        new StatusRequest(),
-                        StatusResponse.Parser,
-                        new CallOptions { Timeout = TimeSpan.FromSeconds(5) },
-                        timeout.Token
-                    );
-                    if (status.Leader != 0 && status.Leader == status.Header.MemberId)
-                        return member;
-                }
-                catch (GrpcException)
-                {
-                    // This member is starting or has no leader: ask the next.
-                }
-            }
-
-            return null;
-        }
-    }
 
     public static Task<PutResponse> PutAsync(
         this GrpcChannel channel,
@@ -85,7 +45,10 @@ internal static class ClusterQuestions
     /// <summary>
     /// Every acknowledged put is there at its revision, on every member, and the members' key spaces hash alike.
     /// </summary>
-    public static async Task AssertHoldsAsync(this TlsCluster cluster, IReadOnlyDictionary<string, long> acknowledged)
+    public static async Task AssertHoldsAsync(
+        this ProcessCluster cluster,
+        IReadOnlyDictionary<string, long> acknowledged
+    )
     {
         acknowledged.Count.Should().BeGreaterThan(500, $"the load ran, but for {acknowledged.Count} puts only");
         var hashes = new HashSet<(uint Hash, long Revision)>();

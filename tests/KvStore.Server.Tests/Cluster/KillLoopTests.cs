@@ -26,7 +26,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
     public async Task KilledInTurnUnderLoad_NothingAcknowledgedIsLost()
     {
         var kills = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_KILLS") ?? "4", CultureInfo.InvariantCulture);
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, Writers, PutsPerSecond);
         load.Start();
@@ -59,7 +59,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
     [Fact]
     public async Task LeaderStoppedBySigterm_HandsOverWithinASecondAndEndsWithinTwo()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, Writers, PutsPerSecond);
         load.Start();

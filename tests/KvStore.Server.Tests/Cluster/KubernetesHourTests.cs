@@ -59,7 +59,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
     public async Task Load_WithFourEvents_LosesNothing_AndNothingGrows()
     {
         Directory.CreateDirectory(_backups.Combine("archive"));
-        using var cluster = await TlsCluster.StartAsync(3, Flags);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, Flags);
         GrpcChannel[] Connect() => [.. cluster.Members.Select(member => cluster.Connect(member))];
         var measuring = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var run = new KubernetesRun(
@@ -122,7 +122,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
     }
 
     /// <summary>Returns the term after the kill. Calls may fail only with the member that they go to.</summary>
-    private async Task<ulong> DisturbAsync(TlsCluster cluster, KubernetesRun run)
+    private async Task<ulong> DisturbAsync(ProcessCluster cluster, KubernetesRun run)
     {
         var term = await TermAsync(cluster);
         await UntilPeriodAsync(2);
@@ -140,18 +140,15 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         await UntilPeriodAsync(3);
         var leader = await cluster.LeaderAsync();
         var old = cluster.Members.First(member => member != leader && member != killed);
-        var joiner = await cluster.MakeJoinerAsync(Flags);
+        var joiner = await cluster.MakeJoinerAsync();
         var took = await cluster.ReplaceAsync(old, joiner, $"https://127.0.0.1:{joiner.PeerPort}");
         Say($"{old.Name} was replaced in {took.TotalSeconds:F0} s; {run.Troubles} calls have failed");
 
         await UntilPeriodAsync(4.5);
         var troubles = run.Troubles;
         var file = _backups.Combine("snapshot.db");
-        var saved = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [.. cluster.CtlFlags(leader), "--command-timeout=10m", "snapshot", "save", file],
-            limit: TimeSpan.FromMinutes(10)
-        );
+        var kvctl = cluster.Ctl(leader) with { Timeout = TimeSpan.FromMinutes(10) };
+        var saved = await kvctl.RunAsync("--command-timeout=10m", "snapshot", "save", file);
         saved.ExitCode.Should().Be(0, saved.Errors);
         Say($"a snapshot of {new FileInfo(file).Length / 1e6:F0} MB was saved");
         File.Delete(file);
@@ -159,7 +156,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         return term;
     }
 
-    private async Task<Footprint[]> MeansUntilAsync(TlsCluster cluster, int period)
+    private async Task<Footprint[]> MeansUntilAsync(ProcessCluster cluster, int period)
     {
         var samples = new List<Footprint>();
         using var seconds = new PeriodicTimer(TimeSpan.FromSeconds(1));
@@ -182,7 +179,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         return Each(Enumerable.Average);
     }
 
-    private static async Task AssertSameHashAsync(TlsCluster cluster)
+    private static async Task AssertSameHashAsync(ProcessCluster cluster)
     {
         using var any = cluster.Connect(cluster.Members);
         var request = new HashKVRequest { Revision = (await any.GetAsync("any")).Header.Revision };
@@ -203,7 +200,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         hashes.Distinct().Should().ContainSingle();
     }
 
-    private static async Task<ulong> TermAsync(TlsCluster cluster)
+    private static async Task<ulong> TermAsync(ProcessCluster cluster)
     {
         using var channel = cluster.Connect(await cluster.LeaderAsync());
         return (await channel.GetAsync("any")).Header.RaftTerm;
@@ -216,7 +213,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
 
     private sealed record Footprint(string Name, double MemoryMegabytes, double DiskMegabytes)
     {
-        public static Footprint Of(TlsCluster cluster, ServerProcess member) =>
+        public static Footprint Of(ProcessCluster cluster, ServerProcess member) =>
             new(
                 member.Name,
                 member.OwnMemoryBytes() / 1e6,

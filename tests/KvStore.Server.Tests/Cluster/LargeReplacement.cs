@@ -11,7 +11,7 @@ internal static class LargeReplacement
 
     /// <summary>Returns how long the command took. The joiner must need exactly one snapshot.</summary>
     public static async Task<TimeSpan> ReplaceAsync(
-        this TlsCluster cluster,
+        this ProcessCluster cluster,
         ServerProcess old,
         ServerProcess joiner,
         string peerUrl
@@ -22,10 +22,7 @@ internal static class LargeReplacement
             .Members.Single(member => member.Name == old.Name)
             .ID.ToString("x", CultureInfo.InvariantCulture);
         var clock = Stopwatch.StartNew();
-        using var command = ChildProcess.Start(
-            Checkout.Ctl,
-            [.. cluster.CtlFlags(), "member", "replace", id, peerUrl, "--name", joiner.Name]
-        );
+        using var command = cluster.Ctl().Start("member", "replace", id, peerUrl, "--name", joiner.Name);
         await Until.TrueAsync(HasEnded, Patience, interval: TimeSpan.FromMilliseconds(250), details: () =>
             command.Output + command.Errors
         );

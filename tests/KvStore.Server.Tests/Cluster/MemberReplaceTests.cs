@@ -20,7 +20,7 @@ public sealed class MemberReplaceTests
     [Fact]
     public async Task Replace_EndsWithThreeVoters_AndSaysSoAgain()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var old = cluster.Members[0];
         using var channel = cluster.Connect(cluster.Members.Skip(1));
         (await RefusedAsync(cluster, "nobody", "https://127.0.0.1:1"))
@@ -39,12 +39,7 @@ public sealed class MemberReplaceTests
             .Be((1, $"Error: member {old.Name} already uses these peer URLs; give the URLs of the new member\n"));
         var joiner = await cluster.MakeJoinerAsync();
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
-        using (
-            var command = ChildProcess.Start(
-                Checkout.Ctl,
-                [.. cluster.CtlFlags(), "member", "replace", old.Name, url, "--name", joiner.Name]
-            )
-        )
+        using (var command = cluster.Ctl().Start("member", "replace", old.Name, url, "--name", joiner.Name))
         {
             await Until.TrueAsync(
                 () => command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"", StringComparison.Ordinal),
@@ -75,10 +70,7 @@ public sealed class MemberReplaceTests
         await old.Process.WaitForExitAsync(Patience);
         old.Process.ExitCode.Should().Be(0);
         cluster.Retire(old);
-        var again = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [.. cluster.CtlFlags(), "member", "replace", old.Name, url]
-        );
+        var again = await cluster.Ctl().RunAsync("member", "replace", old.Name, url);
         (again.ExitCode, again.Errors).Should().Be((0, ""));
         again.Output.Should().Contain(" is replaced by ");
     }
@@ -86,13 +78,13 @@ public sealed class MemberReplaceTests
     [Fact]
     public async Task Learners_AreAddedOnce_AndPromotedByThemselves()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         await AssertAddedOnceAsync(cluster);
         await AssertPromotedAsync(cluster);
     }
 
     /// <summary>The command that adds it ends at once; the leader promotes it.</summary>
-    private static async Task AssertPromotedAsync(TlsCluster cluster)
+    private static async Task AssertPromotedAsync(ProcessCluster cluster)
     {
         using var channel = cluster.Connect(cluster.Members);
         var joiner = await cluster.MakeJoinerAsync();
@@ -104,9 +96,9 @@ public sealed class MemberReplaceTests
             $"--peer-urls=https://127.0.0.1:{joiner.PeerPort}",
             "--auto-promote",
         ];
-        var lacksLearner = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(), .. words]);
+        var lacksLearner = await cluster.Ctl().RunAsync(words);
         (lacksLearner.ExitCode, lacksLearner.Errors).Should().Be((128, "Error: --auto-promote needs --learner\n"));
-        var added = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(), .. words, "--learner"]);
+        var added = await cluster.Ctl().RunAsync([.. words, "--learner"]);
         (added.ExitCode, added.Errors).Should().Be((0, ""));
         added.Output.Should().Contain("ETCD_INITIAL_CLUSTER_STATE=\"existing\"");
         joiner.Start();
@@ -123,7 +115,7 @@ public sealed class MemberReplaceTests
     /// <summary>
     /// Whichever member is asked, and however often: one learner, and the leader's word on how far it is.
     /// </summary>
-    private static async Task AssertAddedOnceAsync(TlsCluster cluster)
+    private static async Task AssertAddedOnceAsync(ProcessCluster cluster)
     {
         using var all = cluster.Connect(cluster.Members);
         var old = (await all.MembersAsync()).Members[0].ID;
@@ -185,9 +177,13 @@ public sealed class MemberReplaceTests
         (await all.MembersAsync()).Members.Should().HaveCount(3);
     }
 
-    private static async Task<(int ExitCode, string Errors)> RefusedAsync(TlsCluster cluster, string old, string url)
+    private static async Task<(int ExitCode, string Errors)> RefusedAsync(
+        ProcessCluster cluster,
+        string old,
+        string url
+    )
     {
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(), "member", "replace", old, url]);
+        var result = await cluster.Ctl().RunAsync("member", "replace", old, url);
         return (result.ExitCode, result.Errors);
     }
 }

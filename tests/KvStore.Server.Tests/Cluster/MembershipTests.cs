@@ -2,6 +2,7 @@ using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
@@ -22,7 +23,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task FollowerFarBehind_ComesBackBySnapshotUnderLoad()
     {
-        using var cluster = await TlsCluster.StartAsync(3, ShortLog);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, ShortLog);
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, writers: 20, putsPerSecond: 300);
         load.Start();
@@ -43,7 +44,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task Learner_PromotedThroughAFollower_IsAVoter()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         using var channel = cluster.Connect(cluster.Members);
         var joiner = await cluster.MakeJoinerAsync();
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
@@ -86,9 +87,9 @@ public sealed class MembershipTests
     [Fact]
     public async Task MemberAdded_CatchesUpBySnapshotAndEndsWhenRemoved()
     {
-        using var cluster = await TlsCluster.StartAsync(3, ShortLog);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, ShortLog);
         // A member that nobody added is told so.
-        var joiner = await cluster.MakeJoinerAsync(ShortLog);
+        var joiner = await cluster.MakeJoinerAsync();
         joiner.Start();
         await joiner.Process.WaitForExitAsync(Patience);
         joiner.Process.ExitCode.Should().Be(1);
@@ -141,7 +142,7 @@ public sealed class MembershipTests
     [Fact]
     public async Task MemberWhoseDiskIsEmpty_IsRefused()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var lost = cluster.Members[2];
         await lost.KillAsync();
         Directory.Delete(cluster.Folder("m3"), recursive: true);

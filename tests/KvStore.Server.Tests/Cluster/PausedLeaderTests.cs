@@ -27,7 +27,7 @@ public sealed class PausedLeaderTests
     [Fact]
     public async Task LeaderStoppedAndContinued_ServesNoStaleRead()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var leader = await cluster.LeaderAsync();
         using var toLeader = cluster.Connect(leader);
         using var toOthers = cluster.Connect(cluster.Members.Where(member => member != leader));

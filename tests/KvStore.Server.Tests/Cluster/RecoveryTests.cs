@@ -11,6 +11,11 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class RecoveryTests : IDisposable
 {
+    private static readonly Kvctl _kvctl = new()
+    {
+        Environment = new Dictionary<string, string> { ["PATH"] = Path.GetDirectoryName(Checkout.Server)! },
+    };
+
     private readonly TestFolder _folder = new();
     private readonly ServerProcess[] _members;
     private readonly HashSet<ServerProcess> _started = [];
@@ -66,13 +71,13 @@ public sealed class RecoveryTests : IDisposable
         );
         string[] configure = ["member", "configure", "--config-dir", settings, "ETCD_FORCE_NEW_CLUSTER=true"];
 
-        (await CtlAsync([.. configure, "--dry-run"])).Output.Should().StartWith("would change: ");
-        (await CtlAsync(configure))
+        (await _kvctl.RunAsync([.. configure, "--dry-run"])).Output.Should().StartWith("would change: ");
+        (await _kvctl.RunAsync(configure))
             .Should()
             .Match<ProcessResult>(static armed =>
                 armed.Output.StartsWith("changed: ") && armed.Errors.Contains("removes all other members")
             );
-        (await CtlAsync(configure)).Output.Should().StartWith("unchanged: ");
+        (await _kvctl.RunAsync(configure)).Output.Should().StartWith("unchanged: ");
         await StartAsync(forced);
         (await NamesAsync(forced)).Should().Be("m1");
     }
@@ -88,7 +93,7 @@ public sealed class RecoveryTests : IDisposable
         {
             Directory.Delete(DirectoryOf(member), recursive: true);
             string[] flags = ["--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls"];
-            var restored = await CtlAsync([
+            var restored = await _kvctl.RunAsync([
                 "snapshot",
                 "restore",
                 _folder.Combine("saved.db"),
@@ -165,16 +170,15 @@ public sealed class RecoveryTests : IDisposable
         await _members[1].UntilLoggedAsync("another cluster claims");
         await Until.TrueAsync(
             async () =>
-                (await CtlAsync([.. CtlWords.At(_members[1].Endpoint), "get", "k", "--consistency=s"])).Errors.Contains(
-                    "no leader",
-                    StringComparison.Ordinal
-                ),
+                (
+                    await _kvctl.RunAsync([.. CtlWords.At(_members[1].Endpoint), "get", "k", "--consistency=s"])
+                ).Errors.Contains("no leader", StringComparison.Ordinal),
             TimeSpan.FromMinutes(1),
             TimeSpan.FromMilliseconds(200)
         );
         _members[1].Process.Errors.Should().NotContain("delete");
         revision.Should().BeGreaterThan(seen + 1_000_000_000);
-        (await CtlAsync([.. CtlWords.At(newest.Endpoint), "get", "k", $"--rev={seen}"]))
+        (await _kvctl.RunAsync([.. CtlWords.At(newest.Endpoint), "get", "k", $"--rev={seen}"]))
             .Errors.Should()
             .Contain("has been compacted");
         var second = await RecoverAsync(old, "--dry-run");
@@ -278,7 +282,7 @@ public sealed class RecoveryTests : IDisposable
             [$"ETCD_DATA_DIR={DirectoryOf(members[2])}", "ETCD_PEER_AUTO_TLS=true"],
             TestContext.Current.CancellationToken
         );
-        var withSettings = await CtlAsync(["member", "recover", "--config-dir", _folder.Path, .. flags]);
+        var withSettings = await _kvctl.RunAsync(["member", "recover", "--config-dir", _folder.Path, .. flags]);
         withSettings.ExitCode.Should().Be(1);
         withSettings.Errors.Should().Contain("the cluster still serves");
     }
@@ -339,23 +343,17 @@ public sealed class RecoveryTests : IDisposable
     private static Task KillAsync(ServerProcess[] members) =>
         Task.WhenAll(members.Select(static member => member.KillAsync()));
 
-    private static Task<ProcessResult> CtlAsync(string[] words) =>
-        ChildProcess.RunAsync(
-            Checkout.Ctl,
-            words,
-            environment: new Dictionary<string, string> { ["PATH"] = Path.GetDirectoryName(Checkout.Server)! }
-        );
-
     private static Task UntilSucceedsAsync(ServerProcess member, params string[] words) =>
         Until.TrueAsync(
-            async () => (await CtlAsync([.. CtlWords.At(member.Endpoint), .. words])).ExitCode == 0,
+            async () => (await _kvctl.RunAsync([.. CtlWords.At(member.Endpoint), .. words])).ExitCode == 0,
             TimeSpan.FromMinutes(1),
             TimeSpan.FromMilliseconds(200)
         );
 
     private static Task UntilDoctorSaysAsync(ServerProcess member, string pattern) =>
         Until.TrueAsync(
-            async () => Regex.IsMatch((await CtlAsync([.. CtlWords.At(member.Endpoint), "doctor"])).Output, pattern),
+            async () =>
+                Regex.IsMatch((await _kvctl.RunAsync([.. CtlWords.At(member.Endpoint), "doctor"])).Output, pattern),
             TimeSpan.FromMinutes(2),
             TimeSpan.FromMilliseconds(200)
         );
@@ -373,7 +371,7 @@ public sealed class RecoveryTests : IDisposable
     private static async Task<string> NamesAsync(ServerProcess member)
     {
         using var listed = JsonDocument.Parse(
-            (await CtlAsync([.. CtlWords.At(member.Endpoint), "member", "list", "-w", "json"])).Output
+            (await _kvctl.RunAsync([.. CtlWords.At(member.Endpoint), "member", "list", "-w", "json"])).Output
         );
         return string.Join(
             ' ',
@@ -386,7 +384,7 @@ public sealed class RecoveryTests : IDisposable
     }
 
     private static Task<ProcessResult> RecoverAsync(ServerProcess member, params string[] flags) =>
-        CtlAsync(["member", "recover", "--data-dir", DirectoryOf(member), .. flags]);
+        _kvctl.RunAsync(["member", "recover", "--data-dir", DirectoryOf(member), .. flags]);
 
     private static string PeerUrlOf(ServerProcess member) =>
         FormattableString.Invariant($"http://127.0.0.1:{member.PeerPort}");

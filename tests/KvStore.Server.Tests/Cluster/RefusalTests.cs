@@ -1,6 +1,7 @@
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
@@ -13,7 +14,7 @@ public sealed class RefusalTests
     [Fact]
     public async Task ClientWithoutCertificate_IsRefusedAndLogged()
     {
-        using var cluster = await TlsCluster.StartAsync(1);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(1);
         await AssertRefusedAsync(cluster, cluster.ClientTls() with { CertificateFile = null, KeyFile = null });
         await cluster.Members[0].UntilLoggedAsync("rejected connection on client endpoint");
     }
@@ -21,7 +22,7 @@ public sealed class RefusalTests
     [Fact]
     public async Task ClientOfAnotherAuthority_OrInClearText_IsRefused_AndTheRightOneServed()
     {
-        using var cluster = await TlsCluster.StartAsync(1);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(1);
         var foreign = await cluster.MakeForeignCertificatesAsync();
         await AssertRefusedAsync(cluster, cluster.ClientTls(foreign));
         await cluster.Members[0].UntilLoggedAsync("rejected connection on client endpoint");
@@ -35,7 +36,7 @@ public sealed class RefusalTests
     [Fact]
     public async Task PeerOfAnotherAuthority_IsRefusedAndLogged()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var foreign = await cluster.MakeForeignCertificatesAsync();
         var stranger = cluster.Members[2];
         await stranger.KillAsync();
@@ -53,9 +54,9 @@ public sealed class RefusalTests
         impostor.Process.Errors.Should().NotContain("ready to serve client requests");
     }
 
-    private static async Task AssertRefusedAsync(TlsCluster cluster, TlsClientOptions tls)
+    private static async Task AssertRefusedAsync(ProcessCluster cluster, TlsClientOptions tls)
     {
-        using var channel = new GrpcChannel(TlsCluster.Url(cluster.Members[0]), new GrpcChannelOptions { Tls = tls });
+        using var channel = new GrpcChannel(cluster.Url(cluster.Members[0]), new GrpcChannelOptions { Tls = tls });
         var exception = (await Awaiting(() => StatusAsync(channel)).Should().ThrowExactlyAsync<GrpcException>()).Which;
         exception.Status.Code.Should().Be(StatusCode.Unavailable);
     }

@@ -29,7 +29,7 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
     {
         var rounds = Number("KVSTORE_REPLACEMENTS", 4);
         var chance = new Random(Number("KVSTORE_SEED", 1));
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var acknowledged = new Dictionary<string, long>(StringComparer.Ordinal);
         var replaced = new List<ServerProcess>();
         for (var round = 0; round < rounds; round++)
@@ -79,7 +79,7 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
         output.WriteLine($"{acknowledged.Count} acknowledged, all there; HashKV equal");
     }
 
-    private static async Task AssertThreeVotersAsync(TlsCluster cluster)
+    private static async Task AssertThreeVotersAsync(ProcessCluster cluster)
     {
         foreach (var member in cluster.Members)
         {

@@ -7,7 +7,7 @@ namespace KvStore.Server.Tests;
 /// An operator who replaces a member: starts the new one when the command says how, starts again what was killed or
 /// ended, and repeats the command until it says that it is done.
 /// </summary>
-internal sealed class Replacement(TlsCluster cluster, ServerProcess old, ServerProcess joiner) : IDisposable
+internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, ServerProcess joiner) : IDisposable
 {
     private const int CommandsMax = 10;
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -30,7 +30,6 @@ internal sealed class Replacement(TlsCluster cluster, ServerProcess old, ServerP
     {
         string[] words =
         [
-            .. cluster.CtlFlags(),
             "member",
             "replace",
             await OldIdAsync(),
@@ -63,7 +62,7 @@ internal sealed class Replacement(TlsCluster cluster, ServerProcess old, ServerP
     private async Task<(int ExitCode, string Text)> CommandAsync(string[] words)
     {
         _commands++;
-        using var command = ChildProcess.Start(Checkout.Ctl, words);
+        using var command = cluster.Ctl().Start(words);
         _command = command;
         await Until.TrueAsync(HasEndedAsync, Patience, interval: TimeSpan.FromMilliseconds(20), details: () =>
             DescribeHang(command)

@@ -26,7 +26,7 @@ public sealed class RevocationTests
         var proxied = free[2];
         var proxyMetrics = free[3];
         var forwarded = free[4];
-        using var cluster = await TlsCluster.StartAsync(
+        using var cluster = await ProcessCluster.StartWithTlsAsync(
             1,
             "--client-crl-file",
             list,
@@ -48,7 +48,7 @@ public sealed class RevocationTests
                 "grpc-proxy",
                 "start",
                 "--endpoints",
-                TlsCluster.Url(member),
+                cluster.Url(member),
                 "--cacert",
                 Pem("ca.crt"),
                 "--listen-addr",

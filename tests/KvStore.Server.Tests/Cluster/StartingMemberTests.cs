@@ -25,7 +25,7 @@ public sealed class StartingMemberTests
     [Fact]
     public async Task WatchThatWantsALeader_OnMembersThatRestart_IsOnlyEverDisconnected()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         foreach (var member in cluster.Members)
         {
             using var limit = new CancellationTokenSource(Patience);
@@ -88,7 +88,7 @@ public sealed class StartingMemberTests
     /// A watch that was confirmed. Tries as often as the connection fails; any other refusal ends the test.
     /// </summary>
     private static async Task<(GrpcChannel Channel, DuplexCall<WatchRequest, WatchResponse> Watch)> WatchAsync(
-        TlsCluster cluster,
+        ProcessCluster cluster,
         ServerProcess member,
         CancellationToken limit
     )

@@ -91,18 +91,10 @@ internal sealed partial class LocalPods : IDisposable
 
     /// <summary>Runs kvctl with the administrator's certificate.</summary>
     public Task<ProcessResult> KvctlAsync(int number, params string[] words) =>
-        ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [
-                $"--endpoints=https://127.0.0.1:{_ports[3 * number]}",
-                $"--cacert={_folder.Combine("ca.crt")}",
-                $"--cert={_folder.Combine("root.crt")}",
-                $"--key={_folder.Combine("root.key")}",
-                "--dial-timeout=50s",
-                "--command-timeout=50s",
-                .. words,
-            ]
-        );
+        Kvctl
+            .At($"https://127.0.0.1:{_ports[3 * number]}")
+            .With(TestCertificates.CtlFlags(_folder.Path, "root"))
+            .RunAsync(words);
 
     public static async Task UntilPrintedAsync(ChildProcess process, string text)
     {

@@ -26,18 +26,18 @@ public sealed partial class PeerPortTests
         var name = names.Distinct().Should().ContainSingle().Which;
 
         // Members become ready only when they have reached each other.
-        using var cluster = await TlsCluster.StartAsync(3, "--peer-cert-allowed-hostname=" + name);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, "--peer-cert-allowed-hostname=" + name);
         var member = cluster.Members[0];
         var peerUrl = $"https://127.0.0.1:{member.PeerPort}";
         (await AskAsync(cluster, "m2", peerUrl)).ExitCode.Should().Be(0);
-        (await AskAsync(cluster, "client", TlsCluster.Url(member))).ExitCode.Should().Be(0);
+        (await AskAsync(cluster, "client", cluster.Url(member))).ExitCode.Should().Be(0);
 
         (await AskAsync(cluster, "client", peerUrl)).ExitCode.Should().NotBe(0);
         await member.UntilLoggedAsync("not valid for any allowed host name");
     }
 
     /// <summary>Succeeds with any HTTP answer, so only a refused connection fails.</summary>
-    private static Task<ProcessResult> AskAsync(TlsCluster cluster, string certificate, string url)
+    private static Task<ProcessResult> AskAsync(ProcessCluster cluster, string certificate, string url)
     {
         var tls = cluster.ClientTls(name: certificate);
         return ChildProcess.RunAsync(

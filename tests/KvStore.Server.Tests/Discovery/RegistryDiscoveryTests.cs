@@ -137,12 +137,12 @@ public sealed class RegistryDiscoveryTests
     [InlineData(false)]
     public async Task ServiceOverTls_IsJoinedWithACertificate(bool isVerified)
     {
-        using var service = await TlsCluster.StartAsync(1);
+        using var service = await ProcessCluster.StartWithTlsAsync(1);
         using var folder = new TestFolder();
         var tls = service.ClientTls();
         using (
             var registry = new KvClient(
-                new KvClientOptions { Endpoints = [TlsCluster.Url(service.Members[0])], Tls = tls }
+                new KvClientOptions { Endpoints = [service.Url(service.Members[0])], Tls = tls }
             )
         )
             await registry.Kv.PutAsync(Folder + "_config/size", "1");

@@ -29,7 +29,7 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
     [Fact]
     public async Task Handshakes_ThatNeverEnd_KeepNobodyOutAndAreClosed()
     {
-        using var cluster = await TlsCluster.StartAsync(1);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(1);
         var member = cluster.Members[0];
         var prng = new Random(1);
         await PutAsync(cluster);
@@ -93,11 +93,11 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
         }
     }
 
-    private static async Task PutAsync(TlsCluster cluster)
+    private static async Task PutAsync(ProcessCluster cluster)
     {
         using var limit = new CancellationTokenSource(Patience);
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = [TlsCluster.Url(cluster.Members[0])], Tls = cluster.ClientTls() }
+            new KvClientOptions { Endpoints = [cluster.Url(cluster.Members[0])], Tls = cluster.ClientTls() }
         );
         await client.Kv.PutAsync("k", "v", cancellationToken: limit.Token);
     }

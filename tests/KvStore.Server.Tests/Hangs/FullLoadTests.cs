@@ -25,8 +25,7 @@ public sealed class FullLoadTests(ITestOutputHelper output)
     [Fact(Skip = "set KVSTORE_LOAD_MINUTES", SkipUnless = nameof(IsAskedFor))]
     public async Task FullLoad_WithoutFaults_CausesNoElection()
     {
-        using var cluster = new HangingCluster();
-        await cluster.StartAsync(3);
+        using var cluster = await HangingCluster.StartAsync(3);
         var before = await cluster.UntilSoundAsync();
         using var over = new CancellationTokenSource(
             TimeSpan.FromMinutes(double.Parse(Minutes!, CultureInfo.InvariantCulture))

@@ -27,8 +27,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
 
     public async Task RunAsync(int members, TimeSpan hang, bool isEveryMember)
     {
-        using var cluster = new HangingCluster();
-        await cluster.StartAsync(members);
+        using var cluster = await HangingCluster.StartAsync(members);
         await ColdKeys.WriteAsync(2 * members + 2, [.. cluster.Members.Select(static member => member.Channel)]);
         var first = (await cluster.Members[0].Channel.GetAsync("absent")).Header.Revision;
         var watchers = cluster.Members.ToDictionary(

@@ -4,30 +4,29 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Members in clear text, each a process with a disk that can hang, and a channel to each.</summary>
+/// <summary>A <see cref="ProcessCluster"/> with hanging disks, and channels that repeat no call.</summary>
 internal sealed class HangingCluster : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
     private static readonly CallOptions Patient = new() { Timeout = Patience };
 
-    private readonly TestFolder _folder = new();
+    private readonly ProcessCluster _cluster;
     private readonly List<HangingMember> _members = [];
+
+    private HangingCluster(ProcessCluster cluster)
+    {
+        _cluster = cluster;
+        foreach (var member in cluster.Members)
+        {
+            var channel = new GrpcChannel(cluster.Url(member), new GrpcChannelOptions { RepeatsMax = 0 });
+            _members.Add(new HangingMember(member, cluster.DiskOf(member), channel));
+        }
+    }
 
     public IReadOnlyList<HangingMember> Members => _members;
 
-    public async Task StartAsync(int members, params string[] flags)
-    {
-        foreach (var planned in ServerProcess.Cluster(Checkout.Server, _folder.Path, members, "http", _ => flags))
-        {
-            var disk = await HangingDisk.CreateAsync();
-            var channel = new GrpcChannel("http://" + planned.Endpoint, new GrpcChannelOptions { RepeatsMax = 0 });
-            _members.Add(new HangingMember(planned.In(disk.Environment), disk, channel));
-            _members[^1].Server.Start();
-        }
-
-        foreach (var member in _members)
-            await member.Server.UntilReadyAsync();
-    }
+    public static async Task<HangingCluster> StartAsync(int members) =>
+        new(await ProcessCluster.StartAsync(new() { Members = members, HasHangingDisks = true }));
 
     /// <summary>Waits until all members name the same leader and report no error.</summary>
     public async Task<(HangingMember Leader, ulong Term)> UntilSoundAsync()
@@ -57,7 +56,7 @@ internal sealed class HangingCluster : IDisposable
             );
     }
 
-    /// <summary>All members have the same history up to the current revision, which is returned.</summary>
+    /// <summary>Checks that all members have the same history, and returns the revision that was compared.</summary>
     public async Task<long> AssertAgreeAsync()
     {
         var revisions = await Task.WhenAll(_members.Select(static member => member.Channel.GetAsync("absent")));
@@ -73,14 +72,8 @@ internal sealed class HangingCluster : IDisposable
 
     public void Dispose()
     {
-        foreach (var (server, disk, channel) in _members)
-        {
-            channel.Dispose();
-            server.Dispose();
-            disk.Dispose();
-        }
-
-        _folder.Dispose();
+        _members.ForEach(static member => member.Channel.Dispose());
+        _cluster.Dispose();
     }
 }
 

@@ -90,7 +90,13 @@ public sealed class HangingKeyFileTests : IDisposable
     [Fact]
     public async Task Member_ConnectsToAPeerAgain()
     {
-        using var cluster = await TlsCluster.StartAsync(2, "--heartbeat-interval", "50", "--election-timeout", "500");
+        using var cluster = await ProcessCluster.StartWithTlsAsync(
+            2,
+            "--heartbeat-interval",
+            "50",
+            "--election-timeout",
+            "500"
+        );
         var stays = cluster.Members[0];
         var returns = cluster.Members[1];
 

@@ -22,8 +22,7 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
     [InlineData(3)]
     public async Task AllDisks_Hang_WatchesAndReadsThatRequireALeaderGoOn(int members)
     {
-        using var cluster = new HangingCluster();
-        await cluster.StartAsync(members);
+        using var cluster = await HangingCluster.StartAsync(members);
         var (leader, _) = await cluster.UntilSoundAsync();
         var marked = new CallOptions
         {

@@ -16,7 +16,7 @@ public sealed class GatewayTlsTests
     [Fact]
     public async Task Certificate_WithAName_IsNoUserOverJson()
     {
-        using var cluster = await TlsCluster.StartAsync(1);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(1);
         var member = cluster.Members[0];
         using var http = Client(cluster);
         (await PostAsync(http, member, "/v3/kv/put", """{"key":"YQ=="}""")).Status.Should().Be(HttpStatusCode.OK);
@@ -59,7 +59,7 @@ public sealed class GatewayTlsTests
         health.StatusCode.Should().Be(HttpStatusCode.OK);
     }
 
-    internal static HttpClient Client(TlsCluster cluster)
+    internal static HttpClient Client(ProcessCluster cluster)
     {
         var tls = cluster.ClientTls();
         // The handler owns both for as long as the test lives.

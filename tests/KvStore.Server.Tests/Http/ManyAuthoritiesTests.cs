@@ -27,7 +27,7 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
     [Fact]
     public async Task Handshake_WithManyAuthorities_CostsLittle()
     {
-        using var cluster = await TlsCluster.StartAsync(1);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(1);
         var member = cluster.Members[0];
         await File.AppendAllTextAsync(Path.Combine(cluster.Certificates, "ca.crt"), Others());
         // The first one reads the file, and the next ones find code that is compiled.
@@ -39,14 +39,14 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
         each.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(EachMax);
     }
 
-    private static async Task ShakeHandsAsync(TlsCluster cluster, int times)
+    private static async Task ShakeHandsAsync(ProcessCluster cluster, int times)
     {
         // The client need not know the others: reading them would take it longer than the rest of the test.
         var tls = cluster.ClientTls() with { CaFile = null, InsecureSkipVerify = true };
         for (var i = 0; i < times; i++)
         {
             using var channel = new GrpcChannel(
-                TlsCluster.Url(cluster.Members[0]),
+                cluster.Url(cluster.Members[0]),
                 new GrpcChannelOptions { Tls = tls, ConnectTimeout = Patience }
             );
             await channel.UnaryAsync(

@@ -69,9 +69,7 @@ public sealed class BudgetTests
 
         // The log now has more than the heap, and the store lacks its end.
         await cluster.Members[0].KillAsync();
-        cluster.Members[0].Dispose();
-        cluster.Members[0] = cluster.Members[0].With($"--memory-bytes={64 * Mebi}");
-        cluster.Members[0].Start();
+        cluster.Substitute(cluster.Members[0].With($"--memory-bytes={64 * Mebi}")).Start();
         await cluster.Members[0].UntilReadyAsync();
 
         channel = cluster.Connect(0);

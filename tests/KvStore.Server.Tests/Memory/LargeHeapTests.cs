@@ -66,7 +66,8 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         finally
         {
             Array.ForEach(meters, meter => output.WriteLine(meter.TakeReport()));
-            cluster.Members.ForEach(member => output.WriteLine($"{member.Name} logged:\n{Stalls(member)}"));
+            foreach (var member in cluster.Members)
+                output.WriteLine($"{member.Name} logged:\n{Stalls(member)}");
             cluster.AssertAllLive();
         }
 

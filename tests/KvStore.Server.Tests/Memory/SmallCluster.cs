@@ -6,23 +6,27 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Members with memory budgets: from --memory-bytes, or from a control group for each.</summary>
+/// <summary>A <see cref="ProcessCluster"/> with memory budgets, whose members' memory is measured.</summary>
 internal sealed class SmallCluster : IDisposable
 {
     public const long Mebi = 1 << 20;
 
     private static readonly CallOptions Patient = new() { Timeout = TimeSpan.FromSeconds(60) };
 
-    private readonly TestFolder _folder = new();
-    private readonly List<ControlGroup> _groups = [];
+    private readonly ProcessCluster _cluster;
     private readonly List<GrpcChannel> _channels = [];
     private readonly CancellationTokenSource _ended = new();
-    private TlsClientOptions? _tls;
     private long _peakBytes;
 
-    public List<ServerProcess> Members { get; } = [];
+    private SmallCluster(ProcessCluster cluster)
+    {
+        _cluster = cluster;
+        _ = MeasureAsync(_ended.Token);
+    }
 
-    /// <summary>The most memory of its own (RssAnon) that a member was seen with.</summary>
+    public IReadOnlyList<ServerProcess> Members => _cluster.Members;
+
+    /// <summary>The highest anonymous resident memory (RssAnon) that was measured in any member.</summary>
     public long PeakBytes => Volatile.Read(ref _peakBytes);
 
     public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
@@ -43,17 +47,23 @@ internal sealed class SmallCluster : IDisposable
         params string[] further
     )
     {
-        var cluster = new SmallCluster();
-        try
+        string[] flags =
+        [
+            $"--election-timeout={electionMilliseconds}",
+            "--heartbeat-interval=100",
+            "--quota-backend-bytes=-1",
+            .. further,
+        ];
+        var options = new ProcessClusterOptions
         {
-            await cluster.StartMembersAsync(mebibytes, inGroups, hasTls, electionMilliseconds, further);
-            return cluster;
-        }
-        catch
-        {
-            cluster.Dispose();
-            throw;
-        }
+            Members = mebibytes.Length,
+            BudgetsMebibytes = mebibytes,
+            HasControlGroups = inGroups,
+            HasTls = hasTls,
+            SharesCertificate = true,
+            Flags = _ => flags,
+        };
+        return new SmallCluster(await ProcessCluster.StartAsync(options));
     }
 
     public static Task<PutResponse> PutAsync(GrpcChannel channel, string key, ByteString value) =>
@@ -120,17 +130,16 @@ internal sealed class SmallCluster : IDisposable
 
     public GrpcChannel Connect(int member)
     {
-        var url = (_tls is null ? "http://" : "https://") + Members[member].Endpoint;
-        var channel = new GrpcChannel(
-            [url],
-            new GrpcChannelOptions { Tls = _tls, ConnectTimeout = TimeSpan.FromSeconds(30) }
-        );
+        var options = _cluster.ChannelOptions with { ConnectTimeout = TimeSpan.FromSeconds(30) };
+        var channel = new GrpcChannel(_cluster.Url(Members[member]), options);
         lock (_channels)
             _channels.Add(channel);
         return channel;
     }
 
-    public string Folder(string name) => _folder.Combine(name);
+    public string Folder(string name) => _cluster.Folder(name);
+
+    public ServerProcess Substitute(ServerProcess variant) => _cluster.Substitute(variant);
 
     public void AssertAllLive()
     {
@@ -156,72 +165,7 @@ internal sealed class SmallCluster : IDisposable
         _ended.Cancel();
         _ended.Dispose();
         _channels.ForEach(static channel => channel.Dispose());
-        foreach (var member in Members.Where(static member => member.WasStarted))
-        {
-            if (!member.Process.HasExited)
-                member.KillAsync().GetAwaiter().GetResult();
-            member.Dispose();
-        }
-
-        _groups.ForEach(static group => group.Dispose());
-        _folder.Dispose();
-    }
-
-    private async Task StartMembersAsync(
-        long[] mebibytes,
-        bool inGroups,
-        bool hasTls,
-        int electionMilliseconds,
-        string[] further
-    )
-    {
-        string[] flags =
-        [
-            $"--election-timeout={electionMilliseconds}",
-            "--heartbeat-interval=100",
-            "--quota-backend-bytes=-1",
-            .. hasTls ? await TlsFlagsAsync() : [],
-        ];
-        var members = ServerProcess.Cluster(
-            Checkout.Server,
-            _folder.Path,
-            mebibytes.Length,
-            hasTls ? "https" : "http",
-            _ => [.. flags, .. further]
-        );
-        foreach (var (member, bytes) in members.Zip(mebibytes.Select(static size => size * Mebi)))
-        {
-            if (inGroups)
-                _groups.Add(new ControlGroup(bytes));
-            Members.Add(inGroups ? _groups[^1].Hold(member) : member.With($"--memory-bytes={bytes}"));
-            Members[^1].Start();
-        }
-
-        foreach (var member in Members)
-            await member.UntilReadyAsync();
-        _ = MeasureAsync(_ended.Token);
-    }
-
-    private async Task<string[]> TlsFlagsAsync()
-    {
-        var folder = Directory.CreateDirectory(_folder.Combine("certs")).FullName;
-        await TestCertificates.MakeAsync(folder, "ca");
-        await TestCertificates.MakeAsync(folder, "client", "client");
-        await TestCertificates.MakeAsync(folder, "member", "m", "127.0.0.1,localhost");
-        _tls = new TlsClientOptions
-        {
-            CaFile = $"{folder}/ca.crt",
-            CertificateFile = $"{folder}/client.crt",
-            KeyFile = $"{folder}/client.key",
-        };
-        string[] own =
-        [
-            $"cert-file={folder}/m.crt",
-            $"key-file={folder}/m.key",
-            "client-cert-auth",
-            $"trusted-ca-file={folder}/ca.crt",
-        ];
-        return [.. own.Select(static flag => "--" + flag), .. own.Select(static flag => "--peer-" + flag)];
+        _cluster.Dispose();
     }
 
     private async Task MeasureAsync(CancellationToken ended)
@@ -231,7 +175,7 @@ internal sealed class SmallCluster : IDisposable
         {
             try
             {
-                foreach (var member in Members.ToArray())
+                foreach (var member in Members)
                     Volatile.Write(ref _peakBytes, Math.Max(PeakBytes, member.OwnMemoryBytes()));
             }
             catch (Exception gone) when (gone is IOException or InvalidOperationException)

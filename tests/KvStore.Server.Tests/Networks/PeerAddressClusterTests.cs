@@ -14,7 +14,7 @@ public sealed class PeerAddressClusterTests
     public async Task ClosedPort_MemberJoinsBySnapshot_Leads_Votes_AndIsNamed()
     {
         string[] flags = ["--snapshot-count=100", "--snapshot-catchup-entries=50"];
-        using var cluster = await TlsCluster.StartAsync(2, flags);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(2, flags);
         var first = cluster.Members[0];
         var second = cluster.Members[1];
         using var channel = cluster.Connect(first);
@@ -27,7 +27,7 @@ public sealed class PeerAddressClusterTests
             .. flags,
             $"--listen-peer-urls=https://127.0.0.1:{FreePorts.Take(1)[0]}",
         ]);
-        await CtlAsync(
+        await RetryAsync(
             cluster,
             first,
             "member",
@@ -48,7 +48,7 @@ public sealed class PeerAddressClusterTests
             .Should()
             .Contain($"=https://127.0.0.1:{closed.PeerPort}");
         await closed.UntilLoggedAsync("another member cannot connect to this member's peer URL");
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. Flags(cluster, only: null), "doctor"]))
+        (await PatientCtl(cluster, only: null).RunAsync("doctor"))
             .Output.Should()
             .Contain(
                 $"PeerUrlUnreachable: m3: m1, m2 cannot connect to its peer URL https://127.0.0.1:{closed.PeerPort}"
@@ -56,19 +56,19 @@ public sealed class PeerAddressClusterTests
 
         // Only the leader renews leases, so this is a call to the closed member.
         var id = (await channel.MembersAsync()).Members.Single(member => member.Name == closed.Name).ID;
-        await CtlAsync(cluster, only: null, "move-leader", $"{id:x}");
+        await RetryAsync(cluster, only: null, "move-leader", $"{id:x}");
         (await cluster.LeaderAsync()).Should().BeSameAs(closed);
-        var lease = (await CtlAsync(cluster, first, "lease", "grant", "600")).Split(' ')[1];
-        (await CtlAsync(cluster, first, "lease", "keep-alive", "--once", lease)).Should().Contain("TTL(600)");
+        var lease = (await RetryAsync(cluster, first, "lease", "grant", "600")).Split(' ')[1];
+        (await RetryAsync(cluster, first, "lease", "keep-alive", "--once", lease)).Should().Contain("TTL(600)");
 
         await second.KillAsync();
-        await CtlAsync(cluster, first, "put", "with", "two");
+        await RetryAsync(cluster, first, "put", "with", "two");
     }
 
     [Fact]
     public async Task ClosedPort_OfAMemberWithAnotherDirectory_IsRefused()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var emptied = cluster.Members[2];
         await emptied.TerminateAsync();
         File.Delete(Path.Combine(cluster.Folder(emptied.Name), "member/identity"));
@@ -111,15 +111,15 @@ public sealed class PeerAddressClusterTests
     [Fact]
     public async Task Member_AtARemovedMembersAddress_IsNeverDialledUnderTheOldId()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var first = cluster.Members[0];
         var old = cluster.Members[2];
         using var channel = cluster.Connect(first);
         var id = (await channel.MembersAsync()).Members.Single(member => member.Name == old.Name).ID;
         await old.TerminateAsync();
-        await CtlAsync(cluster, first, "member", "remove", $"{id:x}");
-        await CtlAsync(cluster, first, "member", "add", old.Name, $"--peer-urls=https://127.0.0.1:{old.PeerPort}");
-        await CtlAsync(cluster, cluster.Members[1], "get", "applied");
+        await RetryAsync(cluster, first, "member", "remove", $"{id:x}");
+        await RetryAsync(cluster, first, "member", "add", old.Name, $"--peer-urls=https://127.0.0.1:{old.PeerPort}");
+        await RetryAsync(cluster, cluster.Members[1], "get", "applied");
 
         using var successor = old.With("--data-dir", cluster.Folder("successor"), "--initial-cluster-state=existing");
         successor.Start();
@@ -132,16 +132,14 @@ public sealed class PeerAddressClusterTests
         successor.Process.Errors.Should().NotContain("ID mismatch");
     }
 
-    private static IEnumerable<string> Flags(TlsCluster cluster, ServerProcess? only) =>
-        cluster
-            .CtlFlags(only)
-            .Select(static flag => flag.Replace("-timeout=10s", "-timeout=40s", StringComparison.Ordinal));
+    private static Kvctl PatientCtl(ProcessCluster cluster, ServerProcess? only) =>
+        cluster.Ctl(only).With("--dial-timeout=40s", "--command-timeout=40s");
 
     /// <summary>A cluster refuses changes of members for some seconds after one has connected.</summary>
-    private static async Task<string> CtlAsync(TlsCluster cluster, ServerProcess? only, params string[] words)
+    private static async Task<string> RetryAsync(ProcessCluster cluster, ServerProcess? only, params string[] words)
     {
         var result = await Until.ResultAsync(
-            () => ChildProcess.RunAsync(Checkout.Ctl, [.. Flags(cluster, only), .. words]),
+            () => PatientCtl(cluster, only).RunAsync(words),
             static run => !run.Errors.Contains("unhealthy cluster", StringComparison.Ordinal),
             Patience,
             interval: TimeSpan.FromMilliseconds(200)

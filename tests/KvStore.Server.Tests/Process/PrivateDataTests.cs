@@ -27,8 +27,23 @@ public sealed class PrivateDataTests
         member.Start();
         await member.UntilReadyAsync();
 
-        await CtlAsync("--endpoints", member.Endpoint, "--dial-timeout=1m", "snapshot", "save", snapshot);
-        await CtlAsync("snapshot", "restore", snapshot, "--data-dir", restored, "--wal-dir", restoredLog);
+        await Kvctl.Plain.SucceedAsync(
+            "--endpoints",
+            member.Endpoint,
+            "--dial-timeout=1m",
+            "snapshot",
+            "save",
+            snapshot
+        );
+        await Kvctl.Plain.SucceedAsync(
+            "snapshot",
+            "restore",
+            snapshot,
+            "--data-dir",
+            restored,
+            "--wal-dir",
+            restoredLog
+        );
         await member.TerminateAsync();
 
         member.Process.Errors.Should().Contain("other users could access the data directory");
@@ -45,11 +60,5 @@ public sealed class PrivateDataTests
         var path = Directory.CreateDirectory(folder.Combine(name)).FullName;
         File.SetUnixFileMode(path, Open);
         return path;
-    }
-
-    private static async Task CtlAsync(params string[] words)
-    {
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, words);
-        result.ExitCode.Should().Be(0, result.Errors);
     }
 }

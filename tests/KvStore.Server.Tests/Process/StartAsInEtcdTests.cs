@@ -143,9 +143,10 @@ public sealed class StartAsInEtcdTests : IDisposable
         using var member = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"));
         member.Start();
         await member.UntilReadyAsync();
-        await CtlAsync("--endpoints", member.Endpoint, "snapshot", "save", "a.db");
+        await CtlInFolder().SucceedAsync("--endpoints", member.Endpoint, "snapshot", "save", "a.db");
 
-        await CtlAsync("snapshot", "restore", "a.db", "--name=m1", "--initial-cluster=m1=http://localhost:2380");
+        await CtlInFolder()
+            .SucceedAsync("snapshot", "restore", "a.db", "--name=m1", "--initial-cluster=m1=http://localhost:2380");
 
         Directory.GetFiles(_folder.Combine("m1.etcd/member/wal"), "*.wal").Should().NotBeEmpty();
     }
@@ -176,14 +177,14 @@ public sealed class StartAsInEtcdTests : IDisposable
         foreach (var member in members)
             member.Start();
         await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
-        var listed = await CtlAsync("--endpoints", first.Endpoint, "member", "list");
+        var listed = await CtlInFolder().SucceedAsync("--endpoints", first.Endpoint, "member", "list");
         var id = listed.Split('\n').Single(static line => line.Contains(", m3,", StringComparison.Ordinal)).Split(',')[
             0
         ];
         await returned.TerminateAsync();
-        await CtlAsync("--endpoints", first.Endpoint, "member", "remove", id);
+        await CtlInFolder().SucceedAsync("--endpoints", first.Endpoint, "member", "remove", id);
         // A linearizable list shows that the other member has applied the removal, too.
-        (await CtlAsync("--endpoints", second.Endpoint, "member", "list")).Should().NotContain(id);
+        (await CtlInFolder().SucceedAsync("--endpoints", second.Endpoint, "member", "list")).Should().NotContain(id);
 
         returned.Start();
         await returned.Process.WaitForExitAsync(_patience);
@@ -194,17 +195,13 @@ public sealed class StartAsInEtcdTests : IDisposable
             .And.NotContain("established TCP streaming connection");
     }
 
-    private async Task<string> CtlAsync(params string[] words)
-    {
-        using var ctl = ChildProcess.Start(
-            Checkout.Ctl,
-            ["--dial-timeout=1m", "--command-timeout=1m", .. words],
-            folder: _folder.Path
-        );
-        await ctl.WaitForExitAsync(_patience);
-        ctl.ExitCode.Should().Be(0, ctl.Errors);
-        return ctl.Output;
-    }
+    private Kvctl CtlInFolder() =>
+        new()
+        {
+            Flags = ["--dial-timeout=1m", "--command-timeout=1m"],
+            Folder = _folder.Path,
+            Timeout = _patience,
+        };
 
     /// <summary>As Kubernetes' emptyDir: it belongs to root, and everybody may write to it.</summary>
     private string Volume(string name)

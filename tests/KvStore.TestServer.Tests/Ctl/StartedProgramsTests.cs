@@ -28,12 +28,14 @@ public sealed partial class StartedProgramsTests
         var endpoint = Ready().Match(server.Errors).Groups["endpoint"].Value;
         using var client = new KvClient(new KvClientOptions { Endpoints = [endpoint], CallTimeout = null });
 
-        var put = await CtlAsync([.. CtlWords.At(endpoint), "put", "größe"], input: "two\r\nlines\n");
+        var kvctl = Kvctl.At(endpoint) with { Program = CtlPath };
+        var withInput = kvctl with { Input = "two\r\nlines\n" };
+        var put = await withInput.RunAsync("put", "größe");
         put.Should().Be(new ProcessResult(0, "OK\n", ""));
         (await client.Kv.GetAsync("größe"))!.Value.ToString().Should().Be("two\r\nlines\n");
 
         await client.Kv.PutAsync("greeting", "hello");
-        var get = await CtlAsync([.. CtlWords.At(endpoint), "get", "greeting"], input: "");
+        var get = await kvctl.RunAsync("get", "greeting");
         get.Should().Be(new ProcessResult(0, "greeting\nhello\n", ""));
     }
 
@@ -41,9 +43,13 @@ public sealed partial class StartedProgramsTests
     public async Task Ctl_CommandThatNeedsLinux_KnowsItsSystem()
     {
         using var folder = new TestFolder();
-        var restore = await CtlAsync(
-            ["snapshot", "restore", folder.Combine("missing"), "--data-dir", folder.Combine("data")],
-            input: ""
+        var kvctl = new Kvctl { Program = CtlPath };
+        var restore = await kvctl.RunAsync(
+            "snapshot",
+            "restore",
+            folder.Combine("missing"),
+            "--data-dir",
+            folder.Combine("data")
         );
         var expected =
             OperatingSystem.IsWindows() ? "does not work on Windows"
@@ -51,9 +57,6 @@ public sealed partial class StartedProgramsTests
             : "no such file or directory";
         restore.Errors.Should().Contain(expected);
     }
-
-    private static Task<ProcessResult> CtlAsync(string[] words, string input) =>
-        ChildProcess.RunAsync(CtlPath, words, input);
 
     private static string Beside(string file) => Path.Combine(AppContext.BaseDirectory, file);
 

@@ -31,13 +31,14 @@ public sealed partial class ChildProcess : IDisposable
     private ChildProcess(Process process)
     {
         _process = process;
+        Id = process.Id;
         _process.OutputDataReceived += (_, line) => Append(_output, line.Data);
         _process.ErrorDataReceived += (_, line) => Append(_errors, line.Data);
         _process.BeginOutputReadLine();
         _process.BeginErrorReadLine();
     }
 
-    public int Id => _process.Id;
+    public int Id { get; }
 
     public bool HasExited => _process.HasExited;
 
@@ -96,10 +97,16 @@ public sealed partial class ChildProcess : IDisposable
     )
     {
         using var child = Start(program, arguments, environment);
-        await child.Input.WriteAsync(input).ConfigureAwait(false);
-        child.Input.Close();
-        await child.WaitForExitAsync(limit ?? TimeSpan.FromSeconds(60)).ConfigureAwait(false);
-        return new ProcessResult(child.ExitCode, child.Output, child.Errors);
+        return await child.FinishAsync(input, limit ?? TimeSpan.FromSeconds(60)).ConfigureAwait(false);
+    }
+
+    /// <summary>Writes and closes the standard input, and waits for the program to exit.</summary>
+    public async Task<ProcessResult> FinishAsync(string input, TimeSpan limit)
+    {
+        await Input.WriteAsync(input).ConfigureAwait(false);
+        Input.Close();
+        await WaitForExitAsync(limit).ConfigureAwait(false);
+        return new ProcessResult(ExitCode, Output, Errors);
     }
 
     public void Signal(int signal)

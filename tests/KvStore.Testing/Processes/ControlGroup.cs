@@ -26,13 +26,7 @@ public sealed class ControlGroup : IDisposable
 
     /// <summary>The same member, which enters this group before its program starts.</summary>
     public ServerProcess Hold(ServerProcess member) =>
-        new(
-            "/bin/sh",
-            member.Name,
-            member.ClientPort,
-            member.PeerPort,
-            ["-c", $"{Enter} && exec \"$@\"", "sh", Checkout.Server, .. member.Arguments]
-        );
+        member.RunBy("/bin/sh").Behind("-c", $"{Enter} && exec \"$@\"", "sh", member.Program);
 
     /// <summary>Call this after its processes have ended.</summary>
     public void Dispose() => Directory.Delete(_path);

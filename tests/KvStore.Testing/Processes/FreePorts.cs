@@ -47,6 +47,13 @@ public static class FreePorts
             : throw new InvalidOperationException($"fewer than {count} ports are free");
     }
 
+    /// <summary>Takes the two ports of a member.</summary>
+    public static (int Client, int Peer) TakePair()
+    {
+        var ports = Take(2);
+        return (ports[0], ports[1]);
+    }
+
     /// <summary>
     /// The probe must not listen. A child process that another thread is just starting keeps a copy of it for a moment,
     /// which would accept connections and keep a server from binding the port.

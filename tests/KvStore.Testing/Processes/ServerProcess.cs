@@ -13,7 +13,6 @@ public sealed class ServerProcess : IDisposable
 
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(30) };
 
-    private readonly string _program;
     private readonly string[] _arguments;
     private readonly IReadOnlyDictionary<string, string>? _environment;
     private ChildProcess? _process;
@@ -27,13 +26,15 @@ public sealed class ServerProcess : IDisposable
         IReadOnlyDictionary<string, string>? environment = null
     )
     {
-        _program = program;
+        Program = program;
         _arguments = [.. arguments];
         _environment = environment;
         Name = name;
         ClientPort = clientPort;
         PeerPort = peerPort;
     }
+
+    public string Program { get; }
 
     public string Name { get; }
 
@@ -54,32 +55,8 @@ public sealed class ServerProcess : IDisposable
     /// <summary>A cluster of one, in clear text, with its data in a folder.</summary>
     public static ServerProcess OneMember(string program, string folder, params string[] further)
     {
-        var ports = FreePorts.Take(2);
-        var client = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{ports[0]}");
-        var peer = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{ports[1]}");
-        return new ServerProcess(
-            program,
-            "single",
-            ports[0],
-            ports[1],
-            [
-                "--name",
-                "single",
-                "--data-dir",
-                folder,
-                "--listen-client-urls",
-                client,
-                "--advertise-client-urls",
-                client,
-                "--listen-peer-urls",
-                peer,
-                "--initial-advertise-peer-urls",
-                peer,
-                "--initial-cluster",
-                "single=" + peer,
-                .. further,
-            ]
-        );
+        var member = OnLoopback(program, "single", folder, "http", FreePorts.TakePair());
+        return member.With(["--initial-cluster", $"single=http://127.0.0.1:{member.PeerPort}", .. further]);
     }
 
     /// <summary>Members of one cluster, not started yet; <paramref name="further"/> adds the flags of each.</summary>
@@ -91,57 +68,52 @@ public sealed class ServerProcess : IDisposable
         Func<string, IEnumerable<string>> further
     )
     {
-        var ports = FreePorts.Take(members * 2);
-        string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"{scheme}://127.0.0.1:{port}");
-        var initial = string.Join(',', Enumerable.Range(0, members).Select(i => $"m{i + 1}={Url(ports[2 * i + 1])}"));
-        return
-        [
-            .. Enumerable
-                .Range(0, members)
-                .Select(i => new ServerProcess(
-                    program,
-                    $"m{i + 1}",
-                    ports[2 * i],
-                    ports[2 * i + 1],
-                    [
-                        "--name",
-                        $"m{i + 1}",
-                        "--data-dir",
-                        Path.Combine(folder, $"m{i + 1}"),
-                        "--listen-client-urls",
-                        Url(ports[2 * i]),
-                        "--advertise-client-urls",
-                        Url(ports[2 * i]),
-                        "--listen-peer-urls",
-                        Url(ports[2 * i + 1]),
-                        "--initial-advertise-peer-urls",
-                        Url(ports[2 * i + 1]),
-                        "--initial-cluster",
-                        initial,
-                        .. further($"m{i + 1}"),
-                    ]
-                )),
-        ];
+        var all = Enumerable
+            .Range(1, members)
+            .Select(static number => $"m{number}")
+            .Select(name => OnLoopback(program, name, Path.Combine(folder, name), scheme, FreePorts.TakePair()))
+            .ToList();
+        var initial = string.Join(',', all.Select(member => $"{member.Name}={scheme}://127.0.0.1:{member.PeerPort}"));
+        return [.. all.Select(member => member.With(["--initial-cluster", initial, .. further(member.Name)]))];
     }
+
+    /// <summary>A member with its name, data directory and URLs. The caller adds --initial-cluster.</summary>
+    internal static ServerProcess OnLoopback(
+        string program,
+        string name,
+        string data,
+        string scheme,
+        (int Client, int Peer) ports
+    )
+    {
+        var client = $"{scheme}://127.0.0.1:{ports.Client}";
+        var peer = $"{scheme}://127.0.0.1:{ports.Peer}";
+        return new ServerProcess(program, name, ports.Client, ports.Peer, ["--name", name, "--data-dir", data])
+            .With("--listen-client-urls", client, "--advertise-client-urls", client)
+            .With("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer);
+    }
+
+    /// <summary>The same member, run by another program.</summary>
+    public ServerProcess RunBy(string program) => new(program, Name, ClientPort, PeerPort, _arguments, _environment);
 
     /// <summary>The same member with further flags; the last of repeated flags wins.</summary>
     public ServerProcess With(params IEnumerable<string> further) =>
-        new(_program, Name, ClientPort, PeerPort, [.. _arguments, .. further], _environment);
+        new(Program, Name, ClientPort, PeerPort, [.. _arguments, .. further], _environment);
 
     /// <summary>
     /// The same member whose program is given further words first: a wrapper that starts the real one.
     /// </summary>
     public ServerProcess Behind(params IEnumerable<string> words) =>
-        new(_program, Name, ClientPort, PeerPort, [.. words, .. _arguments], _environment);
+        new(Program, Name, ClientPort, PeerPort, [.. words, .. _arguments], _environment);
 
     /// <summary>The same member with these environment variables.</summary>
     public ServerProcess In(IReadOnlyDictionary<string, string> environment) =>
-        new(_program, Name, ClientPort, PeerPort, _arguments, environment);
+        new(Program, Name, ClientPort, PeerPort, _arguments, environment);
 
     public void Start()
     {
         _process?.Dispose();
-        _process = ChildProcess.Start(_program, _arguments, _environment);
+        _process = ChildProcess.Start(Program, _arguments, _environment);
     }
 
     /// <summary>

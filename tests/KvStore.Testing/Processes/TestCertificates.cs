@@ -3,6 +3,9 @@ namespace KvStore.Testing;
 /// <summary>Certificates made by the script that is shipped.</summary>
 public static class TestCertificates
 {
+    /// <summary>The files of a set for three members. They are made once, because openssl takes its time.</summary>
+    private static readonly Lazy<Task<Dictionary<string, byte[]>>> _sharedSet = new(MakeSharedSetAsync);
+
     /// <summary>
     /// As the script is told: an authority, a member or a client, into the folder. Throws what it said when it failed.
     /// </summary>
@@ -16,5 +19,49 @@ public static class TestCertificates
             throw new InvalidOperationException(
                 $"make-certs.sh {string.Join(' ', arguments)}: exit code {result.ExitCode}: {result.Errors}"
             );
+    }
+
+    /// <summary>Makes an authority, the certificate "client", and certificates for m1, m2 and so on.</summary>
+    public static async Task MakeSetAsync(string folder, int members)
+    {
+        await MakeAsync(folder, "ca");
+        await MakeAsync(folder, "client", "client");
+        for (var number = 1; number <= members; number++)
+            await MakeMemberAsync(folder, $"m{number}");
+    }
+
+    /// <summary>The flags with which kvctl trusts the folder's authority and presents a certificate.</summary>
+    public static string[] CtlFlags(string folder, string name) =>
+        [$"--cacert={folder}/ca.crt", $"--cert={folder}/{name}.crt", $"--key={folder}/{name}.key"];
+
+    /// <summary>The flags with which a member uses mutual TLS towards clients and peers.</summary>
+    internal static string[] MemberFlags(string folder, string name)
+    {
+        return [.. Flags("--"), .. Flags("--peer-")];
+
+        string[] Flags(string prefix) =>
+            [
+                $"{prefix}cert-file={folder}/{name}.crt",
+                $"{prefix}key-file={folder}/{name}.key",
+                $"{prefix}trusted-ca-file={folder}/ca.crt",
+                $"{prefix}client-cert-auth",
+            ];
+    }
+
+    internal static Task MakeMemberAsync(string folder, string name) =>
+        MakeAsync(folder, "member", name, "127.0.0.1,localhost");
+
+    internal static async Task CopySharedSetAsync(string folder)
+    {
+        Directory.CreateDirectory(folder);
+        foreach (var (name, content) in await _sharedSet.Value)
+            await File.WriteAllBytesAsync(Path.Combine(folder, name), content);
+    }
+
+    private static async Task<Dictionary<string, byte[]>> MakeSharedSetAsync()
+    {
+        using var folder = new TestFolder();
+        await MakeSetAsync(folder.Path, members: 3);
+        return Directory.GetFiles(folder.Path).ToDictionary(static path => Path.GetFileName(path), File.ReadAllBytes);
     }
 }

@@ -15,8 +15,7 @@ public sealed class MembersDifferentialTests(ITestOutputHelper output)
     {
         var steps = Asked.Requests(96);
         var seed = Asked.Seed;
-        using var folder = new TestFolder();
-        using var clusters = new TwinClusters(folder.Path, [Checkout.Etcd, Asked.Program]);
+        using var clusters = new TwinClusters([Checkout.Etcd, Asked.Program]);
         await clusters.StartAsync();
         var mix = new MembersMix(clusters, seed);
         await mix.BeginAsync();

@@ -173,7 +173,7 @@ internal sealed class MembersMix
             await PromoteAsync();
         foreach (var ghost in _requests.Ghosts.ToArray())
             await AskAsync(_requests.AnyVoter(), Root, MembersRequests.Remove(ghost.Number));
-        var prepared = _clusters.Prepare();
+        var prepared = await _clusters.PrepareAsync();
         var added = await AskAsync(
             _requests.AnyVoter(),
             Root,
@@ -196,7 +196,7 @@ internal sealed class MembersMix
     {
         if (Voters >= VotersMax)
             await RemoveAsync();
-        var prepared = _clusters.Prepare();
+        var prepared = await _clusters.PrepareAsync();
         var added = await AskAsync(
             _requests.AnyVoter(),
             Root,

@@ -4,16 +4,17 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// etcd's cluster and ours, whose members have the same names, numbers and parts. Between two requests both are brought
-/// to rest: all members have applied the same and follow the same leader, who has the same name on both sides.
+/// A <see cref="ProcessCluster"/> of etcd (side 0) and one of KvStore (side 1), whose members have the same names,
+/// numbers and roles. Between two requests both sides settle: all members have applied the same entries and follow the
+/// same leader, which has the same name on both sides.
 /// </summary>
-internal sealed class TwinClusters(string folder, string[] programs) : IDisposable
+internal sealed class TwinClusters(string[] programs) : IDisposable
 {
     private const int Founders = 3;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    /// <summary>Elections of a busy machine are chance: the members are patient.</summary>
+    /// <summary>The election timeout is long, so that a busy machine causes few elections.</summary>
     private static readonly string[] Flags =
     [
         "--heartbeat-interval",
@@ -37,7 +38,7 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
 
     private readonly List<TwinMember> _members = [];
     private readonly List<TwinMember> _gone = [];
-    private int _named = Founders;
+    private readonly List<ProcessCluster> _sides = [];
 
     public MemberIds Ids { get; } = new();
 
@@ -53,25 +54,30 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
     /// <summary>The learner that runs; null for none.</summary>
     public TwinMember? Learner { get; set; }
 
-    /// <summary>Of root on one side; null while nobody is asked for one.</summary>
+    /// <summary>Gives root's token for a side, or null while authentication is off.</summary>
     public Func<int, string?> RootToken { get; set; } = _ => null;
 
     /// <summary>The last action, for failure messages.</summary>
     public string LastAsked { get; set; } = "the start";
 
-    /// <summary>Elections that nobody asked for, and that were answered by moving the leaders back together.</summary>
+    /// <summary>How often the sides had different leaders, so that KvStore's leader was moved.</summary>
     public int Alignments { get; private set; }
 
     public async Task StartAsync()
     {
-        var sides = new[] { 0, 1 }
-            .Select(side =>
-                ServerProcess.Cluster(programs[side], Path.Combine(folder, $"side{side}"), Founders, "http", _ => Flags)
-            )
-            .ToArray();
-        foreach (var process in sides.SelectMany(side => side))
-            process.Start();
-        await Task.WhenAll(sides.SelectMany(side => side).Select(process => process.UntilReadyAsync()));
+        foreach (var program in programs)
+        {
+            var options = new ProcessClusterOptions
+            {
+                Members = Founders,
+                Program = program,
+                Flags = static _ => Flags,
+            };
+            _sides.Add(await ProcessCluster.MakeAsync(options));
+        }
+
+        await Task.WhenAll(_sides.Select(static side => side.StartAllAsync()));
+        var sides = _sides.ConvertAll(static side => side.Members);
         var lists = new[] { 0, 1 }.Select(side => ListAsync(side, sides[side][0].Endpoint)).ToArray();
         for (var i = 0; i < Founders; i++)
         {
@@ -88,45 +94,15 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
         await SettleAsync();
     }
 
-    /// <summary>A member that is not started yet, for an address that is to be added.</summary>
-    public ServerProcess[] Prepare()
+    /// <summary>Makes the next member of each side, which is neither added nor started yet.</summary>
+    public async Task<ServerProcess[]> PrepareAsync()
     {
-        _named++;
-        ServerProcess[] prepared =
-        [
-            .. new[] { 0, 1 }.Select(side =>
-            {
-                var ports = FreePorts.Take(2);
-                return new ServerProcess(
-                    programs[side],
-                    $"m{_named}",
-                    ports[0],
-                    ports[1],
-                    [
-                        "--name",
-                        $"m{_named}",
-                        "--data-dir",
-                        Path.Combine(folder, $"side{side}", $"m{_named}"),
-                        "--listen-client-urls",
-                        TwinAnswers.Url(ports[0]),
-                        "--advertise-client-urls",
-                        TwinAnswers.Url(ports[0]),
-                        "--listen-peer-urls",
-                        TwinAnswers.Url(ports[1]),
-                        "--initial-advertise-peer-urls",
-                        TwinAnswers.Url(ports[1]),
-                        "--initial-cluster-state",
-                        "existing",
-                        .. Flags,
-                    ]
-                );
-            }),
-        ];
+        var prepared = await Task.WhenAll(_sides.Select(static side => side.MakeJoinerAsync()));
         Answers.Know(prepared);
         return prepared;
     }
 
-    /// <summary>The prepared member joins: all are named to it as the cluster lists them.</summary>
+    /// <summary>Starts a prepared member, with the cluster's member list as its --initial-cluster.</summary>
     public async Task<TwinMember> JoinAsync(ulong number, ServerProcess[] prepared)
     {
         for (var side = 0; side < 2; side++)
@@ -145,6 +121,7 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
                         )
                     )
                 );
+            _sides[side].Substitute(prepared[side]);
         }
 
         var joined = new TwinMember(number, prepared);
@@ -153,7 +130,7 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
         return joined;
     }
 
-    /// <summary>A removed member: its processes end by themselves.</summary>
+    /// <summary>Waits until a removed member's processes exit, and returns their exit codes.</summary>
     public async Task<int[]> LeaveAsync(TwinMember member)
     {
         _members.Remove(member);
@@ -202,6 +179,7 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
     {
         foreach (var member in _members.Concat(_gone))
             member.Dispose();
+        _sides.ForEach(static side => side.Dispose());
     }
 
     private static async Task<MemberListResponse> ListAsync(int side, string endpoint)
@@ -214,7 +192,7 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
     }
 
     /// <summary>
-    /// The leader of one side when all its members that are up follow it and have applied what it has.
+    /// Returns a side's leader if all running members follow that leader and have applied all its entries.
     /// </summary>
     private async Task<(TwinMember? Leader, string Seen)> LeaderAsync(int side)
     {

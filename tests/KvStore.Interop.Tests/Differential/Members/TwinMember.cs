@@ -43,10 +43,5 @@ internal sealed class TwinMember(ulong number, ServerProcess[] processes) : IDis
         return [.. Processes.Select(process => process.Process.ExitCode)];
     }
 
-    public void Dispose()
-    {
-        Asked.Dispose();
-        foreach (var process in Processes)
-            process.Dispose();
-    }
+    public void Dispose() => Asked.Dispose();
 }
