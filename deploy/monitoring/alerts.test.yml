@@ -134,6 +134,21 @@ tests:
               runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#membercannotcatchup
       - {alertname: MemberCannotCatchUp, eval_time: 10m, exp_alerts: []}
 
+  - name: members that differ fire once, until they agree
+    interval: 5m
+    input_series:
+      - {series: 'kvstore_peer_data_differs{job="kvstore", instance="a", Remote="b"}', values: 1 0}
+      - {series: 'kvstore_peer_data_differs{job="kvstore", instance="b", Remote="a"}', values: 1 stale}
+    alert_rule_test:
+      - alertname: MembersDiffer
+        eval_time: 0m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kvstore}
+            exp_annotations:
+              summary: "Members of kvstore have different data."
+              runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#membersdiffer
+      - {alertname: MembersDiffer, eval_time: 5m, exp_alerts: []}
+
   - name: an alarm fires once until it is disarmed, and links to the published page
     interval: 5m
     external_labels: {kvstore_runbook: "https://example.com/troubleshoot/index.html"}

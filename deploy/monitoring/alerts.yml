@@ -140,6 +140,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value }} % of its file descriptors or client connections."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#filedescriptorslow'
+      - alert: MembersDiffer
+        # Both members of a pair report their difference.
+        expr: max by (job) (kvstore_peer_data_differs) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Members of {{ $labels.job }} have different data."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#membersdiffer'
       - alert: AlarmRaised
         # Every member reports every alarm.
         expr: max by (job, alarm_type, server_id) (etcd_debugging_server_alarms) > 0

@@ -212,6 +212,9 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
 
     public System.Collections.Immutable.ImmutableArray<StateMark> Marks { get; init; } = [];
 
+    /// <inheritdoc cref="Applier.Digest"/>
+    public System.Collections.Immutable.ImmutableArray<DigestPoint> Digest { get; init; } = [];
+
     public bool IsNamedCorrupt(MemberId member) => AlarmTable.Names(Alarms, member);
 
     /// <summary>

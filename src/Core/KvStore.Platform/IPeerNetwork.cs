@@ -93,6 +93,9 @@ public enum PeerFeatures
     /// <summary>A learner can be a read replica. A learner whose data differs is told so, and stops serving.</summary>
     ReadReplicas = 128,
 
+    /// <summary>A member tells its digest of what it applied.</summary>
+    Digests = 256,
+
     All =
         Health
         | ProposalsInTerm
@@ -101,7 +104,8 @@ public enum PeerFeatures
         | CatchUpReports
         | CallBacks
         | ComparedTables
-        | ReadReplicas,
+        | ReadReplicas
+        | Digests,
 }
 
 /// <summary>

@@ -33,6 +33,7 @@ public sealed class Applier
     private readonly AuthApplier _auth;
     private readonly LimitApplier _limits;
     private readonly CommandResponse _response;
+    private readonly AppliedDigest _digest;
     private long _leasesGranted;
     private long _leasesRevoked;
 
@@ -53,6 +54,7 @@ public sealed class Applier
         _alarms = new AlarmApplier(_writer, AlarmTable.Load(store));
         _cluster = new ClusterApplier(_writer, store);
         _auth = new AuthApplier(_writer, store, options.Tokens);
+        _digest = new AppliedDigest(_writer, store, State.Index);
     }
 
     /// <summary>The last applied entry, including the current batch.</summary>
@@ -79,6 +81,9 @@ public sealed class Applier
     /// The latest states captured for comparing members, oldest first. Empty after the store is opened.
     /// </summary>
     public ImmutableArray<StateMark> Marks { get; private set; } = [];
+
+    /// <inheritdoc cref="AppliedDigest.Points"/>
+    public ImmutableArray<DigestPoint> Digest => _digest.Points;
 
     /// <summary>The number of operations since the store was opened.</summary>
     public ApplyCounts Counts => new(_writer.Counts, _txns.Reads, _txns.Compound, _leasesGranted, _leasesRevoked);
@@ -110,12 +115,14 @@ public sealed class Applier
         Check.That(entry.Index == State.Index.Next, "entries are applied without a gap");
         Check.That(entry.Term >= State.Term, "terms never decrease along the log");
 
+        var earlierEvents = BatchEvents.Length;
         var reply = entry.Kind switch
         {
             LogEntryKind.Empty => new Reply { Revision = _writer.Current },
             LogEntryKind.Membership => ApplyMembership(entry),
             _ => ApplyCommand(entry, now),
         };
+        _digest.Add(entry, BatchEvents[earlierEvents..]);
         State = new AppliedState(entry.Index, entry.Term);
         return reply;
     }
@@ -124,6 +131,7 @@ public sealed class Applier
     public CommittedBatch Commit()
     {
         MetaRecords.PutConsistent(_writer.Batch, State.Index, State.Term);
+        _digest.Save();
         var batch = _writer.Commit();
         Committed = State;
         _response.OnCommitted();
@@ -204,6 +212,8 @@ public sealed class Applier
         _cluster.ApplyAttributes(attributes);
         if (attributes.AuthAlignment is { } alignment)
             _auth.Align(alignment);
+        if (attributes.RestartsDigest)
+            _digest.Restart();
         if (attributes.HashState != 0)
             Marks = new StateMark(
                 attributes.HashState,

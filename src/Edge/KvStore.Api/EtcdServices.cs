@@ -56,6 +56,7 @@ public sealed class EtcdServices : IDisposable
             options.Time
         );
         Corruption = new CorruptionCheck(node, nodeCalls, Comparison, options.Time);
+        Digests = new DigestCheck(node, Comparison, options.Time);
         var fitting = new FittingSnapshots(node, peers, options);
         NonVoter = new NonVoterGuard(node, quota.Keys, fitting);
         PeerCalls = new PeerCalls(leader, leases, Comparison.Answers, promotion, progress, NonVoter, fitting);
@@ -135,6 +136,8 @@ public sealed class EtcdServices : IDisposable
     public MemberComparison Comparison { get; }
 
     public CorruptionCheck Corruption { get; }
+
+    public DigestCheck Digests { get; }
 
     public NonVoterGuard NonVoter { get; }
 

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.RegularExpressions;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Platform;
@@ -333,6 +334,53 @@ public sealed class MemberComparisonTests : IAsyncLifetime
             .Alarms.Should()
             .Equal(new AlarmMember { MemberID = 1, Alarm = (AlarmType)9 });
         Leader.Member.Applied.Alarms.Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task Digest_ThatDiffers_IsReportedOnce_WithoutAnAlarm_UntilTheMemberAgrees()
+    {
+        var changes = new List<(MemberId, bool)>();
+        Leader.Services.Digests.OnChanged = (voter, verdict) => changes.Add((voter, verdict.Differs));
+        Each(static (member, _) => RestartDigest(member));
+        while (Leader.Member.Applied.Digest[^1].Index.Value % 8 != 0)
+            Each(static (member, _) => AddUsers(member, ("alice", "same")));
+        Each(static (member, i) => AddUsers(member, (i == 2 ? "eve" : "bob", "same")));
+        (await CompareDigestsAsync()).Should().Equal("b 0", "c 1");
+
+        // While the followers lag, the common entry is the one before the difference.
+        AddUsers(Leader.Member, ("carol", "same"));
+        (await CompareDigestsAsync()).Should().Equal("b 0", "c 1");
+        _away = Ids[2];
+        (await CompareDigestsAsync()).Should().Equal("b 0", "c 1");
+        Leader.Member.Applied.Alarms.Should().BeEmpty();
+
+        _away = MemberId.None;
+        foreach (var follower in _hosts[1..])
+            AddUsers(follower.Member, ("carol", "same"));
+        Each(static (member, _) => RestartDigest(member));
+        (await CompareDigestsAsync()).Should().Equal("b 0", "c 0");
+        changes.Should().Equal((Ids[2], true), (Ids[2], false));
+    }
+
+    [Fact]
+    public async Task Digest_OfAnOlderRelease_IsNotAskedFor()
+    {
+        Each(static (member, _) => RestartDigest(member));
+        Leader.Peers.Features = PeerFeatures.All & ~PeerFeatures.Digests;
+        (await CompareDigestsAsync()).Should().BeEmpty();
+        _methods.Should().BeEmpty();
+    }
+
+    private static void RestartDigest(InstantNode member) =>
+        member.Apply(CommandKind.MemberAttributes, new MemberAttributes { RestartsDigest = true });
+
+    /// <summary>Returns the leader's metric, as the ID and the value for each peer.</summary>
+    private async Task<IEnumerable<string>> CompareDigestsAsync()
+    {
+        await Leader.Services.Digests.CheckAsync(default);
+        var page = new PrometheusText();
+        Leader.Services.Digests.WriteTo(page);
+        return Regex.Matches(page.ToString(), @"Remote=.(\w+).} (\d)").Select(static sample => sample.Result("$1 $2"));
     }
 
     private static string Base64(string hash) => Convert.ToBase64String(Encoding.ASCII.GetBytes(hash));

@@ -73,6 +73,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         {
             Counts = _applier.Counts,
             Marks = _applier.Marks,
+            Digest = _applier.Digest,
         };
 
     public AuthTable Auth => _applier.Auth;

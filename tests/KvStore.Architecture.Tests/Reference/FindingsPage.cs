@@ -22,7 +22,7 @@ internal static class FindingsPage
         ),
         [Ailment.MembersDiffer] = (
             Critical,
-            "Members have different revisions after the same entry of the log, different users or compactions, or different hashes of their keys. "
+            "Members report that they applied different changes. Or they have different revisions after the same entry of the log, different users or compactions, or different hashes of their keys. "
                 + $"Without `--hash`, stores are hashed only up to {(long)Of("CrossExamination.HashBytesMax") / 1_000_000} MB."
         ),
         [Ailment.NoLeader] = (Critical, "A member has no leader."),

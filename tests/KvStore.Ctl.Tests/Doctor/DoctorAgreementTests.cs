@@ -85,6 +85,38 @@ public sealed class DoctorAgreementTests : IDisposable
         (await UntilAsync([], members[0].Endpoint, Usual)).Unchecked.Should().NotContainMatch("*hash*");
     }
 
+    [Fact]
+    public async Task Member_ThatDiffersInALargeStore_IsReportedByTheMembers_AfterRestarts_UntilItIsReplaced()
+    {
+        var members = await RestoreAsync(isEtcd: false, missingPuts: 0);
+        var endpoint = members[0].Endpoint;
+        using var client = ClientOf(members[0]);
+        var value = new byte[1_000_000];
+        for (var bytes = 0; bytes <= CrossExamination.HashBytesMax; bytes += value.Length)
+        {
+            Random.Shared.NextBytes(value);
+            await client.Kv.PutAsync($"key{bytes}", value);
+        }
+
+        await members[2].KillAsync();
+        var restarted = (await StartAsync(members[2].With()))[0];
+        await Until.TrueAsync(() => restarted.Process.Errors.Contains("have different data", StringComparison.Ordinal));
+        var found = await UntilAsync(["MembersDiffer"], endpoint, Usual);
+        await Until.TrueAsync("doctor names the member", async () =>
+        {
+            found = await UntilAsync(["MembersDiffer"], endpoint, Usual);
+            return Regex.IsMatch(found.TextOf("MembersDiffer"), "^m3: .* m3 and m[12] have applied different changes");
+        });
+
+        await RejoinAsync(restarted, await found.FollowAsync("MembersDiffer", endpoint, "member"));
+        await Until.TrueAsync("m1 agrees with both peers", async () =>
+        {
+            var page = new MetricsPage(await client.Maintenance.MetricsAsync());
+            return page.All("kvstore_peer_data_differs").ToList() is [{ Value: 0 }, { Value: 0 }];
+        });
+        await UntilAsync([], endpoint, Usual);
+    }
+
     /// <summary>
     /// etcd's alarm may name a sound member, as here. KvStore's names the one that differs from a majority.
     /// </summary>

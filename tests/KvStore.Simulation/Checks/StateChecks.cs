@@ -1,5 +1,6 @@
 using KvStore.Mvcc;
 using KvStore.Primitives;
+using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
@@ -12,6 +13,7 @@ public sealed class StateChecks
     private readonly SimulatedWorld _world;
     private readonly Dictionary<Term, MemberId> _leaders = [];
     private readonly Dictionary<LogIndex, (Revision Revision, uint Hash)> _states = [];
+    private readonly Dictionary<LogIndex, uint> _digests = [];
     private readonly ByteWriter _value = new();
 
     public StateChecks(SimulatedWorld world) => _world = world;
@@ -33,6 +35,18 @@ public sealed class StateChecks
             _world.Fail(
                 $"member {member} at entry {index} has revision {state.Current} and hash {state.Item2:x8}, another had {_states[index]}"
             );
+    }
+
+    /// <summary>A-7: no two members could ever report a difference, whenever they compare their digests.</summary>
+    public void OnDigest(MemberId member, IEnumerable<DigestPoint> digest)
+    {
+        foreach (var (index, checksum) in digest)
+        {
+            if (!_digests.TryAdd(index, checksum) && _digests[index] != checksum)
+                _world.Fail(
+                    $"member {member} at entry {index} has the digest {checksum}, another had {_digests[index]}"
+                );
+        }
     }
 
     private uint HashOf(MvccView view)

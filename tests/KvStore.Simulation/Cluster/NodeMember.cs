@@ -123,6 +123,7 @@ internal sealed class NodeMember : IReplies<Reply>
             return;
         using var view = node.OpenView();
         _run.States.OnApplied(Id, index, view);
+        _run.States.OnDigest(Id, node.Applied.Digest);
         _run.Events.OnPublished(view);
         _run.OnApplied(this, index);
         _run.Archive?.OnApplied(Id, node, index);

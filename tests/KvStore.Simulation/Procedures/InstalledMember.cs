@@ -288,6 +288,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
             Reached = view.Current;
         if (index.Value % HashedEvery == 0)
             Cluster.States.OnApplied(Id, index, view);
+        Cluster.States.OnDigest(Id, Node.Applied.Digest);
     }
 
     private void Exit(string reason)

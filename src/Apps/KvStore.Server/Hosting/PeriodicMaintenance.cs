@@ -41,6 +41,8 @@ internal sealed class PeriodicMaintenance(
                 ("difference", difference.ToString())
             );
         services.Comparison.OnAligned = LogAligned;
+        services.Digests.OnChanged = LogDigests;
+        LogIfFails("the comparison of applied changes", services.Digests.RunAsync(stopping));
         if (settings.RetainedTime > TimeSpan.Zero)
         {
             var compaction = Compaction(CompactionLog.ByTime(logger, settings.RetainedTime));
@@ -73,6 +75,21 @@ internal sealed class PeriodicMaintenance(
             ("member", corrupt.ToString()),
             ("difference", difference.ToString())
         );
+
+    private void LogDigests(MemberId voter, DigestVerdict verdict)
+    {
+        var peer = ("remote-peer-id", voter.ToString());
+        var index = ("index", verdict.Index.Value);
+        if (verdict.Differs)
+            logger.Fail(
+                null,
+                "this member and a peer have different data; `kvctl doctor` says which one to replace",
+                peer,
+                index
+            );
+        else
+            logger.Info("this member and a peer agree again", peer, index);
+    }
 
     private void LogAligned(IReadOnlyList<string> users) =>
         logger.Warn(

@@ -124,6 +124,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         services.Metrics.WriteTo(text);
         Memory?.WriteTo(text, services.Keys);
         calls.WriteTo(text, middleware);
+        services.Digests.WriteTo(text);
         services.PrefixMetrics.WriteTo(text);
         Histogram[] histograms = [_walSync, _walWrite, _backendCommit, _backendWrite, .. _flushes, .. _never];
         foreach (var histogram in histograms)

@@ -88,6 +88,7 @@ internal sealed class PublishedStore(OpenStore store)
             LeaseBytes = applier.Leases.MemoryBytes,
             LargestLeaseBytes = applier.Leases.LargestKeyBytes,
             Marks = applier.Marks,
+            Digest = applier.Digest,
         };
         Announce(applier);
         _auth = applier.Auth;

@@ -8,9 +8,10 @@ namespace KvStore.Node;
 
 /// <summary>
 /// Publishes this member's name and client URLs through the log, and retries until the log contains them. The leader
-/// also sets the cluster version if it has changed. Owned by the Consensus lane.
+/// also sets the cluster version if it has changed. If the member has no digest of what it applied, its attributes
+/// restart the digest of all members. Owned by the Consensus lane.
 /// </summary>
-internal sealed class MemberPublisher(NodeOptions options, MemberId self)
+internal sealed class MemberPublisher(NodeOptions options, MemberId self, PublishedStore store, LogIndex lastAtStart)
 {
     private readonly NodeOptions _options = options;
     private readonly MemberId _self = self;
@@ -31,14 +32,26 @@ internal sealed class MemberPublisher(NodeOptions options, MemberId self)
         if (cluster.Members.Find(_self) is not { } member)
             return null;
         var isAsConfigured = IsAsConfigured(member);
-        IsDone = isAsConfigured && cluster.Version.Length > 0;
+        var hasDigest = !store.Applied.Digest.IsEmpty;
+        // A snapshot from an older release takes the digest away, but the member stays published.
+        IsDone = isAsConfigured && cluster.Version.Length > 0 && (hasDigest || IsDone);
         if (raft.Leader.IsNone)
             return null;
         var wanted = cluster.DowngradeTarget.Length > 0 ? cluster.DowngradeTarget : _options.ServerVersion;
         if (raft.Role == RaftRole.Leader && cluster.Version != wanted && IsDue(ref _versionAgain, now))
             return VersionCommand(wanted).ToByteArray();
-        return !isAsConfigured && IsDue(ref _attributesAgain, now) ? AttributesCommand().ToByteArray() : null;
+        var publishes = hasDigest ? !isAsConfigured : MayRestartDigest(raft);
+        return publishes && IsDue(ref _attributesAgain, now)
+            ? AttributesCommand(restartsDigest: !hasDigest).ToByteArray()
+            : null;
     }
+
+    /// <summary>
+    /// A restart of the digest can hide a difference, so the member first replays its own log, which may bring the
+    /// digest back. A member that takes no entries would never apply the restart, and so would repeat it forever.
+    /// </summary>
+    private bool MayRestartDigest(RaftCore raft) =>
+        !raft.TakesNoEntries && (raft.AppliedIndex >= lastAtStart || raft.AppliedIndex == raft.LastIndex);
 
     private bool IsDue(ref Instant again, Instant now)
     {
@@ -64,9 +77,14 @@ internal sealed class MemberPublisher(NodeOptions options, MemberId self)
         return true;
     }
 
-    private Command AttributesCommand()
+    private Command AttributesCommand(bool restartsDigest)
     {
-        var attributes = new MemberAttributes { MemberId = _self.Value, Name = _options.Name };
+        var attributes = new MemberAttributes
+        {
+            MemberId = _self.Value,
+            Name = _options.Name,
+            RestartsDigest = restartsDigest,
+        };
         attributes.ClientUrls.Add(_options.ClientUrls);
         return new Command { MemberAttributes = attributes };
     }

@@ -50,6 +50,7 @@ public sealed class PeerCalls
         StateAnswers.KeysMethod,
         StateAnswers.StateMethod,
         StateAnswers.RecordsMethod,
+        StateAnswers.DigestMethod,
         NonVoterGuard.DiffersMethod,
         FittingSnapshots.Method,
     ];
@@ -75,7 +76,10 @@ public sealed class PeerCalls
             ClusterProgress.Method => await _leader
                 .AnswerAsync(() => _progress.AnswerAsync(request))
                 .ConfigureAwait(false),
-            StateAnswers.KeysMethod or StateAnswers.StateMethod or StateAnswers.RecordsMethod => await _hashes
+            StateAnswers.KeysMethod
+            or StateAnswers.StateMethod
+            or StateAnswers.RecordsMethod
+            or StateAnswers.DigestMethod => await _hashes
                 .AnswerAsync(method, request, cancellationToken)
                 .ConfigureAwait(false),
             NonVoterGuard.DiffersMethod => _guard.AnswerDiffers(),

@@ -175,6 +175,35 @@ public sealed class MemberComparison(
             }
         );
 
+    /// <summary>True for another member whose release keeps a digest of what it applied.</summary>
+    internal bool HasDigest(MemberId member) =>
+        member != node.Status.Self && peers.FeaturesOf(member).HasFlag(PeerFeatures.Digests);
+
+    /// <summary>Null if the peer does not answer, or the two digests have no entry in common.</summary>
+    internal async Task<DigestVerdict?> CompareDigestsAsync(MemberId peer, CancellationToken stopping)
+    {
+        if (peers.ConnectedFor(peer) is null)
+            return null;
+        var theirs = await CallAsync(
+                peer,
+                StateAnswers.DigestMethod,
+                new StateDigest(),
+                StateDigest.Parser,
+                _timeoutMin,
+                stopping
+            )
+            .ConfigureAwait(false);
+        if (theirs is null)
+            return null;
+        foreach (var own in node.Applied.Digest.Reverse())
+        {
+            if (theirs.Checksums.TryGetValue(own.Index.Value, out var checksum))
+                return new DigestVerdict(own.Index, Differs: checksum != own.Checksum);
+        }
+
+        return null;
+    }
+
     /// <summary>Tells a member without a vote that its data differs. False if that failed.</summary>
     internal async Task<bool> NotifyDiffersAsync(MemberId learner, CancellationToken stopping) =>
         await CallAsync(learner, NonVoterGuard.DiffersMethod, new StateHash(), StateHash.Parser, _timeoutMin, stopping)

@@ -26,6 +26,9 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
     /// </summary>
     internal const string RecordsMethod = "state-records";
 
+    /// <summary>The peer call for the applied digest. Needs <see cref="Platform.PeerFeatures.Digests"/>.</summary>
+    internal const string DigestMethod = "state-digest";
+
     /// <summary>The ID and hash of the last requested state, cached because several members may ask for it.</summary>
     private volatile Tuple<ulong, Task<StateHash?>>? _last;
 
@@ -47,6 +50,7 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
                     await StateAsync(StateHash.Parser.ParseFrom(request.Span)).ConfigureAwait(false)
                 )?.ToByteArray(),
             },
+            DigestMethod => new Reply { Body = Digest().ToByteArray() },
             _ => Records(StateRecordsRequest.Parser.ParseFrom(request.Span)) is { } page
                 ? new Reply { Body = page.ToByteArray() }
                 : new Reply { Error = Protocol.EtcdErrors.Compacted },
@@ -119,6 +123,14 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
             AuthRevision = mark.Auth.Revision.Value,
             TableHashes = { ComparedTables.HashesOf(mark) },
         };
+    }
+
+    private StateDigest Digest()
+    {
+        var digest = new StateDigest();
+        foreach (var point in node.Applied.Digest)
+            digest.Checksums[point.Index.Value] = point.Checksum;
+        return digest;
     }
 
     /// <summary>One page of a table; null if this member no longer has the requested state.</summary>

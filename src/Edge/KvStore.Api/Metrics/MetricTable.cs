@@ -152,6 +152,7 @@ public static class MetricTable
         new("kvstore_prefix_keys", Gauge, "Keys of the 20 prefixes with the most keys. Only with --metrics-prefix-depth. Label: `prefix`."),
         new("kvstore_prefix_bytes", Gauge, "Bytes of the keys and latest values of the 20 largest prefixes. Only with --metrics-prefix-depth. Label: `prefix`."),
         new("kvstore_peer_dropped_messages_total", Counter, "Messages to a member that were dropped: full queue, or no connection. Label: `To`."),
+        new("kvstore_peer_data_differs", Gauge, "Whether this member and a voter have applied different changes. Missing until the two were compared. Label: `Remote`."),
         new("kvstore_peer_url_unreachable", Gauge, "Whether a member cannot be reached at its peer URLs, and serves over connections that it opens itself. Label: `To`."),
         new("kvstore_founding_allowed", Gauge, "Whether the member runs with `--allow-founding` in the cluster state `auto`."),
         new("kvstore_rival_revision", Gauge, "The revision of a member that runs in another cluster with the same past, as after a recovery; 0 if unknown. Label: `Remote`."),

@@ -30,6 +30,7 @@ internal static class AgreementChecks
             OfHashes(cluster),
             OfCompactions(cluster),
             OfUsers(cluster, serving),
+            OfDigests(cluster),
         }
             .OfType<Symptom>()
             .MinBy(static symptom => symptom.Member is null);
@@ -126,6 +127,37 @@ internal static class AgreementChecks
                 )
         );
 
+    /// <summary>Reports what the members have found by comparing their digests, in a store of any size.</summary>
+    private static Symptom? OfDigests(ExaminedCluster cluster)
+    {
+        var members = cluster.Members.Select(static member => member.Member).ToList();
+        // A suspended member has a finding of its own.
+        var reported =
+            from reading in cluster.Compared
+            where reading.Conditions.Suspension is null
+            from sample in reading.Metrics?.All("kvstore_peer_data_differs") ?? []
+            join one in members on reading.Id equals one.ID
+            join other in members on sample.Id("Remote") equals other.ID
+            select (One: one, Other: other, Differs: sample.Value > 0);
+        var pairs = reported
+            .SelectMany(static pair => new[] { pair, pair with { One = pair.Other, Other = pair.One } })
+            .ToList();
+        var differing = pairs.FindAll(static pair => pair.Differs);
+        if (differing.Count == 0)
+            return null;
+        var (odd, peer, _) = differing.FirstOrDefault(pair => IsOutvoted(pair.One, pair.Other), differing[0]);
+        var evidence = $"{cluster.NameOf(odd.ID)} and {cluster.NameOf(peer.ID)} have applied different changes";
+        return Difference(cluster, evidence, IsOutvoted(odd, peer) ? odd : null);
+
+        bool IsOutvoted(Member member, Member by) => AgreesWithMajority(by) && !AgreesWithMajority(member);
+
+        bool AgreesWithMajority(Member member)
+        {
+            var agreeing = pairs.Where(pair => pair.One.ID == member.ID && !pair.Differs);
+            return IsMajority(cluster, [member.ID, .. agreeing.Select(static pair => pair.Other.ID)]);
+        }
+    }
+
     /// <summary>
     /// Finds learners that name the leader of an old term. A learner of etcd or of an older release that is cut off
     /// never stands for election, so it keeps naming that leader.
@@ -171,13 +203,18 @@ internal static class AgreementChecks
         var odd = hasMajority
             ? cluster.Members.FirstOrDefault(member => sides[1].Any(reading => reading.Id == member.Member.ID))?.Member
             : null;
+        return Difference(cluster, $"{what} {Describe(cluster, sides)}", odd);
+    }
+
+    private static Symptom Difference(ExaminedCluster cluster, string evidence, Member? odd)
+    {
         if (odd is null)
         {
             return new(
                 Ailment.MembersDiffer,
                 Severity.Critical,
                 Member: null,
-                $"The members have different data: {what} {Describe(cluster, sides)}.",
+                $"The members have different data: {evidence}.",
                 $"No majority is known to agree. Stop the writers, and run `kvctl doctor --hash`. If that names no member, save a snapshot of each member with `kvctl snapshot save FILE`. Then {cluster.Advice.Recover}"
             );
         }
@@ -186,7 +223,7 @@ internal static class AgreementChecks
             Ailment.MembersDiffer,
             Severity.Critical,
             cluster.NameOf(odd.ID),
-            $"has other data than the majority: {what} {Describe(cluster, sides)}.",
+            $"has other data than the majority: {evidence}.",
             $"Keep a copy of its data, which may have writes that the others lack. Then {cluster.Advice.Rejoin(odd)}"
         );
     }

@@ -1,0 +1,69 @@
+using System.Collections.Immutable;
+using KvStore.Node;
+using KvStore.Primitives;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Compares this member's digest of what it applied with each voter's, all the time (ADR 0078). It reads no data, needs
+/// no leader, and only reports: the CORRUPT alarm is left to <see cref="CorruptionCheck"/>.
+/// </summary>
+public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeProvider time)
+{
+    /// <summary>Leaves most of a minute for a scrape and for the evaluation of the alert.</summary>
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(5);
+
+    private volatile ImmutableDictionary<MemberId, DigestVerdict> _verdicts = [];
+
+    /// <summary>Called when a voter is found to differ from this member, and when it agrees again.</summary>
+    public Action<MemberId, DigestVerdict>? OnChanged { get; set; }
+
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        using var timer = new PeriodicTimer(_interval, time);
+        try
+        {
+            while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
+                await CheckAsync(stopping).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // The server is stopping.
+        }
+    }
+
+    public void WriteTo(PrometheusText text)
+    {
+        text.Family("kvstore_peer_data_differs");
+        foreach (var (voter, verdict) in _verdicts.OrderBy(static entry => entry.Key.Value))
+            text.Sample("kvstore_peer_data_differs", $"Remote=\"{voter}\"", verdict.Differs ? 1 : 0);
+    }
+
+    /// <summary>Compares once. A voter that cannot be compared now keeps its last verdict.</summary>
+    internal async Task CheckAsync(CancellationToken stopping)
+    {
+        var asked = node
+            .Status.Members.Where(member => !member.IsLearner && comparison.HasDigest(member.Id))
+            .ToDictionary(static member => member.Id, member => comparison.CompareDigestsAsync(member.Id, stopping));
+        _verdicts = _verdicts.RemoveRange(_verdicts.Keys.Except(asked.Keys));
+        foreach (var (voter, answer) in asked)
+        {
+            if (await answer.ConfigureAwait(false) is { } verdict)
+                Record(voter, verdict);
+        }
+    }
+
+    private void Record(MemberId voter, DigestVerdict verdict)
+    {
+        var last = _verdicts.GetValueOrDefault(voter);
+        // With a lagging member, the common entry may be from before the difference began.
+        if (!verdict.Differs && verdict.Index < last.Index)
+            return;
+        _verdicts = _verdicts.SetItem(voter, verdict);
+        if (verdict.Differs != last.Differs)
+            OnChanged?.Invoke(voter, verdict);
+    }
+}
+
+/// <summary>Whether two members' digests differ at the latest entry for which both have one.</summary>
+public readonly record struct DigestVerdict(LogIndex Index, bool Differs);

@@ -1,0 +1,38 @@
+using KvStore.Platform;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>A member restarts the cluster's digest only if nothing else can give it one.</summary>
+public sealed class DigestTests
+{
+    [Theory]
+    [InlineData(false, 0)]
+    [InlineData(true, 1)]
+    public void Member_WithoutAStoredDigest_RestartsIt_UnlessItsLogBringsItBack(bool isFlushed, ulong restarts)
+    {
+        var directory = "";
+        var cluster = TestCluster.Found(3, seed: 80, options =>
+        {
+            directory = options.StoreDirectory;
+            return isFlushed ? options with { FlushAfterEntries = 1 } : options;
+        });
+        var leader = cluster.Leader();
+        cluster.Run(TimeSpan.FromSeconds(2));
+        var before = leader.Status.AppliedIndex;
+        var follower = cluster.Members.First(member => member != leader);
+        follower.LosePower();
+        using (var store = follower.Stores.Open(StoreCatalog.Find(follower.Disk, follower.Stores, directory)!))
+        {
+            var batch = new StoreBatch();
+            batch.Delete("mdigest"u8);
+            store.Write(batch);
+            store.Flush();
+        }
+
+        follower.Start();
+        cluster.Run(TimeSpan.FromSeconds(20));
+
+        leader.Status.AppliedIndex.Should().Be(before + restarts);
+        follower.Node!.Applied.Digest[^1].Should().Be(leader.Node!.Applied.Digest[^1]);
+    }
+}
