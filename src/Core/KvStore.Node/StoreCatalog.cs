@@ -104,9 +104,7 @@ internal sealed class StoreCatalog
     }
 
     /// <summary>Returns a path for a new store. The store is marked for removal until it is adopted.</summary>
-    /// <exception cref="StorageException">
-    /// The store was not created. With <see cref="StorageFailure.NoSpace"/>, nothing was changed.
-    /// </exception>
+    /// <exception cref="StorageException">The catalog could not be written.</exception>
     public string Begin()
     {
         _number++;
@@ -116,7 +114,7 @@ internal sealed class StoreCatalog
         {
             Save();
         }
-        catch (StorageException failed) when (failed.Failure == StorageFailure.NoSpace)
+        catch (StorageException)
         {
             _discard.Remove(name);
             throw;
@@ -126,9 +124,7 @@ internal sealed class StoreCatalog
     }
 
     /// <summary>Creates and opens a store, either empty or as a copy of another.</summary>
-    /// <exception cref="StorageException">
-    /// The store was not created. With <see cref="StorageFailure.NoSpace"/>, nothing of it is left.
-    /// </exception>
+    /// <exception cref="StorageException">The store was not created, and its files were discarded.</exception>
     public (string Path, IOrderedStore Store) BeginStore(IOrderedStore? copied = null)
     {
         var path = Begin();
@@ -137,22 +133,27 @@ internal sealed class StoreCatalog
             copied?.Checkpoint(path);
             return (path, _stores.Open(path));
         }
-        catch (StorageException failed) when (failed.Failure == StorageFailure.NoSpace)
+        catch (StorageException)
         {
             Discard(path);
             throw;
         }
     }
 
-    /// <summary>Copies a store into a new one. Null if there is not enough disk space.</summary>
-    public (string Path, IOrderedStore Store)? TryCopy(IOrderedStore store)
+    /// <summary>
+    /// Copies a store into a new one; null if that fails. A member can do without a copy, and a fault of its own store
+    /// shows when that store is read or written.
+    /// </summary>
+    public (string Path, IOrderedStore Store)? TryCopy(IOrderedStore store, out StorageException? failure)
     {
+        failure = null;
         try
         {
             return BeginStore(store);
         }
-        catch (StorageException failed) when (failed.Failure == StorageFailure.NoSpace)
+        catch (StorageException failed)
         {
+            failure = failed;
             return null;
         }
     }
@@ -198,16 +199,15 @@ internal sealed class StoreCatalog
     public void Discard(string path)
     {
         Check.That(path != Current, "the member's store is never removed");
-        _stores.Destroy(path);
-        _discard.Remove(path[(_directory.Length + 1)..]);
         try
         {
+            _stores.Destroy(path);
+            _discard.Remove(path[(_directory.Length + 1)..]);
             Save();
         }
-        catch (StorageException failed) when (failed.Failure == StorageFailure.NoSpace)
+        catch (StorageException)
         {
-            // The file still lists the removed store until it is written again. This is harmless: the next start
-            // ignores a store that no longer exists.
+            // The file still lists the store, so the next start removes what is left of it.
         }
     }
 

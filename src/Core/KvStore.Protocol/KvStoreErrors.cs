@@ -80,6 +80,9 @@ public static class KvStoreErrors
         "kvstore: not enough disk space on this member to take a snapshot"
     );
 
+    public static EtcdError CopyFailed(string cause) =>
+        new(GrpcCode.Internal, $"kvstore: this member cannot copy its store to take a snapshot: {cause}");
+
     public static readonly EtcdError NoSpaceForMerge = new(
         GrpcCode.ResourceExhausted,
         "kvstore: not enough free disk space to defragment this member: it needs the size of the database files plus 192 MiB for the log"

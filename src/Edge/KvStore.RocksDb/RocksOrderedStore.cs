@@ -196,7 +196,18 @@ public sealed class RocksOrderedStore : IOrderedStore
             ExceptionDispatchInfo.Throw(failed);
     }
 
-    public void Checkpoint(string directory) => _database.Checkpoint(directory);
+    public void Checkpoint(string directory)
+    {
+        try
+        {
+            _database.Checkpoint(directory);
+        }
+        catch (StorageException refused) when (ErrorString.IsOfHardLink(refused))
+        {
+            // RocksDB copies the files itself only after EXDEV or ENOTSUP. Linux says EPERM for FAT and many shares.
+            CopyRecords(directory);
+        }
+    }
 
     public void Dispose()
     {
@@ -213,19 +224,33 @@ public sealed class RocksOrderedStore : IOrderedStore
         _flushOptions.Dispose();
     }
 
+    private void CopyRecords(string directory)
+    {
+        RequireSpace(Sizes.TotalBytes, "copy");
+        using var copy = Open(directory, _options with { Written = null, Flushed = null });
+        StoreRecords.Copy(this, copy);
+    }
+
     private void MergeFiles(long bytes)
     {
-        // Require free space for a second copy: old files stay until the new ones are written, and a full disk ends the
-        // process, whose log needs space. Use the total size, because RocksDB's estimate of live data omits recent
-        // files.
+        // The old files stay until the new ones are written.
+        RequireSpace(bytes, "merge");
+        _database.Merge(_mergeOptions);
+    }
+
+    /// <summary>
+    /// Requires free space for a second copy of the store, because a full disk ends the process, whose log needs space.
+    /// Pass the total size, because RocksDB's estimate of live data omits recent files.
+    /// </summary>
+    private void RequireSpace(long bytes, string verb)
+    {
         var needed = bytes + _options.LogReserveBytes;
         var free = _options.FreeBytes(_directory);
         if (free < needed)
             throw new StorageException(
                 StorageFailure.NoSpace,
-                $"not enough disk space to merge the store: it needs {needed} bytes, {free} are free"
+                $"not enough disk space to {verb} the store: it needs {needed} bytes, {free} are free"
             );
-        _database.Merge(_mergeOptions);
     }
 
     /// <summary>Adapts the table sizes to the size of the store, once for each memory table that is written.</summary>

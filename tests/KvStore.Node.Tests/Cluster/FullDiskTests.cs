@@ -129,6 +129,45 @@ public sealed class FullDiskTests
         learner.Status.Suspension.Should().BeNull();
     }
 
+    [Theory]
+    [InlineData(StoreCall.Checkpoint)]
+    [InlineData(StoreCall.Open)]
+    public void CopyForACaller_OtherFailure_IsRefusedWithTheCause(StoreCall failing)
+    {
+        var cluster = TestCluster.Found(1, seed: 74);
+        var member = cluster.Leader();
+        Break(member, failing);
+        var copying = member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.CopyStore(new StoreCopy())));
+        cluster.Await(member, copying).Error!.Text.Should().EndWith("broken");
+        cluster.AwaitOk(member, member.Put("k", "1"));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void SnapshotForAMember_OtherFailure_IsLogged_AndEndsNoMember(bool isAtLeader)
+    {
+        var cluster = TestCluster.Found(3, seed: 75, ShortLog);
+        var (leader, late) = LeaveOneBehind(cluster);
+        late.Start();
+        var broken = isAtLeader ? leader : late;
+        Break(broken, StoreCall.Open);
+        cluster.Until(
+            () =>
+                broken.Traced.Exists(static traced =>
+                    traced.Detail?.Contains("broken", StringComparison.Ordinal) == true
+                ),
+            "the cause in the log"
+        );
+        MakeSpace(broken);
+        cluster.UntilConverged();
+        cluster.Alive.Should().HaveCount(3);
+        late.Get("k").Should().Be("after");
+    }
+
+    private static void Break(TestMember member, StoreCall failing) =>
+        member.Stores.Options.BeforeCall = call => _ = call == failing ? throw new StorageException("broken") : 0;
+
     private static int Failures(TestMember member) =>
         member.Traced.Count(traced =>
             traced.Kind == Primitives.TraceKind.SnapshotSendFinished && traced.Detail?.Length > 0

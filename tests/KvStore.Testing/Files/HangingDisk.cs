@@ -68,7 +68,7 @@ public sealed class HangingDisk : IDisposable
         """;
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
-    private static readonly Lazy<Task<byte[]>> Library = new(CompileAsync);
+    private static readonly Lazy<Task<byte[]>> Library = new(static () => CompileAsync(Source));
 
     private readonly TestFolder _folder = new();
 
@@ -123,12 +123,13 @@ public sealed class HangingDisk : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    private static async Task<byte[]> CompileAsync()
+    /// <summary>Compiles C code to a library that a process can preload.</summary>
+    public static async Task<byte[]> CompileAsync(string code)
     {
         using var folder = new TestFolder();
         var source = folder.Combine("hang.c");
         var library = folder.Combine("hang.so");
-        await File.WriteAllTextAsync(source, Source).ConfigureAwait(false);
+        await File.WriteAllTextAsync(source, code).ConfigureAwait(false);
         await RunAsync(
                 "sh",
                 "-c",

@@ -22,9 +22,16 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
             return;
         }
 
-        if (catalog.TryCopy(of.Store) is not { } made)
+        // Without hard links, a copy takes as long as writing the whole store.
+        if (!request.IsNone)
+            replies.Prolong(request);
+        if (catalog.TryCopy(of.Store, out var failed) is not { } made)
         {
-            replies.Complete(request, Reply.Refused(request, KvStoreErrors.NoSpaceForCopy));
+            var error =
+                failed!.Failure == StorageFailure.NoSpace
+                    ? KvStoreErrors.NoSpaceForCopy
+                    : KvStoreErrors.CopyFailed(failed.Message);
+            replies.Complete(request, Reply.Refused(request, error));
             return;
         }
 

@@ -14,11 +14,6 @@ namespace KvStore.Node;
 /// </remarks>
 public static class StoppedMember
 {
-    /// <summary>
-    /// The size of one write while copying: large enough to be cheap, and small compared to a memtable.
-    /// </summary>
-    private const int BatchBytes = 1 << 20;
-
     /// <exception cref="StorageException">There is no store, it has another layout, or another process has it open
     /// (<see cref="StorageFailure.Locked"/>).</exception>
     public static T Read<T>(
@@ -78,31 +73,8 @@ public static class StoppedMember
     )
     {
         using var copy = stores.Open(path);
-        var batch = new StoreBatch();
-        var copied = 0L;
-        using (var scan = store.Scan([], []))
-        {
-            while (scan.MoveNext())
-            {
-                batch.Put(scan.Key, scan.Value);
-                if (batch.Length < BatchBytes)
-                    continue;
-                copied += batch.Length;
-                Write(copy, batch);
-                onCopied?.Invoke(copied);
-            }
-        }
-
-        Write(copy, batch);
-        copy.Flush();
+        StoreRecords.Copy(store, copy, onCopied);
         return copy.Sizes;
-    }
-
-    private static void Write(IOrderedStore store, StoreBatch batch)
-    {
-        if (batch.Count > 0)
-            store.Write(batch);
-        batch.Clear();
     }
 
     private static string Find(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>

@@ -9,6 +9,8 @@ public enum CatchUpProblem : byte
     Refused = 1,
     NoAnswer = 2,
     MemberDiskFull = 3,
+
+    /// <summary>The leader cannot copy its store, usually because its disk is full.</summary>
     LeaderDiskFull = 4,
     LeaderSuspected = 5,
     Damaged = 6,
@@ -47,7 +49,7 @@ public static class CatchUpProblems
             CatchUpProblem.MemberDiskFull =>
                 "the member has not enough disk space for the snapshot; free space on its disk",
             CatchUpProblem.LeaderDiskFull =>
-                "the leader has not enough disk space for a copy of the store; free space on its disk",
+                "the leader cannot make a copy of its store; free space on its disk, or read the cause in its log",
             CatchUpProblem.LeaderSuspected =>
                 "the leader's data may be wrong (alarm CORRUPT); remove the member that differs, and disarm the alarm",
             CatchUpProblem.Damaged =>

@@ -26,6 +26,9 @@ internal static class ErrorString
 
     public static void Discard(nint error) => RocksDbNative.rocksdb_free(error);
 
+    /// <summary>True if link(2) has failed, for whatever reason (env/fs_posix.cc).</summary>
+    public static bool IsOfHardLink(StorageException failed) => Has(failed.Message, "while link file to");
+
     [DoesNotReturn]
     private static void Throw(nint error, StorageFailure notFoundMeans)
     {

@@ -53,6 +53,14 @@ internal sealed class SnapshotReceiver(
             room.OnFull(now);
             Refuse(from, part.Id, CatchUpProblem.MemberDiskFull);
         }
+        catch (StorageException failed)
+        {
+            // Only the incoming store is affected, so the leader may try again.
+            if (_incoming is null)
+                trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, Detail: failed.Message));
+            Abandon(failed.Message);
+            Refuse(from, part.Id, CatchUpProblem.Refused);
+        }
     }
 
     public void Tick(Instant now, LogIndex applied)

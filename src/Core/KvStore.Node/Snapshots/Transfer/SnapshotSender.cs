@@ -124,9 +124,9 @@ internal sealed class SnapshotSender(
                 Postpone(evicted);
             // The transfer needs its own copy of the store, because the store changes and may be replaced in the
             // meantime.
-            if (catalog.TryCopy(store) is not { } copy)
+            if (catalog.TryCopy(store, out var failed) is not { } copy)
             {
-                Report(to, LogIndex.Zero, CatchUpProblem.LeaderDiskFull, now);
+                Report(to, LogIndex.Zero, CatchUpProblem.LeaderDiskFull, now, failed!.Message);
                 continue;
             }
 
@@ -198,7 +198,7 @@ internal sealed class SnapshotSender(
         catalog.Discard(outgoing.Path);
     }
 
-    private void Report(MemberId to, LogIndex index, CatchUpProblem failure, Instant now)
+    private void Report(MemberId to, LogIndex index, CatchUpProblem failure, Instant now, string? cause = null)
     {
         // Back off longer after each full disk: every attempt costs a copy of the store, and such a disk is unlikely to
         // be freed soon.
@@ -210,7 +210,8 @@ internal sealed class SnapshotSender(
             _backoffs.Remove(to);
         else
             _backoffs[to] = (now + backoff, diskFullCount, Math.Min(earlier.Failures + 1, FailuresMax));
-        trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, index.Value, Detail: failure.Text()));
+        var detail = cause is null ? failure.Text() : $"{failure.Text()} ({cause})";
+        trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, index.Value, Detail: detail));
         consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotSendFinished(to, index, failure)));
     }
 }

@@ -1,0 +1,42 @@
+namespace KvStore.Platform;
+
+/// <summary>Copies a store record by record.</summary>
+public static class StoreRecords
+{
+    /// <summary>
+    /// The size of one write while copying: large enough to be cheap, and small compared to a memtable.
+    /// </summary>
+    private const int BatchBytes = 1 << 20;
+
+    /// <summary>
+    /// Writes the records that the store has now to an empty store, and flushes it. <paramref name="onCopied"/> gets
+    /// the bytes that were copied so far.
+    /// </summary>
+    public static void Copy(IOrderedStore store, IOrderedStore copy, Action<long>? onCopied = null)
+    {
+        var batch = new StoreBatch();
+        var copied = 0L;
+        using (var scan = store.Scan([], []))
+        {
+            while (scan.MoveNext())
+            {
+                batch.Put(scan.Key, scan.Value);
+                if (batch.Length < BatchBytes)
+                    continue;
+                copied += batch.Length;
+                Write(copy, batch);
+                onCopied?.Invoke(copied);
+            }
+        }
+
+        Write(copy, batch);
+        copy.Flush();
+    }
+
+    private static void Write(IOrderedStore store, StoreBatch batch)
+    {
+        if (batch.Count > 0)
+            store.Write(batch);
+        batch.Clear();
+    }
+}
