@@ -21,6 +21,17 @@ public sealed class SingleMemberTests
     }
 
     [Fact]
+    public void LateTick_WithoutPeers_IsNoLateHeartbeat()
+    {
+        var cluster = TestCluster.Found(1, seed: 81);
+        var member = cluster.Leader();
+        cluster.Run(TimeSpan.FromSeconds(1));
+        member.Node!.Tick(member.Node.Now + (5 * TestMember.TickInterval));
+        cluster.AwaitOk(member, member.Put("k", "1"));
+        member.Status.Counters.HeartbeatsLate.Should().Be(0);
+    }
+
+    [Fact]
     public void PhysicalCompaction_RestsBetweenItsSteps_AndHasNoTimeLimit()
     {
         var pause = TimeSpan.FromSeconds(1);

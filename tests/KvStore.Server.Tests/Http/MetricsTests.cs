@@ -393,6 +393,13 @@ public sealed class MetricsTests
         member.Start();
         await member.UntilReadyAsync();
         using var http = new HttpClient();
+        // A learner is owed heartbeats, and cannot take the leadership.
+        using var learner = new StringContent(
+            $$"""{"peerURLs":["http://127.0.0.1:{{FreePorts.Take(1)[0]}}"],"isLearner":true}"""
+        );
+        using var added = await http.PostAsync(new Uri($"http://{member.Endpoint}/v3/cluster/member/add"), learner);
+        added.EnsureSuccessStatusCode();
+        await UntilAsync(http, member, page => Sum(page, "etcd_network_known_peers{") == 2);
         member.Process.Signal(ChildProcess.SignalStop);
         using var patience = new CancellationTokenSource(TimeSpan.FromMilliseconds(100));
         await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/health"), patience.Token))

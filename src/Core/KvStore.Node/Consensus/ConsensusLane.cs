@@ -370,7 +370,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void Tick(Instant now)
     {
-        if (_now != default && _raft.Role == RaftRole.Leader && now - _now > 2 * _options.TickInterval)
+        var sendsHeartbeats = _raft.Role == RaftRole.Leader && _peers.Members.Members.Count > 1;
+        if (_now != default && sendsHeartbeats && now - _now > 2 * _options.TickInterval)
         {
             _status.HeartbeatsLate++;
             _status.LateHeartbeatGap = now - _now;
