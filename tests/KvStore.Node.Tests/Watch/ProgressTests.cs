@@ -32,6 +32,21 @@ public sealed class ProgressTests
     }
 
     [Fact]
+    public void Interval_AsLongAsATick_IsExceededByATenthAtMost()
+    {
+        var stream = _fixture.OpenStream();
+        stream.Create("a", progress: true);
+        var notifications = 0;
+        for (var tick = 0; tick < 110; tick++)
+        {
+            _fixture.Tick(Interval);
+            notifications += stream.ReadAll().Count;
+        }
+
+        notifications.Should().BeInRange(100, 110);
+    }
+
+    [Fact]
     public void Request_WithoutWatchers_IsNotAnswered()
     {
         var stream = _fixture.OpenStream();

@@ -295,7 +295,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private void Open(WatchStreamId id, IWatchStreamSink sink)
     {
         var stream = new WatchStream(id, sink, _unflushed, _held, _options);
-        PlanProgress(stream);
+        PlanProgress(stream, _now);
         _streams.Add(id, stream);
     }
 
@@ -471,7 +471,9 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
 
     private void NotifyProgress(WatchStream stream)
     {
-        PlanProgress(stream);
+        // Counting from this tick would round every period up to whole ticks. Missed periods are not made up for.
+        var hasMissedPeriod = _now - stream.ProgressDue >= _options.ProgressInterval;
+        PlanProgress(stream, hasMissedPeriod ? _now : stream.ProgressDue);
         if (stream.ProgressWatchers == 0)
             return;
         foreach (var watcher in stream.Watchers.Values)
@@ -488,10 +490,10 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     /// Schedules the next progress notification. As in etcd, up to a tenth of the interval is added as jitter, so that
     /// streams opened together do not all send together.
     /// </summary>
-    private void PlanProgress(WatchStream stream)
+    private void PlanProgress(WatchStream stream, Instant after)
     {
         var spread = _options.Prng.Between(0, _options.ProgressInterval.Ticks / 10);
-        stream.ProgressDue = _now + _options.ProgressInterval + TimeSpan.FromTicks(spread);
+        stream.ProgressDue = after + _options.ProgressInterval + TimeSpan.FromTicks(spread);
     }
 
     private void TraceUnsynced(int before)
