@@ -112,7 +112,7 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(Protocol.Tops.Top.Descriptor, () => [Protocol.Tops.Top.BindService(_top)]);
         PrefixMetrics = new PrefixMetrics(node, options.Top);
         var health = new HealthCounts();
-        HealthEndpoint = new HealthEndpoint(node, nodeCalls, _leaders, obstacles, health, options.Events);
+        HealthEndpoint = new HealthEndpoint(node, nodeCalls, _leaders, obstacles, health, options);
         VersionEndpoint = new VersionEndpoint(node, options);
         Metrics = new MemberMetrics(
             node,

@@ -32,6 +32,7 @@ internal sealed class ClientListeners : IAsyncDisposable
     private readonly HttpEndpoints _http;
     private readonly AccessControl _access;
     private readonly List<WebApplication> _open = [];
+    private readonly TaskCompletionSource _clientPortsOpen = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public ClientListeners(ServerParts parts, RunningMember member, AuditTrail? audit, CancellationToken stopping)
     {
@@ -45,6 +46,7 @@ internal sealed class ClientListeners : IAsyncDisposable
         _sockets = parts.Sockets;
         _descriptors = parts.Descriptors;
         _memory = memory.Clients;
+        services.HealthEndpoint.ClientPortsOpen = _clientPortsOpen.Task;
         var calls = new CallMetrics(services.Table, options.MeasuresCalls);
         var middleware = new GrpcMiddlewareOptions
         {
@@ -117,6 +119,8 @@ internal sealed class ClientListeners : IAsyncDisposable
         {
             await ListenAsync(_options.ListenClient, ClientUrls, pipeline => pipeline.UseGrpc(_middleware).Run(plain));
         }
+
+        _clientPortsOpen.SetResult();
     }
 
     public async ValueTask DisposeAsync()

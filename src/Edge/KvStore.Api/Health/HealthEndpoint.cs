@@ -17,6 +17,9 @@ public sealed class HealthEndpoint
     /// </summary>
     private const string Progress = "progress";
 
+    /// <summary>The client ports open just after the first read, unless the data is compared first.</summary>
+    private static readonly TimeSpan _portsTimeout = TimeSpan.FromSeconds(5);
+
     public static IReadOnlyList<string> LivenessChecks { get; } = [Progress, "serializable_read"];
 
     public static IReadOnlyList<string> ReadinessChecks { get; } =
@@ -29,6 +32,7 @@ public sealed class HealthEndpoint
     private readonly HealthCounts _counts;
     private readonly StoreProbe _store;
     private readonly ServiceEvents _events;
+    private readonly TimeProvider _time;
 
     internal HealthEndpoint(
         IKvNode node,
@@ -36,10 +40,11 @@ public sealed class HealthEndpoint
         LeaderMonitor leaders,
         WriteObstacles obstacles,
         HealthCounts counts,
-        ServiceEvents events
+        ApiOptions options
     )
     {
-        _events = events;
+        _events = options.Events;
+        _time = options.Time;
         _leaders = leaders;
         _obstacles = obstacles;
         _counts = counts;
@@ -47,6 +52,9 @@ public sealed class HealthEndpoint
         _calls = calls;
         _store = new StoreProbe(node);
     }
+
+    /// <summary>Completes when clients can connect. Until then, the metrics port must not say "ready".</summary>
+    public Task ClientPortsOpen { get; set; } = Task.CompletedTask;
 
     /// <summary>GET /health.</summary>
     /// <param name="excluded">Alarms to ignore, by name (?exclude=, repeatable).</param>
@@ -148,7 +156,7 @@ public sealed class HealthEndpoint
         if (reply?.Error == EtcdErrors.LeaderChanged)
             reply = await AskLeaderAsync().ConfigureAwait(false);
         return reply is { } answered
-            ? FailedRead(answered.Error?.Text ?? await _store.ReadAsync().ConfigureAwait(false))
+            ? FailedRead(answered.Error?.Text ?? await ReadAsClientAsync().ConfigureAwait(false))
             : HealthFailure.NoLeader;
     }
 
@@ -168,5 +176,13 @@ public sealed class HealthEndpoint
 
     private async ValueTask<string?> ReadLinearizablyAsync() =>
         (await _calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error?.Text
-        ?? await _store.ReadAsync().ConfigureAwait(false);
+        ?? await ReadAsClientAsync().ConfigureAwait(false);
+
+    private async ValueTask<string?> ReadAsClientAsync()
+    {
+        await ClientPortsOpen.WaitAsync(_portsTimeout, _time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return ClientPortsOpen.IsCompleted
+            ? await _store.ReadAsync().ConfigureAwait(false)
+            : "the client ports are not open yet";
+    }
 }
