@@ -69,6 +69,35 @@ public sealed class CallBackTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Address_ThatTakesStreamsButNoGrpc_AsBehindAnHttpProxy_IsReported_AndCallsArrive()
+    {
+        var events = new PeerEvents { OnOneWay = (_, reason) => _oneWay.TrySetResult(reason) };
+        _members.Add(
+            await Member.StartAsync(1, events, static options =>
+                options with
+                {
+                    ProbeInterval = TimeSpan.FromMilliseconds(50),
+                }
+            )
+        );
+        _members.Add(await Member.StartAsync(2));
+        await using var proxy = await GrpcHost.StartAsync(
+            static _ => { },
+            rest: http => Closed.Network.ReceiveAsync(http, CancellationToken.None)
+        );
+        Closed.Network.Handle("echo", static (_, request, _) => ValueTask.FromResult(request));
+        Open.Network.SetPeer(Closed.Id, [proxy.Endpoint]);
+        Closed.Start();
+        Open.Start();
+        await Until.TrueAsync(() => Open.Network.ConnectedFor(Closed.Id) is not null, Patience);
+        Closed.Meet(Open);
+
+        await _oneWay.Task.WaitAsync(Patience);
+        (await Open.Network.CallAsync(Closed.Id, "echo", new byte[] { 7 }, Patience)).ToArray().Should().Equal(7);
+        Open.Network.RemovePeer(Closed.Id);
+    }
+
+    [Fact]
     public async Task Address_OfAnotherMember_IsCalledBack()
     {
         await using var other = await Member.StartAsync(3, port: _closedPort);

@@ -169,8 +169,17 @@ internal sealed class PeerLink : IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// True unless the peer has answered or may only be slow. This includes the errors of an HTTP proxy that passes the
+    /// upgraded streams on, but not gRPC.
+    /// </summary>
     private static bool MissesPeer(GrpcException? failure) =>
-        failure is not null && (failure.NeverSent || PeerAnswer.Of(failure).IsFromWrongPeer);
+        failure switch
+        {
+            { NeverSent: true } => true,
+            null or { Code: StatusCode.DeadlineExceeded or StatusCode.Canceled } => false,
+            _ => CallBacks.MayHelpAfter(PeerAnswer.Of(failure)),
+        };
 
     /// <summary>
     /// Checks for one-way connectivity: probes over the connection that the peer opened, then at the peer's URL. In the

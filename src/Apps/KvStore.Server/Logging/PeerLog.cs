@@ -45,7 +45,7 @@ internal static class PeerLog
                 logger.Warn("failed to reach the peer URL", ("remote-member-id", peer.ToString()), ("error", reason)),
             OnOneWay = (peer, reason) =>
                 logger.Warn(
-                    "cannot connect to the peer URL of a member, which serves over its own connections; check its firewall and its address",
+                    "cannot connect to the peer URL of a member, which serves over its own connections; check its firewall and its address, and that no HTTP proxy is in between",
                     ("member", nameOf(peer)),
                     ("remote-peer-id", peer.ToString()),
                     ("error", reason)

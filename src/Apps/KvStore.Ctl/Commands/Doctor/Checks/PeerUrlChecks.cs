@@ -26,7 +26,7 @@ internal static class PeerUrlChecks
                     cluster.NameOf(member.Member.ID),
                     $"{string.Join(", ", callers)} cannot connect to its peer URL {string.Join(',', member.Member.PeerURLs)}, although it connects to them.",
                     "Check the firewalls, its --listen-peer-urls and its certificate. If its address has changed, run `kvctl member update ID --peer-urls URL`. "
-                        + "Two such members cannot reach each other."
+                        + "A proxy between members must forward TCP, not HTTP. Two such members cannot reach each other."
                 );
             }
         }
