@@ -24,6 +24,8 @@ public sealed partial class WallClockTests
         ["SecurityCheck.cs"] = "certificates contain dates",
         ["SelfSignedCertificates.cs"] = "certificates contain dates",
         ["TlsSetup.cs"] = "certificates contain dates",
+        ["PeerLink.cs"] = "compares it with a peer's clock, only for a warning",
+        ["PeerReceiver.cs"] = "tells it to a peer, for that comparison",
         ["JwtTokens.cs"] = "signed tokens contain dates",
         ["SpaceRelease.cs"] = "compares with the times of directories, to save a look at them",
         ["CallDeadline.cs"] = "the gRPC package takes a deadline as a date; a timer of our own ends the call",

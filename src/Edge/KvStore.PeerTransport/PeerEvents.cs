@@ -39,4 +39,7 @@ public sealed record PeerEvents
     public Action<MemberId>? OnOwnUrlUnreachable { get; init; }
 
     public Action<MemberId, TimeSpan>? OnRoundTrip { get; init; }
+
+    /// <summary>A peer's clock and this member's are too far apart. Repeated while that lasts.</summary>
+    public Action<MemberId, TimeSpan>? OnClockDrift { get; init; }
 }

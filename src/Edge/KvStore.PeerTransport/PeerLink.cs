@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Grpc.Server;
 using KvStore.Platform;
 using KvStore.Primitives;
 
@@ -18,6 +19,7 @@ internal sealed class PeerLink : IAsyncDisposable
     private readonly GrpcChannel _calls;
     private readonly CarriedCalls _carriedCalls;
     private readonly CallBackDialer _dialer;
+    private readonly LogThrottle _driftReports;
     private readonly Channel<bool> _probeDue = Channel.CreateBounded<bool>(1);
     private readonly CancellationTokenSource _stop = new();
     private Task _running = Task.CompletedTask;
@@ -44,6 +46,7 @@ internal sealed class PeerLink : IAsyncDisposable
         _calls = OpenConnection();
         _carriedCalls = new CarriedCalls(this);
         _dialer = new CallBackDialer(this, receiver);
+        _driftReports = new LogThrottle(Options.Time);
         _streams = [.. Enum.GetValues<PeerChannel>().Select(channel => new PeerStream(this, channel, jitter.Fork()))];
     }
 
@@ -224,6 +227,7 @@ internal sealed class PeerLink : IAsyncDisposable
         var headers = Headers(Options.Gate?.Introduce());
         if (isCarried && Counters.IsOneWay)
             headers.Add(PeerHandshake.OneWayHeader, "true");
+        var sent = Options.Time.GetUtcNow();
         var begun = Options.Time.GetTimestamp();
         // This timeout ends only the probe. A pending attempt to connect continues, and serves the next probe.
         var limit = Options.ProbeInterval > Options.RedialAfter ? Options.ProbeInterval : Options.RedialAfter;
@@ -232,7 +236,12 @@ internal sealed class PeerLink : IAsyncDisposable
             var probing = isCarried
                 ? _carriedCalls.CallAsync(headers, default, limit, stop)
                 : DialAndCallAsync(PeerMethods.Probe, headers, default, limit, stop);
-            await probing.ConfigureAwait(false);
+            var answer = await probing.ConfigureAwait(false);
+            if (
+                PeerClock.HighDrift(answer.Span, sent, Options.Time.GetUtcNow()) is { } drift
+                && _driftReports.ShouldLog(out _)
+            )
+                Events.OnClockDrift?.Invoke(Member, drift);
         }
         catch (GrpcException failure)
         {

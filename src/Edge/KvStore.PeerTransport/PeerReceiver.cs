@@ -290,7 +290,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         var (verdict, _) = await CheckAsync(call.Header, call.RemoteEndPoint, isCall: false, call.CancellationToken)
             .ConfigureAwait(false);
         if (verdict.IsOK)
-            return new EncodedAnswer();
+            return new EncodedAnswer { Body = PeerClock.Answer(transport.Options.Time.GetUtcNow()) };
         AddRefusal(ServerCallContextExtensions.GetHttpContext(context).Response.Headers, verdict);
         throw new GrpcException(verdict.Status);
     }
@@ -306,7 +306,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             var isOneWay = header(PeerHandshake.OneWayHeader) is not null;
             if (!Interlocked.Exchange(ref wasToldOneWay, isOneWay) && isOneWay)
                 transport.Events.OnOwnUrlUnreachable?.Invoke(peer);
-            return default;
+            return PeerClock.Answer(transport.Options.Time.GetUtcNow());
         }).RunAsync(stream, ended);
     }
 

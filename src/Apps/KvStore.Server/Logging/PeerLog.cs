@@ -79,5 +79,11 @@ internal static class PeerLog
                     );
             },
             OnRoundTrip = metrics.OnRoundTrip,
+            OnClockDrift = (peer, drift) =>
+                logger.Warn(
+                    "prober found high clock drift",
+                    ("remote-peer-id", peer.ToString()),
+                    ("clock-drift", drift)
+                ),
         };
 }
