@@ -93,9 +93,9 @@ public sealed class WrongDataTests : IDisposable
         await AssertStopsAsync(copied, "is an older copy that lacks acknowledged entries");
 
         await _members[2].KillAsync();
-        await CtlAt(copied).SucceedAsync("member", "trust", "--data-dir", DirectoryOf(copied), "--dry-run");
+        await CtlAsync(copied, "member", "trust", "--data-dir", DirectoryOf(copied), "--dry-run");
         await AssertFencedAsync(copied, "is an older copy that lacks acknowledged entries");
-        await CtlAt(copied).SucceedAsync("member", "trust", "--data-dir", DirectoryOf(copied));
+        await CtlAsync(copied, "member", "trust", "--data-dir", DirectoryOf(copied));
         copied.Start();
         await copied.UntilLoggedAsync("opened the client ports");
     }
@@ -108,8 +108,9 @@ public sealed class WrongDataTests : IDisposable
         var away = _folder.Combine("away");
         var backup = _folder.Combine("backup.db");
         await StartAsync(_members);
-        await PutAsync(emptied, "acknowledged");
-        await CtlAt(emptied).SucceedAsync("snapshot", "save", backup);
+        foreach (var member in _members[1..])
+            await member.UntilKnownAsync(peers: 2, () => PutAsync(member, "acknowledged"));
+        await CtlAsync(emptied, "snapshot", "save", backup);
         await KillAsync(_members[1..]);
         Directory.Move(data, away);
         Directory.Delete(DirectoryOf(_members[2]), recursive: true);
@@ -133,7 +134,7 @@ public sealed class WrongDataTests : IDisposable
     {
         var removed = _members[2];
         await StartAsync(_members);
-        await removed.UntilLoggedAsync(HasHistory);
+        await removed.UntilKnownAsync(peers: 2, () => PutAsync(removed, "v"));
         var id = (await StatusAsync(removed)).Header.MemberId;
         await removed.TerminateAsync();
         if (hasLog)
@@ -141,7 +142,7 @@ public sealed class WrongDataTests : IDisposable
         else
             Directory.Delete(DirectoryOf(removed), recursive: true);
         await AssertFencedAsync(removed, "has already been bootstrapped");
-        await CtlAt(_members[0]).SucceedAsync("member", "remove", $"{id:x}");
+        await CtlAsync(_members[0], "member", "remove", $"{id:x}");
         // After this write, the second member has applied the removal too.
         await PutAsync(_members[1], "v");
 
@@ -164,8 +165,14 @@ public sealed class WrongDataTests : IDisposable
         foreach (var member in _members[1..])
             await AssertFencedAsync(member, "cluster ID mismatch: m1 at");
 
-        await CtlAt(running)
-            .SucceedAsync("member", "add", "m2", "--peer-urls", FlagOf(_members[1], "--initial-advertise-peer-urls"));
+        await CtlAsync(
+            running,
+            "member",
+            "add",
+            "m2",
+            "--peer-urls",
+            FlagOf(_members[1], "--initial-advertise-peer-urls")
+        );
         using var added = _members[1]
             .With($"--initial-cluster={entries[0]},{entries[1]}", "--initial-cluster-state=existing");
         await StartAsync(added);
@@ -173,7 +180,7 @@ public sealed class WrongDataTests : IDisposable
 
         await KillAsync(running, added);
         await AssertFencedAsync(_members[2], "cluster ID mismatch: m1 at");
-        await CtlAt(_members[2]).SucceedAsync("member", "trust", "--data-dir", DirectoryOf(_members[2]));
+        await CtlAsync(_members[2], "member", "trust", "--data-dir", DirectoryOf(_members[2]));
         _members[2].Start();
         await _members[2].UntilLoggedAsync("opened the member");
     }
@@ -205,7 +212,7 @@ public sealed class WrongDataTests : IDisposable
         await AssertFencedAsync(clone, "(m3), which runs at");
 
         await StartAsync(_members[..2]);
-        await CtlAt(_members[0]).SucceedAsync("member", "update", $"{id:x}", "--peer-urls", url);
+        await CtlAsync(_members[0], "member", "update", $"{id:x}", "--peer-urls", url);
         await StartAsync(clone);
     }
 
@@ -230,7 +237,7 @@ public sealed class WrongDataTests : IDisposable
         await StartAsync(_members);
         await PutAsync(old, "backup");
         var backup = _folder.Combine("backup.db");
-        await CtlAt(old).SucceedAsync("snapshot", "save", backup);
+        await CtlAsync(old, "snapshot", "save", backup);
         await PutAsync(old, "later");
         await PutAsync(old, "later");
         await KillAsync(_members);
@@ -262,13 +269,13 @@ public sealed class WrongDataTests : IDisposable
         var restored = _members[2];
         await StartAsync(_members[..2]);
         var backup = _folder.Combine("backup.db");
-        await CtlAt(_members[0]).SucceedAsync("snapshot", "save", backup);
+        await CtlAsync(_members[0], "snapshot", "save", backup);
         await RestoreAsync(restored, backup, "--initial-cluster-token", "restored");
         restored.Start();
         await restored.UntilLoggedAsync("opened the client ports");
 
         (await StatusAsync(restored)).Errors.Should().Equal("etcdserver: no leader");
-        await CtlAt(restored).SucceedAsync("snapshot", "save", _folder.Combine("last.db"));
+        await CtlAsync(restored, "snapshot", "save", _folder.Combine("last.db"));
         await AssertServesNoKeysAsync(restored);
     }
 
@@ -303,7 +310,7 @@ public sealed class WrongDataTests : IDisposable
         (await channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", new HashKVRequest(), HashKVResponse.Parser))
             .HashRevision.Should()
             .BeGreaterThan(1);
-        await CtlAt(survivor).SucceedAsync("snapshot", "save", _folder.Combine("last.db"));
+        await CtlAsync(survivor, "snapshot", "save", _folder.Combine("last.db"));
         survivor.Process.Errors.Should().NotContain("ready to serve");
 
         await StartAsync(_members[1]);
@@ -374,9 +381,10 @@ public sealed class WrongDataTests : IDisposable
         ).WithMessage("etcdserver: no leader");
     }
 
-    private static Task<string> RestoreAsync(ServerProcess member, string backup, params string[] flags) =>
-        CtlAt(member)
-            .SucceedAsync([
+    private static Task RestoreAsync(ServerProcess member, string backup, params string[] flags) =>
+        CtlAsync(
+            member,
+            [
                 "snapshot",
                 "restore",
                 backup,
@@ -389,7 +397,8 @@ public sealed class WrongDataTests : IDisposable
                 "--initial-advertise-peer-urls",
                 FlagOf(member, "--initial-advertise-peer-urls"),
                 .. flags,
-            ]);
+            ]
+        );
 
     private static GrpcChannel Connect(ServerProcess member) =>
         new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Patience });
@@ -426,8 +435,14 @@ public sealed class WrongDataTests : IDisposable
         return await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser);
     }
 
-    private static Kvctl CtlAt(ServerProcess member) =>
-        Kvctl.Plain.With("--endpoints", member.Endpoint, "--dial-timeout=1m");
+    private static async Task CtlAsync(ServerProcess member, params string[] words)
+    {
+        var result = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            ["--endpoints", member.Endpoint, "--dial-timeout=1m", .. words]
+        );
+        result.ExitCode.Should().Be(0, result.Errors);
+    }
 
     private static string FlagOf(ServerProcess member, string flag) =>
         member.Arguments.SkipWhile(word => word != flag).ElementAt(1);
