@@ -178,6 +178,22 @@ public sealed class AcquaintancesTests
         (refused.Known.ToStore().Fence is { LogEnd: 100 }).Should().Be(isFenced);
     }
 
+    [Theory]
+    [InlineData(Platform.PeerRefusal.Removed, true)]
+    [InlineData(Platform.PeerRefusal.RemovedOrLeftBehind, false)]
+    [InlineData(Platform.PeerRefusal.LeftBehind, false)]
+    public void Removal_IsStoredOnlyIfTheOwnClusterConfirmsIt(Platform.PeerRefusal answer, bool isStored)
+    {
+        var members = Found(2, _prng);
+        var known = members[0].Known;
+        known.OnAnswer(members[1].Id, answer);
+
+        known.TryFenceAsRemoved(members[0].Status).Should().Be(isStored);
+
+        (known.ToStore().Fence is { IsRemoved: true }).Should().Be(isStored);
+        known.Fence.Should().BeNull("the running node is not halted");
+    }
+
     [Fact]
     public void Quarantine_FencesThisLog_AndAdvisesToKeepIt()
     {

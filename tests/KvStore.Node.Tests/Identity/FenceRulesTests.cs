@@ -48,7 +48,7 @@ public sealed class FenceRulesTests
         var fence = JudgeEmpty(Founding, "met silent", stored: null);
         BootstrapPlan JoinAs(MemberId id) => BootstrapPlan.Join(Founding.Cluster, id, Founding.Members);
 
-        JudgeEmpty(JoinAs(Founding.Self), "silent data", fence).Should().Be(fence);
+        JudgeEmpty(JoinAs(Founding.Self), "silent data", fence).Should().NotBeNull().And.Be(fence);
         JudgeEmpty(JoinAs(new MemberId(4)), "met silent", fence).Should().BeNull();
         JudgeEmpty(FoundingWith("another token"), "silent silent", fence).Should().BeNull();
     }
@@ -122,7 +122,16 @@ public sealed class FenceRulesTests
     private static Fence? JudgeEmpty(BootstrapPlan plan, string answers, Fence? stored)
     {
         var peers = answers.Split(' ').Select(static (answer, i) => Peer($"m{i + 2}", answer));
-        return FenceRules.OfEmpty(new EmptyStart(plan, Founding.Cluster, "/data"), [.. peers], stored);
+        var facts = new StartFacts
+        {
+            State = InitialState.New,
+            DataDirectory = "/data",
+            Name = "m1",
+            PeerUrls = UrlsOf("m1"),
+            Founding = Founding,
+            Peers = [.. peers],
+        };
+        return FenceRules.OfEmpty(facts, plan, stored);
     }
 
     private static AskedPeer Listing(Member[] members)

@@ -29,13 +29,15 @@ public sealed class ProcedureRunTests
     /// <summary><c>./build.sh simulate --directories --seed N --lines</c> repeats one of these seeds.</summary>
     [Fact]
     public void Seeds_WithWrongDirectories_KeepEachRefusedOneOut() =>
-        Reached(seeds: 8, static seed => ProcedureRun.RunWithWrongDirectories(seed))
+        Reached(seeds: 24, static seed => ProcedureRun.RunWithWrongDirectories(seed))
             .Should()
             .Contain([
                 "a directory was refused again: RolledBack",
                 "a directory was refused again: Wiped",
                 "a directory was refused again: Swapped",
                 "a directory was refused again: Cloned",
+                "a stranger ran at a member's address",
+                "state Auto: Wait",
             ]);
 
     [Fact]

@@ -27,7 +27,7 @@ public sealed class WrongDataTests : IDisposable
 
     public WrongDataTests() =>
         _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", _ =>
-            ["--heartbeat-interval", "50", "--election-timeout", "500"]
+            ["--heartbeat-interval", "50", "--election-timeout", "500", "--strict-reconfig-check=false"]
         );
 
     public void Dispose()
@@ -93,6 +93,7 @@ public sealed class WrongDataTests : IDisposable
         await AssertStopsAsync(copied, "is an older copy that lacks acknowledged entries");
 
         await _members[2].KillAsync();
+        await AssertFencedAsync(copied, "is an older copy that lacks acknowledged entries");
         await CtlAsync(copied, "member", "trust", "--data-dir", DirectoryOf(copied), "--dry-run");
         await AssertFencedAsync(copied, "is an older copy that lacks acknowledged entries");
         await CtlAsync(copied, "member", "trust", "--data-dir", DirectoryOf(copied));
@@ -142,17 +143,56 @@ public sealed class WrongDataTests : IDisposable
         else
             Directory.Delete(DirectoryOf(removed), recursive: true);
         await AssertFencedAsync(removed, "has already been bootstrapped");
-        await CtlAsync(_members[0], "member", "remove", $"{id:x}");
-        // After this write, the second member has applied the removal too.
-        await PutAsync(_members[1], "v");
+        await RemoveAsync(id);
 
-        removed.Start();
-
-        await removed.Process.WaitForExitAsync(Patience);
-        removed.Process.ExitCode.Should().Be(0);
-        removed.Process.Errors.Should().Contain("permanently removed").And.NotContain("opened the member");
+        await AssertRemovedAsync(removed);
         await KillAsync(_members[..2]);
-        await AssertFencedAsync(removed, "has already been bootstrapped");
+        if (hasLog)
+            await AssertRemovedAsync(removed);
+        else
+            await AssertFencedAsync(removed, "has already been bootstrapped");
+    }
+
+    [Fact]
+    public async Task Removal_HeardFromAPeer_HoldsWithoutThePeers_UntilANewClusterIsForced()
+    {
+        var removed = _members[2];
+        await StartAsync(_members);
+        await removed.UntilKnownAsync(peers: 2, () => PutAsync(removed, "kept"));
+        var id = (await StatusAsync(removed)).Header.MemberId;
+        await removed.TerminateAsync();
+        await RemoveAsync(id);
+        removed.Start();
+        await removed.Process.WaitForExitAsync(Patience);
+        await KillAsync(_members[..2]);
+
+        await AssertRemovedAsync(removed);
+
+        using var forced = removed.With("--force-new-cluster");
+        await StartAsync(forced);
+        (await GetAsync(forced)).Should().Be("kept");
+    }
+
+    [Fact]
+    public async Task Members_EmptiedOneByOne_FoundAgainOnceAllAnswer()
+    {
+        await StartAsync(_members);
+        foreach (var member in _members[..2])
+            await member.UntilKnownAsync(peers: 2, () => PutAsync(member, "old"));
+        foreach (var member in _members)
+        {
+            await member.KillAsync();
+            Directory.Delete(DirectoryOf(member), recursive: true);
+            if (member != _members[2])
+                await AssertFencedAsync(member, "its data is gone");
+        }
+
+        _members[2].Start();
+        await _members[2].UntilLoggedAsync("no quorum");
+        _members[0].Start();
+        await _members[0].UntilLoggedAsync("these may have data, so start them: m2");
+        await StartAsync(_members[1]);
+        await _members[0].UntilReadyAsync();
     }
 
     [Fact]
@@ -185,15 +225,19 @@ public sealed class WrongDataTests : IDisposable
         await _members[2].UntilLoggedAsync("opened the member");
     }
 
-    [Fact]
-    public async Task Clone_IsFenced_UntilTheClusterMovesTheMemberToIt()
+    [Theory]
+    [InlineData("m4")]
+    [InlineData("m3")]
+    public async Task Clone_IsFenced_UntilTheClusterMovesTheMemberToIt(string name)
     {
         var original = _members[2];
         var copy = _folder.Combine("copy");
         var ports = FreePorts.Take(2);
         var url = $"http://127.0.0.1:{ports[0]}";
         using var clone = original.With(
-            "--name=m4",
+            $"--name={name}",
+            // The clone waits this long for the original's answer.
+            "--election-timeout=30000",
             $"--data-dir={copy}",
             $"--listen-peer-urls={url}",
             $"--initial-advertise-peer-urls={url}",
@@ -346,6 +390,14 @@ public sealed class WrongDataTests : IDisposable
         leader.Should().NotBe(named);
     }
 
+    /// <summary>The first write waits for a leader. After the second, the second member knows of the removal.</summary>
+    private async Task RemoveAsync(ulong id)
+    {
+        await PutAsync(_members[0], "v");
+        await CtlAsync(_members[0], "member", "remove", $"{id:x}");
+        await PutAsync(_members[1], "v");
+    }
+
     private static async Task StartAsync(params ServerProcess[] members)
     {
         foreach (var member in members)
@@ -362,6 +414,14 @@ public sealed class WrongDataTests : IDisposable
         member.Start();
         await AssertStopsAsync(member, reason);
         member.Process.Errors.Should().Contain("kvctl member trust --data-dir");
+    }
+
+    private static async Task AssertRemovedAsync(ServerProcess member)
+    {
+        member.Start();
+        await member.Process.WaitForExitAsync(Patience);
+        member.Process.ExitCode.Should().Be(0);
+        member.Process.Errors.Should().Contain("permanently removed").And.NotContain("opened the member");
     }
 
     private static async Task AssertStopsAsync(ServerProcess member, string reason)

@@ -10,12 +10,18 @@ namespace KvStore.Simulation;
 internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions additions)
 {
     /// <summary>Long enough for peers to learn of a member's progress several times.</summary>
-    public static readonly TimeSpan FaultTime = TimeSpan.FromSeconds(25);
+    public static readonly TimeSpan FaultTime = TimeSpan.FromSeconds(15);
 
-    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(6);
-    private static readonly TimeSpan _wrongMax = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _wrongMax = TimeSpan.FromSeconds(10);
 
     private readonly Dictionary<InstalledMember, DataDirectory> _copies = [];
+    private bool _hasAddedAgain;
+
+    /// <summary>True if all members have --initial-cluster-state=auto, with --allow-founding left on.</summary>
+    public bool IsAuto { get; } = run.World.Chance.Chance(1, 2);
+
+    public Strangers Strangers { get; } = new(run);
 
     private SimulatedWorld World => run.World;
 
@@ -27,7 +33,7 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
     {
         if (member?.Wrong is not { MayRun: true } wrong)
             return true;
-        if (peer is not { IsUp: true, Wrong: null, Gate: { } gate })
+        if (peer is not { IsUp: true, Wrong: null, Gate: { } gate } || peer.Cluster != member.Cluster)
             return false;
         var known = gate.Introduce().Others.FirstOrDefault(other => other.Member == member.Id.Value);
         return wrong.Kind == WrongKind.Wiped
@@ -40,25 +46,34 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
         CopyAll();
         run.Repeat(_interval, MountWrongDirectory);
         run.Repeat(_interval, StopOne);
+        run.Repeat(_interval, BringStranger);
     }
 
     /// <summary>Puts the right directories back, but may add one wiped member again in its fenced directory.</summary>
     public void Mend()
     {
+        Strangers.Leave();
         var wrong = run.Members.Where(static member => member.Wrong is not null).ToList();
         wrong.ForEach(static member => member.SwitchOff());
         var empty = wrong.Find(member =>
             member.Wrong!.Refusals > 0 && !MemberData.HasLog(member.Data.Disk, run.Options)
         );
         if (empty is not null)
-        {
-            World.Sometimes("a member was added again in its fenced directory");
-            empty.Machine.RefusedEmptyDirectory = empty.Data;
-            empty.Destroy();
-            additions.Add(empty.Cluster, empty.Machine, AddedRole.Voter);
-        }
-
+            TryAddAgain(empty);
         wrong.ForEach(static member => member.Wrong = null);
+    }
+
+    /// <summary>Gives up a wiped member's own directory, but only once in a run, so that a majority remains.</summary>
+    public bool TryAddAgain(InstalledMember wiped)
+    {
+        if (_hasAddedAgain)
+            return false;
+        _hasAddedAgain = true;
+        World.Sometimes("a member was added again in its fenced directory");
+        wiped.Machine.RefusedEmptyDirectory = wiped.Data;
+        wiped.Destroy();
+        additions.Add(wiped.Cluster, wiped.Machine, AddedRole.Voter);
+        return true;
     }
 
     /// <summary>
@@ -66,8 +81,9 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
     /// </summary>
     private List<InstalledMember> Candidates() =>
         [
-            .. run.Members.Where(static member =>
+            .. run.Members.Where(member =>
                 member is { IsFounder: true, IsUp: true, Wrong: null, Status.History: not 0 }
+                && !Strangers.Contains(member)
             ),
         ];
 
@@ -111,6 +127,12 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
         members.ForEach(static member => member.SwitchOff());
         mount();
         members.ForEach(static member => member.SwitchOn());
+    }
+
+    private void BringStranger()
+    {
+        if (run.AnyOf(Candidates()) is { } member)
+            Strangers.Displace(member, World.Between(TimeSpan.Zero, _interval));
     }
 
     private void StopOne()

@@ -1,7 +1,6 @@
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
-using KvStore.Protocol.Identities;
 using KvStore.Protocol.Starts;
 using KvStore.StateMachine;
 
@@ -18,6 +17,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     private readonly ProcedureRun _run;
     private readonly BootstrapPlan _plan;
+    private SimulatedStart? _waiting;
     private bool _isSwitchedOff;
 
     /// <summary>Destroys the data that the machine had before.</summary>
@@ -145,6 +145,21 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
             Process!.Run(() => node.TryAsk(_run.Expect(onReply), request));
     }
 
+    /// <summary>The answer at this member's peer URL, or null.</summary>
+    public MemberReport? Report()
+    {
+        if (!IsUp)
+            return _waiting?.Report();
+        var status = Status!;
+        var report = Gate!.Report();
+        // No higher term exists, so a majority could confirm this leader.
+        report.Leads = status.IsLeader && !Cluster.Remaining.Any(other => other.Status?.Term > status.Term);
+        var active = status.Peers.Where(static peer => peer.RecentlyActive).Select(static peer => peer.Member.Value);
+        if (report.Leads)
+            report.Active.AddRange(active.Append(Id.Value));
+        return report;
+    }
+
     public void Complete(RequestId request, in Reply reply) => _run.OnReply(request, reply);
 
     public void Prolong(RequestId request)
@@ -177,15 +192,46 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
     /// <summary>Takes the same steps as the server, in the same order.</summary>
     private void StartIn(SimulatedProcess process)
     {
-        var marker = new ForceMarker(Data.Disk, _run.Options);
-        var options = _run.Options with { Name = Machine.Name, ForcesNewCluster = HasForceFlag && !marker.IsSpent };
-        var isRestart = !_plan.IsFounder && MemberData.HasLog(Data.Disk, options);
-        if (_run.HasDirectoryFaults && !MemberData.HasLog(Data.Disk, options) && JudgeEmpty() is { } fence)
+        if (MemberData.HasLog(Data.Disk, _run.Options))
+            Open(process, _plan.IsFounder ? _plan : BootstrapPlan.Restart);
+        else if (_run.HasDirectoryFaults)
+            StartEmpty(process, new SimulatedStart(_run, this, _plan));
+        else
+            Open(process, _plan);
+    }
+
+    private void StartEmpty(SimulatedProcess process, SimulatedStart start)
+    {
+        _waiting = null;
+        var decision = start.Decide();
+        switch (decision)
         {
-            Exit(fence.Reason);
-            return;
+            case StartDecision.Start { Plan: var plan } when plan.Self != Id || plan.Cluster != _plan.Cluster:
+                World.Fail($"{this} starts as member {plan.Self} of cluster {plan.Cluster}");
+                return;
+            case StartDecision.Start { Plan: var plan }:
+                Open(process, plan);
+                return;
+            case StartDecision.Refuse refusal:
+                Exit(refusal.Reason);
+                return;
+            case StartDecision.Replace when Wrong is not null && _run.Directories!.TryAddAgain(this):
+                return;
+            case StartDecision.Wait wait:
+                World.Note($"{this} waits: {wait.Reason}");
+                break;
         }
 
+        if (decision.Fence is { } fence && Wrong is { } wrong)
+            CountRefusal(wrong, fence.Reason);
+        _waiting = start;
+        process.After(_run.Options.ElectionTimeout / 2, () => StartEmpty(process, start));
+    }
+
+    private void Open(SimulatedProcess process, BootstrapPlan plan)
+    {
+        var marker = new ForceMarker(Data.Disk, _run.Options);
+        var options = _run.Options with { Name = Machine.Name, ForcesNewCluster = HasForceFlag && !marker.IsSpent };
         var claim = new LeaderClaim(World, this, options);
         var streams = new PeerStreams(_run, this, process, claim);
         var platform = new NodePlatform
@@ -202,19 +248,13 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         };
         try
         {
-            var node = KvNode.Start(platform, options, isRestart ? BootstrapPlan.Restart : _plan);
+            var node = KvNode.Start(platform, options, plan);
             CheckOwner(process, node, then: () => Connect(node, options, streams, claim));
         }
         catch (FencedException fenced)
         {
             Exit(fenced.Message);
         }
-    }
-
-    private Fence? JudgeEmpty()
-    {
-        var start = new EmptyStart(_plan, _plan.IsFounder ? _plan.Cluster : default, _run.Options.DataDirectory);
-        return new DirectoryFence(Data.Disk, _run.Options).JudgeEmpty(start, AskOthers(_plan.Members));
     }
 
     private void CheckOwner(SimulatedProcess process, KvNode node, Action then)
@@ -231,18 +271,8 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
             then();
     }
 
-    private List<AskedPeer> AskOthers(IReadOnlyCollection<Member> members)
-    {
-        MemberReport ReportOf(Machine other) =>
-            other.Member is { IsUp: true, Gate: { } gate } && _run.CanTalk(Machine, other)
-                ? gate.Report()
-                : new MemberReport();
-
-        var others = _run.Machines.Where(other =>
-            other != Machine && members.Any(member => other.IsAt(member.PeerUrls))
-        );
-        return [.. others.Select(other => new AskedPeer(other.Name, other.PeerUrls, ReportOf(other)))];
-    }
+    private List<AskedPeer> AskOthers(IReadOnlyCollection<Member> members) =>
+        SimulatedStart.Survey(_run, Machine, members.Select(static member => member.PeerUrls));
 
     private void Connect(KvNode node, NodeOptions options, PeerStreams streams, LeaderClaim claim)
     {
@@ -295,9 +325,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
     {
         if (Wrong is { } wrong)
         {
-            World.Note($"{this} is refused: {reason}");
-            World.Sometimes($"a directory was refused{(wrong.Refusals > 0 ? " again" : "")}: {wrong.Kind}");
-            wrong.Refusals++;
+            CountRefusal(wrong, reason);
             Kill();
             return;
         }
@@ -315,8 +343,16 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         Kill();
     }
 
+    private void CountRefusal(WrongDirectory wrong, string reason)
+    {
+        World.Note($"{this} is refused: {reason}");
+        World.Sometimes($"a directory was refused{(wrong.Refusals > 0 ? " again" : "")}: {wrong.Kind}");
+        wrong.Refusals++;
+    }
+
     private void OnEnded(string why)
     {
+        _waiting = null;
         _run.OnCrash();
         World.Sometimes("a process ended: " + why.Split(':')[0]);
         World.Note($"{this} ended: {why}");

@@ -66,6 +66,11 @@ public static class ProcedureMinimums
         ["a directory was refused again: Swapped"] = 150,
         ["a directory was refused again: Cloned"] = 50,
         ["a member was added again in its fenced directory"] = 1,
+        ["a member of another cluster was refused: OtherCluster"] = 100,
+        ["a member of another cluster was refused: OtherHistory"] = 200,
+        ["state Auto: Wait"] = 100,
+        ["state Existing: Start"] = 15,
+        ["state New: Refuse"] = 25,
         ["acknowledged writes were found"] = 100,
     };
 

@@ -45,7 +45,6 @@ public sealed class ProcedureRun
     private readonly NodeFaults _faults;
     private readonly Operator _operator;
     private readonly UniqueWrites _writes;
-    private readonly DirectoryFaults? _directories;
     private int _crashes;
 
     private ProcedureRun(ulong seed, TextWriter? lines, bool hasArchive, bool hasDirectoryFaults)
@@ -58,7 +57,7 @@ public sealed class ProcedureRun
         Machines = [.. Enumerable.Range(1, Machine.Count).Select(static number => new Machine(number))];
         _operator = new Operator(this);
         _writes = new UniqueWrites(this);
-        _directories = hasDirectoryFaults ? new DirectoryFaults(this, _operator.Additions) : null;
+        Directories = hasDirectoryFaults ? new DirectoryFaults(this, _operator.Additions) : null;
         Archive = hasArchive ? new ProcedureArchive(this) : null;
         World.Note($"plan {Plan} {_faults}");
     }
@@ -80,7 +79,9 @@ public sealed class ProcedureRun
     /// <summary>True between the set-up and the healing.</summary>
     internal bool HasFaults { get; private set; }
 
-    internal bool HasDirectoryFaults => _directories is not null;
+    internal DirectoryFaults? Directories { get; }
+
+    internal bool HasDirectoryFaults => Directories is not null;
 
     internal bool IsHealed { get; private set; }
 
@@ -174,16 +175,17 @@ public sealed class ProcedureRun
 
     private RunResult RunAll()
     {
+        Directories?.Strangers.Found();
         _operator.Found();
         _writes.Begin();
         // In some runs, faults and procedures begin before the cluster has a leader or a history ID.
         if (World.Chance.Chance(7, 8))
             World.RunUntil(World.Now + _setUpTime);
         BeginFaults();
-        if (_directories is null)
+        if (Directories is null)
             _operator.Schedule(FaultTime);
         else
-            _directories.Begin();
+            Directories.Begin();
         World.RunUntil(World.Now + (HasDirectoryFaults ? DirectoryFaults.FaultTime : FaultTime));
         Heal();
         try
@@ -261,7 +263,7 @@ public sealed class ProcedureRun
         Network.Faults = NetworkFaults.None;
         Network.Heal();
         Archive?.Heal();
-        _directories?.Mend();
+        Directories?.Mend();
         foreach (var member in Members.ToList())
             member.Heal();
     }

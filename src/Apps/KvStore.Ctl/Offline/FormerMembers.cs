@@ -54,14 +54,26 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
     {
         try
         {
-            var request = new ReportRequest { AtOnce = true }.ToByteArray();
-            var body = await CallPeerAsync(url, PeerCallNames.Report, request, call.Stopping);
-            var report = MemberReport.Parser.ParseFrom(body.Span);
-            return report.Cluster == cluster.Value && report.Member == member.Id.Value ? report : null;
+            var report = await ReportAsync(url, new ReportRequest { AtOnce = true }, call.Stopping);
+            return Mismatch(member, report.Cluster, report.Member) is null ? report : null;
         }
         catch (Exception failed) when (IsFailureToAsk(failed))
         {
             return null;
+        }
+    }
+
+    /// <summary>The report is empty if the release is too old for the call.</summary>
+    private async Task<MemberReport> ReportAsync(string url, ReportRequest request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var body = await CallPeerAsync(url, PeerCallNames.Report, request.ToByteArray(), cancellationToken);
+            return MemberReport.Parser.ParseFrom(body.Span);
+        }
+        catch (GrpcException older) when (older.Code == StatusCode.Unimplemented)
+        {
+            return new MemberReport();
         }
     }
 
@@ -84,12 +96,17 @@ internal sealed class FormerMembers(Invocation call, ClusterId cluster, MemberSe
     /// <summary>Returns null if the member serves, else the reason.</summary>
     private async Task<Reason?> AskPeerAsync(Member member, string url, CancellationToken cancellationToken)
     {
+        var report = await ReportAsync(url, new ReportRequest { IfServing = true }, cancellationToken);
+        if (report.Serves)
+            return Mismatch(member, report.Cluster, report.Member);
+        // An older release has a separate call for this question.
         var body = await CallPeerAsync(url, PeerCallNames.Serves, request: default, cancellationToken);
         var header = ResponseHeader.Parser.ParseFrom(body.Span);
-        return header.ClusterId == cluster.Value && header.MemberId == member.Id.Value
-            ? null
-            : new Reason("another server answers");
+        return Mismatch(member, header.ClusterId, header.MemberId);
     }
+
+    private Reason? Mismatch(Member member, ulong clusterId, ulong memberId) =>
+        clusterId == cluster.Value && memberId == member.Id.Value ? null : new Reason("another server answers");
 
     /// <summary>Returns null if the member serves, else the reason.</summary>
     private async Task<Reason?> AskAsClientAsync(Member member, string url, CancellationToken cancellationToken)

@@ -188,13 +188,24 @@ internal sealed class HistoryGate : IPeerGate
             _ = SaveUpTo(learned);
         // Store the ID of the peer's data directory before admitting the peer. Otherwise this member could count its
         // vote, crash, and forget which directory had voted.
-        while (answer.IsOK && SaveUpTo(needed) is { } saving)
+        if (answer.IsOK && !await TrySaveAsync(needed, cancellationToken))
+            return PeerAnswer.Fail(StatusCode.Unavailable, $"cannot write {_file.Path}");
+        return answer;
+    }
+
+    /// <summary>Stores the removal. False if only older releases report it, which may have gone on alone.</summary>
+    public async Task<bool> TryFenceAsRemovedAsync()
+    {
+        long changes;
+        lock (_lock)
         {
-            if (!await saving.WaitAsync(cancellationToken))
-                return PeerAnswer.Fail(StatusCode.Unavailable, $"cannot write {_file.Path}");
+            if (!_known.TryFenceAsRemoved(_node.Status))
+                return false;
+            changes = _known.Changes;
         }
 
-        return answer;
+        await TrySaveAsync(changes, CancellationToken.None);
+        return true;
     }
 
     /// <inheritdoc/>
@@ -276,6 +287,17 @@ internal sealed class HistoryGate : IPeerGate
 
         _node.Halt();
         _ = SaveUpTo(changes);
+    }
+
+    private async ValueTask<bool> TrySaveAsync(long changes, CancellationToken cancellationToken)
+    {
+        while (SaveUpTo(changes) is { } saving)
+        {
+            if (!await saving.WaitAsync(cancellationToken))
+                return false;
+        }
+
+        return true;
     }
 
     /// <summary>

@@ -253,8 +253,6 @@ internal sealed class KvServer : IAsyncDisposable
         _services = new EtcdServices(node, _parts.Calls, ids, new ServerPeerCalls(network), api, _parts.Auth.Security);
         NonVoterSetup.Attach(_services.NonVoter, Options, Logger);
         ServerPeerCalls.Handle(network, _services.PeerCalls);
-        ClusterInquiry.Handle(network, () => node.Status);
-        ServingInquiry.Handle(network, node, _services.Calls);
         new ReportInquiry(node, gate, _services.Calls, Options.ElectionTimeout).Handle(network);
         new ReplacementCall(node, _services.Calls, Options, Logger).Handle(network);
         return new RunningMember(node, gate, _peers, _services);

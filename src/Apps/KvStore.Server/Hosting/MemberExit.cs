@@ -49,7 +49,7 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
     private async Task ExitAsRemovedAsync(CancellationToken stopping)
     {
         await WaitUntilRemovalIsKnownAsync(stopping);
-        var isConfirmed = member.Node.Status.IsRemoved || member.Gate.Removal == Removal.Confirmed;
+        var isConfirmed = await member.Gate.TryFenceAsRemovedAsync();
         var advice = isConfirmed
             ? "you can delete its data directory"
             : "keep its data directory unless you removed the member yourself, because members of an older release also say this after a recovery";

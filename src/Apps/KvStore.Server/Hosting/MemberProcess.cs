@@ -163,7 +163,7 @@ internal static class MemberProcess
             // The member was stopped while joining the cluster, before the node started.
             return 0;
         }
-        catch (RemovedException removed)
+        catch (Node.FencedException removed) when (removed.IsRemoved)
         {
             logger.Warn(removed.Message, ("data-dir", options.DataDirectory));
             return 0;

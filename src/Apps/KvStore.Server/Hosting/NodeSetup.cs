@@ -54,21 +54,18 @@ internal static class NodeSetup
             ForcesNewCluster = IsForced(options, logger),
         };
         var hasLog = MemberData.HasLog(platform.Files, platform.Stores, node);
-        var plan =
-            !hasLog && options.AutoStart is { } auto
-                ? await new AutoStart(parts, auto).PlanAsync(() => MemberData.HasLog(platform.Files, node), stop)
-                : await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop);
+        var plan = hasLog
+            ? Bootstrap.PlanWithLog(options)
+            : await Bootstrap.PlanAsync(parts, () => MemberData.HasLog(platform.Files, node), stop);
         try
         {
             return KvNode.Start(platform, node, plan);
         }
-        catch (FencedException)
+        catch (FencedException fenced) when (!fenced.IsRemoved)
         {
-            // A fenced member opens no stream, so it must ask to learn of its removal.
-            var own = new IdentityFile(platform.Files, node).Read();
-            var peers = await Bootstrap.AskOthersAsync(options, TlsSetup.ForPeers(options), stop);
-            if (own is not null && FenceRules.IsRemoved(new MemberId(own.Member), own.History, peers))
-                throw new RemovedException();
+            var peers = await PeerSurvey.OfInitialCluster(options).AskAllAsync(stop);
+            if (new DirectoryFence(platform.Files, node).JudgeRemoval(peers) is { } removal)
+                throw new FencedException(removal, options.DataDirectory);
             throw;
         }
     }

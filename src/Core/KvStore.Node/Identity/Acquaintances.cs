@@ -84,7 +84,7 @@ public sealed class Acquaintances
     /// Set once this member's data has turned out to be wrong. The caller must halt the node, store
     /// <see cref="ToStore"/>, and only then end the process.
     /// </summary>
-    public Fence? Fence => _own.Fence;
+    public Fence? Fence => _own.Fence is { IsRemoved: false } fence ? fence : null;
 
     /// <summary>True if clients have written to this member's store. The caller keeps this current.</summary>
     public bool HasKeys { get; set; }
@@ -367,6 +367,18 @@ public sealed class Acquaintances
     }
 
     /// <summary>
+    /// Keeps later processes from starting, if the member's own cluster has removed it. This process is not halted,
+    /// because it may still owe answers. The caller stores <see cref="ToStore"/> if the result is true.
+    /// </summary>
+    public bool TryFenceAsRemoved(NodeStatus status)
+    {
+        if (!status.IsRemoved && !_isRemovalConfirmed)
+            return false;
+        Raise(FenceRules.NewRemoval());
+        return true;
+    }
+
+    /// <summary>
     /// True if this member has no leader and cannot get one, because too many voters have another cluster ID or history
     /// ID, or refuse its data.
     /// </summary>
@@ -447,7 +459,7 @@ public sealed class Acquaintances
 
     private void Raise(Fence fence)
     {
-        if (Fence is not null)
+        if (_own.Fence is not null)
             return;
         _own.Fence = fence;
         Changes++;

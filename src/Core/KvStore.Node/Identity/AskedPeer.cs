@@ -1,6 +1,7 @@
 using System.Linq;
 using KvStore.Primitives;
 using KvStore.Protocol.Starts;
+using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Node;
 
@@ -15,9 +16,9 @@ public sealed record AskedPeer(string Name, IReadOnlyList<string> Urls, MemberRe
 
     public string Address => string.Join(',', Urls);
 
-    public MemberReport.Types.Kind Kind => Report.Kind;
+    public Kind Kind => Report.Kind;
 
-    public bool HasLog => Kind is not (MemberReport.Types.Kind.Silent or MemberReport.Types.Kind.Empty);
+    public bool HasLog => Kind is not (Kind.Silent or Kind.Empty or Kind.Etcd);
 
     /// <summary>True if the peer knows that the member has had a data directory, or that its ID is used up.</summary>
     public bool KnowsThatItRan(MemberId member) =>

@@ -14,9 +14,17 @@ public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
 
     public Fence? StoredWithoutLog => _withoutLog.Read()?.Fence;
 
-    /// <inheritdoc cref="FenceRules.OfEmpty"/>
-    public Fence? JudgeEmpty(EmptyStart start, IReadOnlyList<AskedPeer> peers) =>
-        Judge(_withoutLog, stored => FenceRules.OfEmpty(start, peers, stored.Fence));
+    /// <inheritdoc cref="StartRules"/>
+    public StartDecision Decide(StartFacts facts)
+    {
+        var decision = StartRules.Decide(facts, StoredWithoutLog);
+        Judge(_withoutLog, _ => decision.Fence);
+        return decision;
+    }
+
+    /// <summary>Replaces the fence of a directory with a log if the peers have removed its member.</summary>
+    public Fence? JudgeRemoval(IReadOnlyList<AskedPeer> peers) =>
+        Judge(_withLog, stored => FenceRules.OfRemoved(stored, peers));
 
     /// <inheritdoc cref="FenceRules.OfOwner"/>
     public Fence? JudgeOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers) =>
@@ -52,9 +60,11 @@ public sealed class DirectoryFence(IFileSystem files, NodeOptions options)
 }
 
 /// <summary>The data directory must not take part. The message is the one line that the operator sees.</summary>
-public sealed class FencedException(Fence fence, string directory) : Exception(Describe(fence, directory))
+public sealed class FencedException(string message, bool isRemoved) : Exception(message)
 {
-    public static string Describe(Fence fence, string directory) =>
-        $"{fence.Reason}. The directory stays fenced until then. To use it nevertheless, which can lose acknowledged "
-        + $"writes, stop the members that object, and run \"kvctl member trust --data-dir {directory}\"";
+    public FencedException(Fence fence, string directory)
+        : this(FenceReasons.Describe(fence, directory), fence.IsRemoved) { }
+
+    /// <summary>A removed member exits with code 0, so that its supervisor leaves it stopped.</summary>
+    public bool IsRemoved => isRemoved;
 }

@@ -1,42 +1,50 @@
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
 using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
 /// <summary>Why a directory is fenced, and the remedy. The manual quotes a part of each text.</summary>
-public static class FenceReasons
+internal static class FenceReasons
 {
+    public const string Removed =
+        "the member has been permanently removed from the cluster; to use it again, add it with an empty data directory, but keep the old one";
+
+    public static string Describe(Fence fence, string directory) =>
+        $"{fence.Reason}. The directory stays fenced until then. To use it nevertheless, which can lose acknowledged "
+        + $"writes, stop the members that object, and run \"kvctl member trust --data-dir {directory}\"";
+
     public static string DataIsGone(MemberId self, string directory) =>
         $"member {self} has already been bootstrapped: its data is gone from {directory}; check --data-dir and its mount; "
         + $"if the data is lost, {Remedies.Rejoin}";
 
-    internal static string EtcdRuns(AskedPeer peer, string directory) =>
+    public static string EtcdRuns(AskedPeer peer, string directory) =>
         $"etcd runs at {peer.Address}, and this member has no data in {directory}; KvStore cannot join etcd: "
         + "start it on the data directory of the etcd member that it replaces (is its disk mounted?)";
 
-    internal static string OtherCluster(AskedPeer peer, ClusterId own) =>
+    public static string OtherCluster(AskedPeer peer, ClusterId own) =>
         $"cluster ID mismatch: {peer.Name} at {peer.Address} has the data of cluster {new ClusterId(peer.Report.Cluster)}, "
         + $"so this member does not found cluster {own} beside it; to join, add the member with \"kvctl member add\" and "
         + "start it with the settings that this prints; otherwise check its mount and --initial-cluster";
 
-    internal static string OtherDirectory(MemberId self) =>
+    public static string OtherDirectory(MemberId self) =>
         $"member {self} has already been bootstrapped with another data directory: "
         + $"put that one back (is its disk mounted?), or {Remedies.Rejoin}";
 
-    internal static string OlderCopy(MemberId self) =>
+    public static string OlderCopy(MemberId self) =>
         $"the data directory of member {self} is an older copy that lacks acknowledged entries: "
         + $"put the newest one back, or {Remedies.Rejoin}";
 
-    internal static string LogDiffers(string why) =>
+    public static string LogDiffers(string why) =>
         $"this member's log does not match the cluster's ({why}). Keep its data directory, which may have writes that "
         + "no other member has. To continue with the cluster's data, replace this member. To continue with this "
         + "member's data, stop all, and run \"kvctl member recover\" for it (--dry-run shows what each has)";
 
-    internal static string Swapped(Member owner, MemberId described, string name) =>
+    public static string Swapped(Member owner, MemberId described, string name) =>
         $"the data directory belongs to member {owner.Id} ({owner.Name}), but the flags describe member {described} ({name}); "
         + $"give each member its own directory; if that of {name} is lost, {Remedies.Rejoin}";
 
-    internal static string Cloned(Member owner, AskedPeer original) =>
+    public static string Cloned(Member owner, AskedPeer original) =>
         $"the data directory belongs to member {owner.Id} ({owner.Name}), which runs at {original.Address}; "
         + "start a new member without this copy. To move the member, run \"kvctl member update\", stop it, and copy its directory again";
 }

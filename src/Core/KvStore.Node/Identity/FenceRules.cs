@@ -16,17 +16,20 @@ namespace KvStore.Node;
 /// </remarks>
 public static class FenceRules
 {
-    /// <summary>Judges a directory without a log, whatever --initial-cluster-state has led to the plan.</summary>
-    public static Fence? OfEmpty(EmptyStart start, IReadOnlyList<AskedPeer> peers, Fence? stored)
+    /// <summary>
+    /// The step of <see cref="StartRules"/> that judges a plan. Returns <paramref name="stored"/> itself if only
+    /// silence upholds that fence.
+    /// </summary>
+    public static Fence? OfEmpty(StartFacts start, BootstrapPlan plan, Fence? stored)
     {
-        var plan = start.Plan;
+        var peers = start.Peers;
         var earlier = stored is not null && Concerns(stored, plan) ? stored : new Fence();
         Fence Raise(string reason, ulong member, IEnumerable<AskedPeer> witnesses) =>
             new()
             {
                 Reason = reason,
                 Member = member,
-                Cluster = start.Founding.Value,
+                Cluster = start.Founding?.Cluster.Value ?? 0,
                 Witnesses = { earlier.Witnesses.Union(witnesses.Select(static peer => peer.Address)) },
             };
 
@@ -69,19 +72,19 @@ public static class FenceRules
     {
         if (status.IsRemoved || status.AppliedIndex >= status.CommitIndex)
             return true;
-        var fits = OwnerOf(status) is { } owner && (flags.IsAt(owner) || owner.Name == flags.Name);
-        return fits && !MayBeForeign(status, flags);
+        return OwnerOf(status) is { } owner && (flags.IsAt(owner) || HasOnlyMoved(status, flags));
     }
 
     /// <summary>
-    /// True if the flags do not describe the directory's member, so that <see cref="OfOwner"/> must decide. As in etcd,
-    /// a new name alone or a new address alone is no reason, and the only member of a cluster may change both.
+    /// True if the process is not at the address of the directory's member, so that <see cref="OfOwner"/> must decide.
+    /// As in etcd, a new name alone is no reason, and the only member of a cluster may change name and address.
     /// </summary>
     public static bool MayBeForeign(NodeStatus status, OwnFlags flags) =>
-        status.Members.Count > 1
-        && OwnerOf(status) is { } owner
-        && !flags.IsAt(owner)
-        && (owner.Name != flags.Name || status.Members.Any(flags.Describes));
+        status.Members.Count > 1 && OwnerOf(status) is { } owner && !flags.IsAt(owner);
+
+    /// <summary>True if the process has the name of the directory's member, and its flags describe no member.</summary>
+    public static bool HasOnlyMoved(NodeStatus status, OwnFlags flags) =>
+        OwnerOf(status)?.Name == flags.Name && !status.Members.Any(flags.Describes);
 
     /// <summary>Tells a swapped or cloned directory from a member that was renamed and moved on purpose.</summary>
     public static Fence? OfOwner(NodeStatus status, OwnFlags flags, IReadOnlyList<AskedPeer> peers, Fence? stored)
@@ -103,11 +106,17 @@ public static class FenceRules
         return stored?.Name == flags.Name ? stored : null;
     }
 
+    /// <summary>Judges a fenced log, whose member opens no stream on which it could hear of its removal.</summary>
+    public static Fence? OfRemoved(Introduction own, IReadOnlyList<AskedPeer> peers) =>
+        IsRemoved(new MemberId(own.Member), own.History, peers) ? NewRemoval() : null;
+
+    internal static Fence NewRemoval() => new() { Reason = FenceReasons.Removed, IsRemoved = true };
+
     /// <summary>
     /// True if a peer has removed the member, and none still lists it. Only the directory's own history counts, unless
     /// <paramref name="history"/> is 0: a peer that has gone on alone may lack the member's writes.
     /// </summary>
-    public static bool IsRemoved(MemberId member, ulong history, IReadOnlyList<AskedPeer> peers)
+    internal static bool IsRemoved(MemberId member, ulong history, IReadOnlyList<AskedPeer> peers)
     {
         var own = peers.Where(peer => history == 0 || peer.Report.History == history).ToList();
         var isListed = own.SelectMany(static peer => peer.Report.Members).Any(record => record.Id == member.Value);
@@ -121,12 +130,6 @@ public static class FenceRules
     private static Member? OwnerOf(NodeStatus status) =>
         status.Members.FirstOrDefault(member => member.Id == status.Self);
 }
-
-/// <summary>What a process without a log is about to do.</summary>
-/// <param name="Plan">The cluster that it would found or join.</param>
-/// <param name="Founding">The cluster that its flags would found, also if it joins.</param>
-/// <param name="DataDirectory">The path, for messages.</param>
-public sealed record EmptyStart(BootstrapPlan Plan, ClusterId Founding, string DataDirectory);
 
 /// <summary>Who a process is according to --name and --initial-advertise-peer-urls.</summary>
 public sealed record OwnFlags(string Name, IReadOnlyList<string> PeerUrls)

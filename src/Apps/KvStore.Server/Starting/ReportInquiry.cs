@@ -1,80 +1,33 @@
 using Google.Protobuf;
 using KvStore.Api;
 using KvStore.Grpc;
-using KvStore.Grpc.Client;
 using KvStore.Node;
 using KvStore.PeerTransport;
 using KvStore.Platform;
 using KvStore.Protocol.Etcd;
-using KvStore.Protocol.Snapshots;
 using KvStore.Protocol.Starts;
-using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Server;
 
 /// <summary>
-/// The call with which a starting member or kvctl gets a <see cref="MemberReport"/>. The caller has no IDs, so only the
+/// Answers a starting member or kvctl with a <see cref="MemberReport"/>. The caller has no IDs, so only the
 /// TLS of the peer listener restricts who may ask.
 /// </summary>
 internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls calls, TimeSpan electionTimeout)
 {
-    public const string Method = PeerCallNames.Report;
-
     private static readonly TimeSpan _applyPoll = TimeSpan.FromMilliseconds(10);
 
-    public void Handle(PeerNetwork network) =>
-        network.Handle(Method, (_, body, ended) => AnswerAsync(Parse(body), ended), openToStrangers: true);
-
-    /// <exception cref="OperationCanceledException"><paramref name="stop"/> was cancelled.</exception>
-    public static async Task<AskedPeer> AskAsync(
-        string name,
-        IReadOnlyList<string> urls,
-        ReportRequest request,
-        TlsClientOptions? tls,
-        TimeSpan timeout,
-        CancellationToken stop
-    )
+    public void Handle(PeerNetwork network)
     {
-        try
-        {
-            var answer = await DialLimit.RunAsync(
-                urls.Select(EndpointName.OfMember),
-                timeout,
-                limit =>
-                    PeerNetwork.AskAsync(urls, Method, request.ToByteArray(), tls, Timeout.InfiniteTimeSpan, limit),
-                stop
-            );
-            return new AskedPeer(name, urls, MemberReport.Parser.ParseFrom(answer.Span));
-        }
-        catch (Exception failure)
-            when (failure is GrpcException or InvalidProtocolBufferException or OperationCanceledException)
-        {
-            stop.ThrowIfCancellationRequested();
-            var isOlder = failure is GrpcException { Code: StatusCode.Unimplemented };
-            return isOlder && await ClusterInquiry.AskAsync(urls, tls, timeout, stop) is { } list
-                ? new AskedPeer(name, urls, OfOlderRelease(list))
-                : new AskedPeer(name, urls, new MemberReport()) { Error = failure.Message };
-        }
+        network.Handle(
+            PeerCallNames.Report,
+            (_, body, ended) => AnswerAsync(Parse(body), ended),
+            openToStrangers: true
+        );
+        // Older releases ask for these two parts of the report.
+        network.Handle(PeerCallNames.Members, (_, _, _) => new(ListMembers()), openToStrangers: true);
+        network.Handle(PeerCallNames.Serves, (_, _, _) => AnswerServesAsync(), openToStrangers: true);
     }
-
-    private static MemberReport OfOlderRelease(MemberListResponse list) =>
-        new()
-        {
-            Kind = Kind.OlderRelease,
-            Cluster = list.Header.ClusterId,
-            Member = list.Header.MemberId,
-            Members =
-            {
-                list.Members.Select(static member => new MemberRecord
-                {
-                    Id = member.ID,
-                    Name = member.Name,
-                    PeerUrls = { member.PeerURLs },
-                    ClientUrls = { member.ClientURLs },
-                    IsLearner = member.IsLearner,
-                }),
-            },
-        };
 
     private static ReportRequest Parse(ReadOnlyMemory<byte> body)
     {
@@ -90,6 +43,8 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
 
     private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(ReportRequest request, CancellationToken ended)
     {
+        if (request.IfServing)
+            return (await ReportIfServingAsync()).ToByteArray();
         if (request.AtOnce)
             return gate.Report(node.Status).ToByteArray();
         var isConfirmed = node.Status.IsLeader && await IsConfirmedAsync(ended);
@@ -112,6 +67,31 @@ internal sealed class ReportInquiry(KvNode node, HistoryGate gate, NodeCalls cal
 
         return report.ToByteArray();
     }
+
+    private async Task<MemberReport> ReportIfServingAsync()
+    {
+        var reply = await calls.AskAsync(call: null, NodeRequest.ReadIndex);
+        if (reply.Error is { } error)
+            throw new GrpcException(StatusCode.Unavailable, error.Text);
+        var report = gate.Report(node.Status);
+        report.Serves = true;
+        return report;
+    }
+
+    private async ValueTask<ReadOnlyMemory<byte>> AnswerServesAsync()
+    {
+        await ReportIfServingAsync();
+        return Header().ToByteArray();
+    }
+
+    private ReadOnlyMemory<byte> ListMembers()
+    {
+        var members = node.Status.Members.Select(static member => member.ToMessage());
+        return new MemberListResponse { Header = Header(), Members = { members } }.ToByteArray();
+    }
+
+    private ResponseHeader Header() =>
+        new() { ClusterId = node.Status.Cluster.Value, MemberId = node.Status.Self.Value };
 
     /// <summary>
     /// True if a majority confirms a read. A leader without one steps down within two election timeouts.

@@ -1,8 +1,6 @@
 using System.Text.Json;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
-using KvStore.Node;
-using KvStore.Protocol.Starts;
 
 namespace KvStore.Server;
 
@@ -12,28 +10,8 @@ namespace KvStore.Server;
 /// </summary>
 internal static class EtcdPeers
 {
-    /// <summary>The other members of --initial-cluster at whose peer URLs etcd answers.</summary>
-    public static async Task<IReadOnlyList<AskedPeer>> FindAsync(
-        ServerOptions options,
-        TlsClientOptions? tls,
-        CancellationToken stop
-    )
-    {
-        var timeout = Bootstrap.AnswerTimeout(options);
-        async Task<AskedPeer?> AskAsync(string name, IReadOnlyList<string> urls)
-        {
-            var answers = await Task.WhenAll(urls.Select(url => IsEtcdAsync(url, tls, timeout, stop)));
-            var report = new MemberReport { Kind = MemberReport.Types.Kind.Etcd };
-            return answers.Contains(true) ? new AskedPeer(name, MemberIdentity.Ordered(urls), report) : null;
-        }
-
-        var others = options.InitialCluster.Where(entry => entry.Key != options.Name);
-        var found = await Task.WhenAll(others.Select(entry => AskAsync(entry.Key, entry.Value)));
-        return [.. found.OfType<AskedPeer>()];
-    }
-
     /// <summary>Probes /members, where etcd lists its members and KvStore answers 404.</summary>
-    private static async Task<bool> IsEtcdAsync(
+    public static async Task<bool> IsEtcdAsync(
         string url,
         TlsClientOptions? tls,
         TimeSpan timeout,

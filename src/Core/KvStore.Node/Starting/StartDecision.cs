@@ -1,16 +1,26 @@
-using KvStore.Node;
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
+using KvStore.StateMachine;
 
-namespace KvStore.Server;
+namespace KvStore.Node;
 
 /// <summary>What a member without data does next.</summary>
-internal abstract record StartDecision
+public abstract record StartDecision
 {
+    /// <summary>Must be on disk before the process acts on the decision.</summary>
+    public Fence? Fence { get; init; }
+
     /// <summary>Creates the member's log, under an ID that has never run.</summary>
     public sealed record Start(BootstrapPlan Plan) : StartDecision;
 
     /// <summary>Asks the leader to replace the old member, which is none if it was removed already.</summary>
     public sealed record Replace(AskedPeer Leader, MemberId Old) : StartDecision;
+
+    /// <summary>Asks DNS which entry of --initial-cluster is the member's, and decides again.</summary>
+    public sealed record Resolve(Member Member) : StartDecision;
+
+    /// <summary>Ends the process.</summary>
+    public sealed record Refuse(string Reason, bool IsRemoved = false) : StartDecision;
 
     /// <param name="Reason">Why the member waits, and the way out.</param>
     /// <param name="IsOldMemberSilent">True if the time of this wait counts for --replace-after.</param>

@@ -4,6 +4,7 @@ using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.PeerTransport;
+using KvStore.Platform;
 using KvStore.Protocol.Starts;
 using Microsoft.AspNetCore.Builder;
 using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
@@ -11,41 +12,51 @@ using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 namespace KvStore.Server;
 
 /// <summary>
-/// Runs a member without data under --initial-cluster-state=auto: asks the other members again and again, and does what
-/// <see cref="StartRules"/> decide, until the member may start. Meanwhile it answers peers and health probes. It writes
-/// no file but a fence, so a process that is killed begins anew.
+/// Runs a member without data: asks the other members, and does what <see cref="StartRules"/> decide, until the member
+/// may start or is refused. While it waits to found, it answers peers. It writes no file but a fence, so a process that
+/// is killed begins anew.
 /// </summary>
-internal sealed class AutoStart
+internal sealed class EmptyStart
 {
     private static readonly TimeSpan _logInterval = TimeSpan.FromSeconds(30);
 
     /// <summary>Twice the longest backoff with which members redial a peer.</summary>
     private static readonly TimeSpan _quietTime = TimeSpan.FromSeconds(2);
 
+    /// <summary>How long a joining member tries to reach its cluster. Its supervisor then starts it again.</summary>
+    private static readonly TimeSpan _joinTimeout = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan _joinRetryDelay = TimeSpan.FromMilliseconds(200);
+
     private readonly ServerParts _parts;
-    private readonly AutoStartSettings _settings;
-    private readonly IReadOnlyList<string> _ownUrls;
+    private readonly InitialState _state;
     private readonly BootstrapPlan? _founding;
-    private readonly TlsClientOptions? _tls;
     private readonly PeerSurvey _survey;
     private readonly DirectoryFence _directory;
+    private WebApplication? _listener;
     private volatile bool _hasSeenData;
     private long _quietSince;
     private long? _oldMemberSilentSince;
     private string? _loggedReason;
     private long _loggedAt;
 
-    public AutoStart(ServerParts parts, AutoStartSettings settings)
+    /// <summary>Unlike those of the parts, <paramref name="options"/> list the members that discovery found.</summary>
+    public EmptyStart(ServerParts parts, ServerOptions options)
     {
-        _parts = parts;
-        _settings = settings;
-        var listed = Options.InitialCluster.GetValueOrDefault(Options.Name);
-        _ownUrls = MemberIdentity.Ordered(listed ?? Options.AdvertisePeer);
-        _founding = listed is null ? null : Bootstrap.FoundingPlan(Options);
-        _tls = TlsSetup.ForPeers(Options);
-        _survey = new PeerSurvey(Options, _ownUrls, _tls);
-        foreach (var (name, urls) in Options.InitialCluster)
-            _survey.Add(name, urls);
+        (_parts, Options) = (parts, options);
+        _state = options.AutoStart is null ? InitialState.New : InitialState.Auto;
+        _founding = Bootstrap.FoundingPlan(options);
+        _survey = PeerSurvey.OfInitialCluster(options);
+        _survey.Request.AtOnce = options.AutoStart is null;
+        _survey.FollowsLists = !options.JoinsExistingCluster;
+        if (options.JoinsExistingCluster)
+        {
+            _state = InitialState.Existing;
+            _survey.AnswerTimeout = GrpcChannelOptions.ConnectTimeoutDefault;
+            // The cluster may have no majority until this member has joined.
+            _survey.TimeoutAfterData = options.ElectionTimeout / 2;
+        }
+
         _directory = NodeSetup.FenceOf(Options);
         if (_founding is null || _directory.StoredWithoutLog is not { } fence || !FenceRules.Concerns(fence, _founding))
             return;
@@ -53,32 +64,35 @@ internal sealed class AutoStart
             _survey.Add(name: "", witness.Split(','));
     }
 
-    private ServerOptions Options => _parts.Options;
+    private ServerOptions Options { get; }
+
+    private bool AllowsFounding => Options.AutoStart is not { AllowsFounding: false };
+
+    public static string Describe(string reason) => $"the member has no data and waits: {reason}";
 
     /// <param name="hasLog">Looks whether the data directory has a log now.</param>
     /// <param name="stop">Ends the wait with an exception.</param>
     public async Task<BootstrapPlan> PlanAsync(Func<bool> hasLog, CancellationToken stop)
     {
-        await _parts.Probes.StartAsync(Describe(WaitReasons.Asking));
-        if (_founding is not null)
-            await Bootstrap.CheckOwnUrlsAsync(Options, _parts.Logger, stop);
-        var listener = _settings.HasMutualTls ? await ListenAsync(stop) : null;
+        if (Options.AutoStart is { HasMutualTls: true })
+            _listener = await ListenAsync(stop);
         try
         {
             var plan = await WaitForPlanAsync(hasLog, stop);
             _parts.Probes.Reason = "the member is starting";
-            LogStart(plan);
+            if (_state == InitialState.Auto)
+                LogStart(plan);
             return plan;
         }
         finally
         {
-            await Listeners.StopAsync(listener);
+            await Listeners.StopAsync(_listener);
         }
     }
 
     private Task<WebApplication> ListenAsync(CancellationToken stop)
     {
-        var peer = new EmptyPeer(ReportInquiry.Method, Report, OnDialled);
+        var peer = new EmptyPeer(PeerCallNames.Report, Report, OnDialled);
         var table = new GrpcServiceTable();
         peer.Register(table);
         var middleware = new GrpcMiddlewareOptions { Stopping = stop };
@@ -93,7 +107,7 @@ internal sealed class AutoStart
             Kind = Kind.Empty,
             Cluster = _founding?.Cluster.Value ?? 0,
             Member = _founding?.Self.Value ?? 0,
-            AllowsFounding = _settings.AllowsFounding,
+            AllowsFounding = AllowsFounding,
             HasSeenData = _hasSeenData,
         }.ToByteArray();
 
@@ -107,63 +121,73 @@ internal sealed class AutoStart
 
     private async Task<BootstrapPlan> WaitForPlanAsync(Func<bool> hasLog, CancellationToken stop)
     {
-        Volatile.Write(ref _quietSince, Stopwatch.GetTimestamp());
+        var since = Stopwatch.GetTimestamp();
+        Volatile.Write(ref _quietSince, since);
         while (true)
         {
+            var isOverdue = _state == InitialState.Existing && Stopwatch.GetElapsedTime(since) >= _joinTimeout;
+            _survey.LooksForEtcd = _state == InitialState.New || isOverdue;
             var peers = await _survey.AskAllAsync(stop);
             if (hasLog())
                 throw new StartException($"data has appeared in {Options.DataDirectory}; start the member again");
             _hasSeenData |= peers.Any(static peer => peer.Kind is Kind.HasData or Kind.OlderRelease);
-            var decision = Decide(peers);
-            if (decision is StartDecision.Start start)
-                return start.Plan;
-            if (decision is StartDecision.Replace replace)
+            switch (await DecideAsync(FactsOf(peers, isOverdue), stop))
             {
-                if (await AskToReplaceAsync(replace, stop) is not { } error)
-                    continue;
-                decision = new StartDecision.Wait(WaitReasons.Refused(error), IsOldMemberSilent: true);
+                case StartDecision.Start start:
+                    return start.Plan;
+                case StartDecision.Refuse { Fence: null } refusal:
+                    throw new StartException(refusal.Reason);
+                case StartDecision.Refuse refusal:
+                    throw new FencedException(refusal.Reason, refusal.IsRemoved);
+                case StartDecision.Replace replace:
+                    if (await AskToReplaceAsync(replace, stop) is { } error)
+                        await WaitAsync(new(WaitReasons.Refused(error), IsOldMemberSilent: true), peers, stop);
+                    break;
+                case StartDecision.Wait when _state == InitialState.Existing:
+                    await Task.Delay(_joinRetryDelay, stop);
+                    break;
+                case StartDecision.Wait wait:
+                    await WaitAsync(wait, peers, stop);
+                    break;
             }
-
-            var wait = (StartDecision.Wait)decision;
-            _oldMemberSilentSince = wait.IsOldMemberSilent ? _oldMemberSilentSince ?? Stopwatch.GetTimestamp() : null;
-            Show(wait.Reason, peers);
-            // Ask more often than elections happen, so that all founding members take part in the first one.
-            await Task.Delay(Options.ElectionTimeout / 2, stop);
         }
     }
 
-    /// <summary>
-    /// While the member waits, its founding is judged, so that a later process does not found what this one has seen.
-    /// </summary>
-    private StartDecision Decide(IReadOnlyList<AskedPeer> peers)
+    private async Task<StartDecision> DecideAsync(StartFacts facts, CancellationToken stop)
     {
-        var decision = StartRules.Decide(FactsOf(peers));
-        var plan = decision is StartDecision.Start start ? start.Plan : _founding;
-        if (plan is null)
-            return decision;
-        var empty = new EmptyStart(plan, _founding?.Cluster ?? default, Options.DataDirectory);
-        if (_directory.JudgeEmpty(empty, peers) is not { } fence)
-            return decision;
-        var reason = FencedException.Describe(fence, Options.DataDirectory);
-        return decision switch
+        while (true)
         {
-            StartDecision.Start => new StartDecision.Wait(reason),
-            // Only the fence explains why a process that has seen no data waits for members that its flags do not list.
-            StartDecision.Wait wait when !_hasSeenData => wait with { Reason = $"{wait.Reason}. Earlier: {reason}" },
-            _ => decision,
-        };
+            var decision = _directory.Decide(facts);
+            if (decision is not StartDecision.Resolve { Member: var member })
+                return decision;
+            facts.Resolved[member.Id] = await Bootstrap.NameOfAsync(Options, member.PeerUrls, _parts.Logger, stop);
+        }
     }
 
-    private StartFacts FactsOf(IReadOnlyList<AskedPeer> peers) =>
+    private async Task WaitAsync(StartDecision.Wait wait, IReadOnlyList<AskedPeer> peers, CancellationToken stop)
+    {
+        if (_state == InitialState.New)
+            _listener ??= await ListenAsync(stop);
+        _oldMemberSilentSince = wait.IsOldMemberSilent ? _oldMemberSilentSince ?? Stopwatch.GetTimestamp() : null;
+        Show(wait.Reason, peers);
+        // Ask more often than elections happen, so that all founding members take part in the first one.
+        await Task.Delay(Options.ElectionTimeout / 2, stop);
+    }
+
+    private StartFacts FactsOf(IReadOnlyList<AskedPeer> peers, bool isOverdue) =>
         new()
         {
+            State = _state,
+            DataDirectory = Options.DataDirectory,
             Name = Options.Name,
-            PeerUrls = _ownUrls,
+            PeerUrls = _survey.OwnUrls,
             Founding = _founding,
-            Settings = _settings,
+            AllowsFounding = AllowsFounding,
+            ReplaceAfter = Options.AutoStart?.ReplaceAfter ?? TimeSpan.MaxValue,
+            IsOverdue = isOverdue,
             Peers = peers,
             HasSeenData = _hasSeenData,
-            IsQuiet = !_settings.HasMutualTls || Stopwatch.GetElapsedTime(Volatile.Read(ref _quietSince)) >= _quietTime,
+            IsQuiet = _listener is null || Stopwatch.GetElapsedTime(Volatile.Read(ref _quietSince)) >= _quietTime,
             OldMemberSilentFor = _oldMemberSilentSince is { } since ? Stopwatch.GetElapsedTime(since) : TimeSpan.Zero,
         };
 
@@ -173,10 +197,10 @@ internal sealed class AutoStart
         var request = new ReplaceRequest
         {
             Name = Options.Name,
-            PeerUrls = { _ownUrls },
+            PeerUrls = { _survey.OwnUrls },
             OldMember = replace.Old.Value,
         };
-        return ReplacementCall.AskAsync(replace.Leader.Urls, request, _tls, stop);
+        return ReplacementCall.AskAsync(replace.Leader.Urls, request, TlsSetup.ForPeers(Options), stop);
     }
 
     private void Show(string reason, IReadOnlyList<AskedPeer> peers)
@@ -196,14 +220,12 @@ internal sealed class AutoStart
         );
     }
 
-    private static string Describe(string reason) => $"the member has no data and waits: {reason}";
-
     private void LogStart(BootstrapPlan plan)
     {
         (string, object?)[] fields = [("member-id", plan.Self.ToString()), ("cluster-id", plan.Cluster.ToString())];
         if (plan.IsFounder)
             _parts.Logger.Info("the member has never run, and starts as a founding member", fields);
-        else if (Replacements.IsSuccessorId(plan.Self, _ownUrls))
+        else if (Replacements.IsSuccessorId(plan.Self, _survey.OwnUrls))
             _parts.Logger.Warn(
                 "the member has lost its data and replaces its old member; it joins as a learner",
                 fields

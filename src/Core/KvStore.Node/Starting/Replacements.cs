@@ -1,8 +1,8 @@
-using KvStore.Node;
+using System.Linq;
 using KvStore.Primitives;
 using KvStore.StateMachine;
 
-namespace KvStore.Server;
+namespace KvStore.Node;
 
 /// <summary>
 /// The rules for replacing a member that has lost its data by a successor with the same peer URLs. The member without
@@ -13,7 +13,7 @@ namespace KvStore.Server;
 /// member, and then gives its URLs to the successor. The upper half of the successor's ID is a hash of those URLs. So
 /// after a crash at any step, the member list still shows who may return, and in which role.
 /// </remarks>
-internal static class Replacements
+public static class Replacements
 {
     private const ulong UpperHalf = 0xFFFF_FFFF_0000_0000;
 

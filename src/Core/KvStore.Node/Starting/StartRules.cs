@@ -1,23 +1,104 @@
-using KvStore.Node;
+using System.Linq;
 using KvStore.Primitives;
+using KvStore.Protocol.Identities;
 using KvStore.Protocol.Starts;
 using KvStore.StateMachine;
-using static KvStore.Server.StartDecision;
+using static KvStore.Node.StartDecision;
 using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
-namespace KvStore.Server;
+namespace KvStore.Node;
 
 /// <summary>
 /// Decides whether a member without data founds a cluster, starts as a member that has never run, replaces its old
-/// member, or waits (ADR 0074). Pure.
+/// member, waits, or is refused (ADR 0074). --initial-cluster-state says which of these the member may try, and the
+/// same fence holds in every state (ADR 0077). Pure.
 /// </summary>
 /// <remarks>
 /// An ID that has voted or acknowledged entries must never start again without them (C8). A member stores the ID of a
 /// peer's directory before it listens to that peer, so the members that kept their data know who has run.
 /// </remarks>
-internal static class StartRules
+public static class StartRules
 {
-    public static StartDecision Decide(StartFacts facts)
+    public static StartDecision Decide(StartFacts facts, Fence? stored)
+    {
+        var wish = facts.State switch
+        {
+            InitialState.New => new Start(facts.Founding!),
+            InitialState.Existing => Join(facts),
+            _ => FoundJoinOrReplace(facts),
+        };
+        if (PlanToJudge(wish, facts) is not { } plan)
+            return wish;
+        if (FenceRules.OfEmpty(facts, plan, stored) is { } fence)
+            return BehindFence(wish, fence, facts, isRaisedNow: !ReferenceEquals(fence, stored)) with { Fence = fence };
+        // A founding member has its name before it runs, so the name is no reason for a fence.
+        var hasName = plan.Members.Any(member => member.Id == plan.Self && member.IsStarted);
+        return facts.State == InitialState.Existing && hasName
+            ? new Refuse(FenceReasons.DataIsGone(plan.Self, facts.DataDirectory))
+            : wish;
+    }
+
+    /// <summary>Without a plan, the founding is judged, so that no later process founds beside known data.</summary>
+    private static BootstrapPlan? PlanToJudge(StartDecision wish, StartFacts facts)
+    {
+        if (wish is Start start)
+            return start.Plan;
+        var seesEtcd = facts.Peers.Any(static peer => peer.Kind == Kind.Etcd);
+        return facts.State == InitialState.Auto || seesEtcd ? facts.Founding : null;
+    }
+
+    private static StartDecision BehindFence(StartDecision wish, Fence fence, StartFacts facts, bool isRaisedNow)
+    {
+        var reason = FenceReasons.Describe(fence, facts.DataDirectory);
+        if (facts.State == InitialState.Auto)
+        {
+            // Only the fence explains why a process that has seen no data waits for members that its flags do not list.
+            if (wish is Wait wait && !facts.HasSeenData)
+                return wait with { Reason = $"{wait.Reason}. Earlier: {reason}" };
+            return wish is Start ? new Wait(reason) : wish;
+        }
+
+        // Members that were emptied one by one are each other's witnesses. If they exited, none would get an answer.
+        var hasCompany = facts.Peers.Any(peer => peer.Report.Cluster == fence.Cluster);
+        if (facts.State == InitialState.New && !isRaisedNow && hasCompany)
+            return new Wait($"{WaitReasons.SilentWitnesses(facts.Peers)}. Earlier: {reason}");
+        return FenceRules.IsRemoved(new MemberId(fence.Member), history: 0, facts.Peers)
+            ? new Refuse(FenceReasons.Removed, IsRemoved: true)
+            : new Refuse(reason);
+    }
+
+    /// <summary>As in etcd, --initial-cluster must list exactly the members of the cluster.</summary>
+    private static StartDecision Join(StartFacts facts)
+    {
+        var given = facts.Founding!.Members;
+        // An answer may be from a member that has not yet applied the addition of this member.
+        var usable = facts.Peers.Where(peer =>
+            peer.HasLog && (facts.IsOverdue || peer.Report.Members.Count == given.Count)
+        );
+        if (usable.MaxBy(static peer => peer.Report.Applied)?.Report is not { } source)
+            return facts.IsOverdue ? new Refuse(JoinErrors.NoAnswer(facts.Peers)) : new Wait(WaitReasons.Asking);
+        if (source.Members.Count != given.Count)
+            return new Refuse(JoinErrors.CountDiffers(source.Members.Count, given.Count));
+
+        var self = MemberId.None;
+        var members = source.Members.Select(Member.Of).ToList();
+        foreach (var member in members)
+        {
+            var name = Replacements.OwnerOf(MemberIdentity.Ordered(member.PeerUrls), given)?.Name;
+            if (name is null && !facts.Resolved.TryGetValue(member.Id, out name))
+                return new Resolve(member);
+            if (name is null)
+                return new Refuse(JoinErrors.Unmatched(member));
+            if (name == facts.Name)
+                self = member.Id;
+        }
+
+        return self.IsNone
+            ? new Refuse(JoinErrors.NotAdded(facts.Name))
+            : new Start(BootstrapPlan.Join(new ClusterId(source.Cluster), self, members));
+    }
+
+    private static StartDecision FoundJoinOrReplace(StartFacts facts)
     {
         var withLog = facts.Peers.Where(static peer => peer.HasLog).ToList();
         if (withLog.Count == 0)
@@ -45,8 +126,8 @@ internal static class StartRules
         var active = leader.Report.Active.Select(static id => new MemberId(id)).ToHashSet();
         if (Replacements.Obstacle(own, members, active) is { } obstacle)
             return new Wait(obstacle, IsOldMemberSilent: !active.Contains(own.Id));
-        return facts.OldMemberSilentFor < facts.Settings.ReplaceAfter
-            ? new Wait(WaitReasons.GracePeriod(own, facts.Settings.ReplaceAfter), IsOldMemberSilent: true)
+        return facts.OldMemberSilentFor < facts.ReplaceAfter
+            ? new Wait(WaitReasons.GracePeriod(own, facts.ReplaceAfter), IsOldMemberSilent: true)
             : new Replace(leader, own.Id);
     }
 
@@ -72,7 +153,7 @@ internal static class StartRules
         if (facts.HasSeenData || peers.Any(static peer => peer.Report.HasSeenData))
             return WaitReasons.DataWasSeen;
         if (
-            !facts.Settings.AllowsFounding
+            !facts.AllowsFounding
             || peers.Any(static peer => peer.Report is { Kind: Kind.Empty, AllowsFounding: false })
         )
             return WaitReasons.FoundingIsNotAllowed;

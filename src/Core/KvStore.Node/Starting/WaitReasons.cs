@@ -1,12 +1,12 @@
 using System.Globalization;
-using KvStore.Node;
+using System.Linq;
 using KvStore.StateMachine;
 using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
-namespace KvStore.Server;
+namespace KvStore.Node;
 
 /// <summary>Why a member without data waits, and the way out. The log and the health checks show these texts.</summary>
-internal static class WaitReasons
+public static class WaitReasons
 {
     public const string Asking = "it is asking the other members";
 
@@ -42,6 +42,9 @@ internal static class WaitReasons
             + "and run \"kvctl member recover\" for the one with the newest data, or restore a backup"
             + aboutFounding;
     }
+
+    public static string SilentWitnesses(IEnumerable<AskedPeer> peers) =>
+        $"no member objects now, but these may have data, so start them: {Names(peers.Where(static peer => peer.Kind == Kind.Silent))}";
 
     public static string SeveralClusters(IEnumerable<AskedPeer> peers) =>
         $"the members {Names(peers)} do not all belong to one cluster; stop those whose data you do not want";

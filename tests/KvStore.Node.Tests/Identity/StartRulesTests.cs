@@ -1,10 +1,9 @@
-using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol.Starts;
 using KvStore.StateMachine;
 using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
-namespace KvStore.Server.Tests;
+namespace KvStore.Node.Tests;
 
 /// <summary>
 /// The decisions of the member m1, which has no data. A row gives the answers of m2, m3 and so on, then the other
@@ -110,11 +109,53 @@ public sealed class StartRulesTests
     [InlineData("data empty", "", false)]
     public void GracePeriod_RunsOnlyWhileALeaderMissesTheOldMember(string answers, string facts, bool runs) =>
         StartRules
-            .Decide(FactsOf(answers, facts + " published"))
+            .Decide(FactsOf(answers, facts + " published"), stored: null)
             .Should()
             .BeOfType<StartDecision.Wait>()
             .Which.IsOldMemberSilent.Should()
             .Be(runs);
+
+    [Theory]
+    [InlineData("silent silent", "New", "[found]")]
+    [InlineData("data+met silent", "New", "[fence] member")]
+    [InlineData("data+other silent", "New", "[fence] cluster ID mismatch")]
+    [InlineData("data silent", "Existing added", "[join]")]
+    [InlineData("older silent", "Existing added", "[join]")]
+    [InlineData("data+met silent", "Existing added", "[fence] member")]
+    [InlineData("data silent", "Existing", "[exit] member")]
+    [InlineData("data data", "Existing removed", "it is asking")]
+    [InlineData("data data", "Existing removed late", "[exit] error validating peerURLs: member count")]
+    [InlineData("empty silent", "Existing late", "[exit] cannot fetch cluster info")]
+    public void StatesOfEtcd_OnlyFoundOrOnlyJoin(string answers, string facts, string expected) =>
+        Decide(answers, facts).Should().StartWith(expected);
+
+    [Theory]
+    [InlineData("silent silent", typeof(StartDecision.Refuse))]
+    [InlineData("data+met empty", typeof(StartDecision.Refuse))]
+    [InlineData("founded+other silent", typeof(StartDecision.Refuse))]
+    [InlineData("founded silent", typeof(StartDecision.Wait))]
+    [InlineData("founded empty", typeof(StartDecision.Start))]
+    public void FencedFounder_WaitsOnlyBesideAPeerThatDoesNotObject(string answers, Type expected)
+    {
+        var stored = StartRules.Decide(FactsOf("data+met silent", "New"), stored: null).Fence;
+
+        StartRules.Decide(FactsOf(answers, "New"), stored).Should().BeOfType(expected);
+    }
+
+    [Theory]
+    [InlineData("m1", typeof(StartDecision.Start))]
+    [InlineData("m2", typeof(StartDecision.Refuse))]
+    [InlineData(null, typeof(StartDecision.Refuse))]
+    public void Joiner_WhoseUrlIsSpelledOtherwise_GoesByDns(string? name, Type expected)
+    {
+        var facts = FactsOf("data", "Existing added");
+        facts.Peers[0].Report.Members[^1].PeerUrls[0] = "https://alias:2380";
+
+        var resolve = (StartDecision.Resolve)StartRules.Decide(facts, stored: null);
+        facts.Resolved[resolve.Member.Id] = name;
+
+        StartRules.Decide(facts, stored: null).Should().BeOfType(expected);
+    }
 
     [Fact]
     public void SuccessorId_IsTheSameForARepeatedCall_AndNewAfterARemoval()
@@ -129,12 +170,13 @@ public sealed class StartRulesTests
 
     /// <summary>The words for actions are in brackets, so that no reason to wait can contain them.</summary>
     private static string Decide(string answers, string facts) =>
-        StartRules.Decide(FactsOf(answers, facts)) switch
+        StartRules.Decide(FactsOf(answers, facts), stored: null) switch
         {
             StartDecision.Start { Plan.IsFounder: true } => "[found]",
             StartDecision.Start => "[join]",
             StartDecision.Replace { Old.IsNone: true } => "[finish]",
             StartDecision.Replace => "[replace m1]",
+            StartDecision.Refuse refusal => $"[{(refusal.Fence is null ? "exit" : "fence")}] {refusal.Reason}",
             var other => ((StartDecision.Wait)other).Reason,
         };
 
@@ -203,7 +245,12 @@ public sealed class StartRulesTests
             Name = "m1",
             PeerUrls = UrlsOf(1),
             Founding = facts.Contains("unlisted") ? null : founding,
-            Settings = new AutoStartSettings(facts.Contains("allow"), TimeSpan.FromSeconds(60), HasMutualTls: true),
+            State = Enum.GetValues<InitialState>()
+                .FirstOrDefault(state => facts.Contains($"{state}"), InitialState.Auto),
+            DataDirectory = "/data",
+            AllowsFounding = facts.Contains("allow"),
+            ReplaceAfter = TimeSpan.FromSeconds(60),
+            IsOverdue = facts.Contains("late"),
             Peers =
             [
                 .. others.Select(

@@ -1,0 +1,126 @@
+using KvStore.Grpc;
+using KvStore.Node;
+using KvStore.Platform.Linux;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Finds out from the flags, discovery and DNS who a starting process is meant to be. A member with data reads its
+/// identity from its log, and <see cref="EmptyStart"/> runs a member without.
+/// </summary>
+internal static class Bootstrap
+{
+    private static readonly TimeSpan _replayPoll = TimeSpan.FromMilliseconds(2);
+
+    /// <summary>A founder keeps its plan, because it may have died before its log had the founding entries.</summary>
+    public static BootstrapPlan PlanWithLog(ServerOptions options) =>
+        IsDiscovered(options) || options.JoinsExistingCluster
+            ? BootstrapPlan.Restart
+            : FoundingPlan(options) ?? BootstrapPlan.Restart;
+
+    /// <summary>For a member without a log. <paramref name="hasLog"/> looks whether a log has appeared.</summary>
+    public static async Task<BootstrapPlan> PlanAsync(ServerParts parts, Func<bool> hasLog, CancellationToken stop)
+    {
+        var options = parts.Options;
+        var logger = parts.Logger;
+        if (options.AutoStart is not null)
+            await parts.Probes.StartAsync(EmptyStart.Describe(WaitReasons.Asking));
+        if (!IsDiscovered(options) && options.InitialCluster.ContainsKey(options.Name))
+            await CheckOwnUrlsAsync(options, logger, stop);
+        if (options.Discovery is { } discovery)
+        {
+            var registry = new RegistryDiscovery(logger, TimeProvider.System);
+            options = options with { InitialCluster = await registry.JoinAsync(options, discovery, stop) };
+        }
+        else if (options.DiscoveryDomain is { } domain)
+        {
+            var names = new SrvDiscovery(DnsServiceLookup.OfThisMachine(), logger, TimeProvider.System);
+            options = options with { InitialCluster = await names.FindAsync(options, domain, stop) };
+        }
+
+        return await new EmptyStart(parts, options).PlanAsync(hasLog, stop);
+    }
+
+    /// <summary>Refuses another member's directory. Call this before the node is connected to its peers.</summary>
+    /// <exception cref="FencedException">The directory was swapped or cloned.</exception>
+    public static async Task CheckOwnerAsync(ServerOptions options, KvNode node, CancellationToken stop)
+    {
+        if (node.Opened.IsNew)
+            return;
+        var flags = new OwnFlags(options.Name, options.AdvertisePeer);
+        while (!FenceRules.KnowsOwner(node.Status, flags))
+            await Task.Delay(_replayPoll, stop);
+        var status = node.Status;
+        if (!FenceRules.MayBeForeign(status, flags))
+            return;
+        var survey = new PeerSurvey(options);
+        // Many members restart without their advertised URLs, as etcd allows. A dead peer must not delay them long.
+        if (FenceRules.HasOnlyMoved(status, flags))
+            survey.AnswerTimeout = options.ElectionTimeout;
+        foreach (var member in status.Members.Where(member => !flags.IsAt(member)))
+            survey.Add(member.Name, member.PeerUrls);
+        var peers = await survey.AskAllAsync(stop);
+        if (NodeSetup.FenceOf(options).JudgeOwner(status, flags, peers) is { } fence)
+            throw new FencedException(fence, options.DataDirectory);
+    }
+
+    /// <summary>Null if --initial-cluster does not list this member.</summary>
+    public static BootstrapPlan? FoundingPlan(ServerOptions options)
+    {
+        if (!options.InitialCluster.ContainsKey(options.Name))
+            return null;
+        var founders = options.InitialCluster.Select(static entry => (entry.Key, entry.Value));
+        return BootstrapPlan.Found([.. founders], options.InitialClusterToken, options.Name);
+    }
+
+    /// <summary>The name in --initial-cluster whose URLs have the same addresses as these, or null.</summary>
+    public static async Task<string?> NameOfAsync(
+        ServerOptions options,
+        IReadOnlyList<string> urls,
+        ILogger logger,
+        CancellationToken stop
+    )
+    {
+        foreach (var (name, given) in options.InitialCluster)
+        {
+            if (await IsAtAsync(urls, given, logger, stop))
+                return name;
+        }
+
+        return null;
+    }
+
+    private static bool IsDiscovered(ServerOptions options) =>
+        options.Discovery is not null || options.DiscoveryDomain is not null;
+
+    /// <summary>Checks that --initial-cluster and the advertised peer URLs agree, resolving host names.</summary>
+    private static async Task CheckOwnUrlsAsync(ServerOptions options, ILogger logger, CancellationToken stop)
+    {
+        var own = options.InitialCluster[options.Name];
+        if (
+            OwnUrls.Difference(options.Name, own, options.AdvertisePeer) is { } difference
+            && !await IsAtAsync(own, options.AdvertisePeer, logger, stop)
+        )
+            throw new StartException(difference);
+    }
+
+    private static Task<bool> IsAtAsync(
+        IReadOnlyList<string> left,
+        IReadOnlyList<string> right,
+        ILogger logger,
+        CancellationToken stop
+    ) =>
+        SameMember.IsAtAsync(
+            left,
+            right,
+            SameMember.Patience,
+            problem =>
+                logger.Warn(
+                    "failed to resolve URL Host",
+                    ("urls", string.Join(',', left.Concat(right))),
+                    ("error", problem)
+                ),
+            stop
+        );
+}

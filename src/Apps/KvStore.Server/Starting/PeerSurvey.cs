@@ -1,0 +1,143 @@
+using System.Collections.Concurrent;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Node;
+using KvStore.PeerTransport;
+using KvStore.Platform;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Snapshots;
+using KvStore.Protocol.Starts;
+using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
+
+namespace KvStore.Server;
+
+/// <summary>Asks the peers of a starting process for their <see cref="MemberReport"/>, whatever they run.</summary>
+internal sealed class PeerSurvey(ServerOptions options)
+{
+    /// <summary>Far more than a cluster has members.</summary>
+    private const int AddressesMax = 64;
+
+    /// <summary>
+    /// If a cluster is really new, the peers are not running yet, so connecting fails at once. If it already runs, they
+    /// may be slow, and without their answer a founder could vote twice.
+    /// </summary>
+    private static readonly TimeSpan _timeoutMin = TimeSpan.FromSeconds(5);
+
+    private readonly TlsClientOptions? _tls = TlsSetup.ForPeers(options);
+
+    /// <summary>Each member as if it were silent, by its address.</summary>
+    private readonly ConcurrentDictionary<string, AskedPeer> _known = new(StringComparer.Ordinal);
+
+    /// <summary>Sorted, and never asked.</summary>
+    public IReadOnlyList<string> OwnUrls { get; private init; } = [];
+
+    public ReportRequest Request { get; } = new() { AtOnce = true };
+
+    /// <summary>An election timeout is at least ten round trips, and asking a distant member takes four.</summary>
+    public TimeSpan AnswerTimeout { get; set; } =
+        options.ElectionTimeout > _timeoutMin ? options.ElectionTimeout : _timeoutMin;
+
+    /// <summary>How long the other peers may take after an answer with data.</summary>
+    public TimeSpan TimeoutAfterData { get; set; } = Timeout.InfiniteTimeSpan;
+
+    /// <summary>Also ask the members that the answers list, because the cluster may have outgrown the flags.</summary>
+    public bool FollowsLists { get; set; }
+
+    public bool LooksForEtcd { get; set; }
+
+    public static PeerSurvey OfInitialCluster(ServerOptions options)
+    {
+        var own = options.InitialCluster.GetValueOrDefault(options.Name) ?? options.AdvertisePeer;
+        var survey = new PeerSurvey(options) { OwnUrls = MemberIdentity.Ordered(own) };
+        foreach (var (name, urls) in options.InitialCluster)
+            survey.Add(name, urls);
+        return survey;
+    }
+
+    /// <summary>Any thread. An empty name is not known.</summary>
+    public void Add(string name, IReadOnlyList<string> urls)
+    {
+        var peer = new AskedPeer(name, MemberIdentity.Ordered(urls), new MemberReport());
+        if (urls.Count == 0 || peer.Urls.SequenceEqual(OwnUrls) || _known.Count >= AddressesMax)
+            return;
+        if (name.Length > 0)
+            _known[peer.Address] = peer;
+        else
+            _known.TryAdd(peer.Address, peer with { Name = peer.Address });
+    }
+
+    /// <summary>Asks each address once, also those that this round discovers.</summary>
+    public async Task<IReadOnlyList<AskedPeer>> AskAllAsync(CancellationToken stop)
+    {
+        using var round = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var asked = new HashSet<string>(StringComparer.Ordinal);
+        var peers = new List<AskedPeer>();
+        while (_known.Values.Where(peer => asked.Add(peer.Address)).ToList() is [_, ..] next)
+            peers.AddRange(await Task.WhenAll(next.Select(peer => AskAsync(peer, round, stop))));
+        stop.ThrowIfCancellationRequested();
+        return [.. peers.OrderBy(static peer => peer.Name, StringComparer.Ordinal)];
+    }
+
+    private async Task<AskedPeer> AskAsync(AskedPeer peer, CancellationTokenSource round, CancellationToken stop)
+    {
+        var probed = LooksForEtcd ? peer.Urls : [];
+        var isEtcd = Task.WhenAll(probed.Select(url => EtcdPeers.IsEtcdAsync(url, _tls, AnswerTimeout, stop)));
+        try
+        {
+            peer = peer with { Report = await ReportAsync(peer.Urls, round.Token) };
+        }
+        catch (Exception failure)
+            when (failure is GrpcException or InvalidProtocolBufferException or OperationCanceledException)
+        {
+            peer = peer with { Error = failure.Message };
+        }
+
+        if (peer.HasLog)
+            round.CancelAfter(TimeoutAfterData);
+        foreach (var member in FollowsLists ? peer.Report.Members : [])
+            Add(member.Name, member.PeerUrls);
+        return (await isEtcd).Contains(true) ? peer with { Report = new MemberReport { Kind = Kind.Etcd } } : peer;
+    }
+
+    private async Task<MemberReport> ReportAsync(IReadOnlyList<string> urls, CancellationToken stop)
+    {
+        Task<ReadOnlyMemory<byte>> CallAsync(string method, byte[] body) =>
+            DialLimit.RunAsync(
+                urls.Select(EndpointName.OfMember),
+                AnswerTimeout,
+                limit => PeerNetwork.AskAsync(urls, method, body, _tls, Timeout.InfiniteTimeSpan, limit),
+                stop
+            );
+
+        try
+        {
+            var report = await CallAsync(PeerCallNames.Report, Request.ToByteArray());
+            return MemberReport.Parser.ParseFrom(report.Span);
+        }
+        catch (GrpcException older) when (older.Code == StatusCode.Unimplemented)
+        {
+            var list = await CallAsync(PeerCallNames.Members, body: []);
+            return OfOlderRelease(MemberListResponse.Parser.ParseFrom(list.Span));
+        }
+    }
+
+    private static MemberReport OfOlderRelease(MemberListResponse list) =>
+        new()
+        {
+            Kind = Kind.OlderRelease,
+            Cluster = list.Header.ClusterId,
+            Member = list.Header.MemberId,
+            Members =
+            {
+                list.Members.Select(static member => new MemberRecord
+                {
+                    Id = member.ID,
+                    Name = member.Name,
+                    PeerUrls = { member.PeerURLs },
+                    ClientUrls = { member.ClientURLs },
+                    IsLearner = member.IsLearner,
+                }),
+            },
+        };
+}

@@ -1,0 +1,21 @@
+using System.Linq;
+using KvStore.StateMachine;
+
+namespace KvStore.Node;
+
+/// <summary>Why --initial-cluster-state=existing fails. Scripts look for the start of each text.</summary>
+internal static class JoinErrors
+{
+    public static string NoAnswer(IEnumerable<AskedPeer> peers) =>
+        "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs "
+        + string.Join(',', peers.Select(static peer => peer.Address));
+
+    public static string CountDiffers(int members, int given) =>
+        $"error validating peerURLs: member count is unequal: the cluster has {members} members, --initial-cluster lists {given}; run `kvctl member add` first and copy the settings it prints";
+
+    public static string Unmatched(Member member) =>
+        $"error validating peerURLs: unmatched member while checking PeerURLs: {string.Join(',', member.PeerUrls)} is not in --initial-cluster";
+
+    public static string NotAdded(string name) =>
+        $"error validating peerURLs: no member of the cluster has the URLs that --initial-cluster lists for {name}";
+}
