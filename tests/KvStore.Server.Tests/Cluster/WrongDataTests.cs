@@ -94,9 +94,9 @@ public sealed class WrongDataTests : IDisposable
 
         await _members[2].KillAsync();
         await AssertFencedAsync(copied, "is an older copy that lacks acknowledged entries");
-        await CtlAsync(copied, "member", "trust", "--data-dir", DirectoryOf(copied), "--dry-run");
+        await CtlAt(copied).SucceedAsync("member", "trust", "--data-dir", DirectoryOf(copied), "--dry-run");
         await AssertFencedAsync(copied, "is an older copy that lacks acknowledged entries");
-        await CtlAsync(copied, "member", "trust", "--data-dir", DirectoryOf(copied));
+        await CtlAt(copied).SucceedAsync("member", "trust", "--data-dir", DirectoryOf(copied));
         copied.Start();
         await copied.UntilLoggedAsync("opened the client ports");
     }
@@ -111,7 +111,7 @@ public sealed class WrongDataTests : IDisposable
         await StartAsync(_members);
         foreach (var member in _members[1..])
             await member.UntilKnownAsync(peers: 2, () => PutAsync(member, "acknowledged"));
-        await CtlAsync(emptied, "snapshot", "save", backup);
+        await CtlAt(emptied).SucceedAsync("snapshot", "save", backup);
         await KillAsync(_members[1..]);
         Directory.Move(data, away);
         Directory.Delete(DirectoryOf(_members[2]), recursive: true);
@@ -205,14 +205,8 @@ public sealed class WrongDataTests : IDisposable
         foreach (var member in _members[1..])
             await AssertFencedAsync(member, "cluster ID mismatch: m1 at");
 
-        await CtlAsync(
-            running,
-            "member",
-            "add",
-            "m2",
-            "--peer-urls",
-            FlagOf(_members[1], "--initial-advertise-peer-urls")
-        );
+        await CtlAt(running)
+            .SucceedAsync("member", "add", "m2", "--peer-urls", FlagOf(_members[1], "--initial-advertise-peer-urls"));
         using var added = _members[1]
             .With($"--initial-cluster={entries[0]},{entries[1]}", "--initial-cluster-state=existing");
         await StartAsync(added);
@@ -220,7 +214,7 @@ public sealed class WrongDataTests : IDisposable
 
         await KillAsync(running, added);
         await AssertFencedAsync(_members[2], "cluster ID mismatch: m1 at");
-        await CtlAsync(_members[2], "member", "trust", "--data-dir", DirectoryOf(_members[2]));
+        await CtlAt(_members[2]).SucceedAsync("member", "trust", "--data-dir", DirectoryOf(_members[2]));
         _members[2].Start();
         await _members[2].UntilLoggedAsync("opened the member");
     }
@@ -256,7 +250,7 @@ public sealed class WrongDataTests : IDisposable
         await AssertFencedAsync(clone, "(m3), which runs at");
 
         await StartAsync(_members[..2]);
-        await CtlAsync(_members[0], "member", "update", $"{id:x}", "--peer-urls", url);
+        await CtlAt(_members[0]).SucceedAsync("member", "update", $"{id:x}", "--peer-urls", url);
         await StartAsync(clone);
     }
 
@@ -281,7 +275,7 @@ public sealed class WrongDataTests : IDisposable
         await StartAsync(_members);
         await PutAsync(old, "backup");
         var backup = _folder.Combine("backup.db");
-        await CtlAsync(old, "snapshot", "save", backup);
+        await CtlAt(old).SucceedAsync("snapshot", "save", backup);
         await PutAsync(old, "later");
         await PutAsync(old, "later");
         await KillAsync(_members);
@@ -313,13 +307,13 @@ public sealed class WrongDataTests : IDisposable
         var restored = _members[2];
         await StartAsync(_members[..2]);
         var backup = _folder.Combine("backup.db");
-        await CtlAsync(_members[0], "snapshot", "save", backup);
+        await CtlAt(_members[0]).SucceedAsync("snapshot", "save", backup);
         await RestoreAsync(restored, backup, "--initial-cluster-token", "restored");
         restored.Start();
         await restored.UntilLoggedAsync("opened the client ports");
 
         (await StatusAsync(restored)).Errors.Should().Equal("etcdserver: no leader");
-        await CtlAsync(restored, "snapshot", "save", _folder.Combine("last.db"));
+        await CtlAt(restored).SucceedAsync("snapshot", "save", _folder.Combine("last.db"));
         await AssertServesNoKeysAsync(restored);
     }
 
@@ -354,7 +348,7 @@ public sealed class WrongDataTests : IDisposable
         (await channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", new HashKVRequest(), HashKVResponse.Parser))
             .HashRevision.Should()
             .BeGreaterThan(1);
-        await CtlAsync(survivor, "snapshot", "save", _folder.Combine("last.db"));
+        await CtlAt(survivor).SucceedAsync("snapshot", "save", _folder.Combine("last.db"));
         survivor.Process.Errors.Should().NotContain("ready to serve");
 
         await StartAsync(_members[1]);
@@ -394,7 +388,7 @@ public sealed class WrongDataTests : IDisposable
     private async Task RemoveAsync(ulong id)
     {
         await PutAsync(_members[0], "v");
-        await CtlAsync(_members[0], "member", "remove", $"{id:x}");
+        await CtlAt(_members[0]).SucceedAsync("member", "remove", $"{id:x}");
         await PutAsync(_members[1], "v");
     }
 
@@ -441,10 +435,9 @@ public sealed class WrongDataTests : IDisposable
         ).WithMessage("etcdserver: no leader");
     }
 
-    private static Task RestoreAsync(ServerProcess member, string backup, params string[] flags) =>
-        CtlAsync(
-            member,
-            [
+    private static Task<string> RestoreAsync(ServerProcess member, string backup, params string[] flags) =>
+        CtlAt(member)
+            .SucceedAsync([
                 "snapshot",
                 "restore",
                 backup,
@@ -457,8 +450,7 @@ public sealed class WrongDataTests : IDisposable
                 "--initial-advertise-peer-urls",
                 FlagOf(member, "--initial-advertise-peer-urls"),
                 .. flags,
-            ]
-        );
+            ]);
 
     private static GrpcChannel Connect(ServerProcess member) =>
         new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Patience });
@@ -495,14 +487,8 @@ public sealed class WrongDataTests : IDisposable
         return await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser);
     }
 
-    private static async Task CtlAsync(ServerProcess member, params string[] words)
-    {
-        var result = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            ["--endpoints", member.Endpoint, "--dial-timeout=1m", .. words]
-        );
-        result.ExitCode.Should().Be(0, result.Errors);
-    }
+    private static Kvctl CtlAt(ServerProcess member) =>
+        Kvctl.Plain.With("--endpoints", member.Endpoint, "--dial-timeout=1m");
 
     private static string FlagOf(ServerProcess member, string flag) =>
         member.Arguments.SkipWhile(word => word != flag).ElementAt(1);

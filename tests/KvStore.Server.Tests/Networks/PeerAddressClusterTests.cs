@@ -70,7 +70,7 @@ public sealed class PeerAddressClusterTests
     {
         using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var emptied = cluster.Members[2];
-        await emptied.UntilKnownAsync(peers: 2, () => CtlAsync(cluster, emptied, "put", "k", "v"));
+        await emptied.UntilKnownAsync(peers: 2, () => RetryAsync(cluster, emptied, "put", "k", "v"));
         await emptied.TerminateAsync();
         File.Delete(Path.Combine(cluster.Folder(emptied.Name), "member/identity"));
         using var closed = emptied.With($"--listen-peer-urls=https://127.0.0.1:{FreePorts.Take(1)[0]}");
