@@ -219,6 +219,30 @@ public sealed class WrongDataTests : IDisposable
         await _members[2].UntilLoggedAsync("opened the member");
     }
 
+    [Fact]
+    public async Task Founder_ThatMetAStranger_DoesNotWaitForTheStrangersPeers()
+    {
+        var entries = FlagOf(_members[0], "--initial-cluster").Split(',');
+        var foreign = $"--initial-cluster={entries[0]},{entries[1]}";
+        var own = $"--initial-cluster={entries[0]},{entries[2]}";
+        using var stranger = _members[0].With(foreign);
+        using var strangersPeer = _members[1].With(foreign);
+        using var founder = _members[2].With(own);
+        await StartAsync(stranger, strangersPeer);
+        await PutAsync(stranger, "foreign");
+        await AssertFencedAsync(founder, "cluster ID mismatch: m1 at");
+
+        await KillAsync(stranger, strangersPeer);
+        Directory.Delete(DirectoryOf(stranger), recursive: true);
+        using var cofounder = _members[0].With(own);
+        cofounder.Start();
+        await cofounder.UntilLoggedAsync("no quorum");
+        await StartAsync(founder);
+
+        await PutAsync(founder, "own");
+        (await GetAsync(founder)).Should().Be("own");
+    }
+
     [Theory]
     [InlineData("m4")]
     [InlineData("m3")]
@@ -416,6 +440,7 @@ public sealed class WrongDataTests : IDisposable
         await member.Process.WaitForExitAsync(Patience);
         member.Process.ExitCode.Should().Be(0);
         member.Process.Errors.Should().Contain("permanently removed").And.NotContain("opened the member");
+        member.Process.Errors.Should().NotContain("member trust");
     }
 
     private static async Task AssertStopsAsync(ServerProcess member, string reason)

@@ -48,7 +48,9 @@ internal sealed class EmptyStart
         _founding = Bootstrap.FoundingPlan(options);
         _survey = PeerSurvey.OfInitialCluster(options);
         _survey.Request.AtOnce = options.AutoStart is null;
-        _survey.FollowsLists = !options.JoinsExistingCluster;
+        // A stranger's peers must not become witnesses of a founder's fence, which would then outlast its cause.
+        _survey.FollowsListOf = report =>
+            _state == InitialState.Auto || (_state == InitialState.New && report.Cluster == _founding?.Cluster.Value);
         if (options.JoinsExistingCluster)
         {
             _state = InitialState.Existing;

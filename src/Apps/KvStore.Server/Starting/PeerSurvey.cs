@@ -41,8 +41,10 @@ internal sealed class PeerSurvey(ServerOptions options)
     /// <summary>How long the other peers may take after an answer with data.</summary>
     public TimeSpan TimeoutAfterData { get; set; } = Timeout.InfiniteTimeSpan;
 
-    /// <summary>Also ask the members that the answers list, because the cluster may have outgrown the flags.</summary>
-    public bool FollowsLists { get; set; }
+    /// <summary>
+    /// Selects the answers whose listed members are asked, too, because the cluster may have outgrown the flags.
+    /// </summary>
+    public Predicate<MemberReport> FollowsListOf { get; set; } = static _ => false;
 
     public bool LooksForEtcd { get; set; }
 
@@ -95,7 +97,7 @@ internal sealed class PeerSurvey(ServerOptions options)
 
         if (peer.HasLog)
             round.CancelAfter(TimeoutAfterData);
-        foreach (var member in FollowsLists ? peer.Report.Members : [])
+        foreach (var member in FollowsListOf(peer.Report) ? peer.Report.Members : [])
             Add(member.Name, member.PeerUrls);
         return (await isEtcd).Contains(true) ? peer with { Report = new MemberReport { Kind = Kind.Etcd } } : peer;
     }

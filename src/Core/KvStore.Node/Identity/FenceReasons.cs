@@ -10,9 +10,14 @@ internal static class FenceReasons
     public const string Removed =
         "the member has been permanently removed from the cluster; to use it again, add it with an empty data directory, but keep the old one";
 
-    public static string Describe(Fence fence, string directory) =>
-        $"{fence.Reason}. The directory stays fenced until then. To use it nevertheless, which can lose acknowledged "
-        + $"writes, stop the members that object, and run \"kvctl member trust --data-dir {directory}\"";
+    public static string Describe(Fence fence, string directory)
+    {
+        // Lifting the fence would not undo a removal.
+        if (fence.IsRemoved)
+            return fence.Reason;
+        return $"{fence.Reason}. The directory stays fenced until then. To use it nevertheless, which can lose acknowledged "
+            + $"writes, stop the members that object, and run \"kvctl member trust --data-dir {directory}\"";
+    }
 
     public static string DataIsGone(MemberId self, string directory) =>
         $"member {self} has already been bootstrapped: its data is gone from {directory}; check --data-dir and its mount; "
