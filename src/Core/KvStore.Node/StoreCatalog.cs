@@ -56,6 +56,9 @@ internal sealed class StoreCatalog
     /// </summary>
     public (LogIndex Index, Term Term)? LogBegins { get; private set; }
 
+    /// <summary>Hears of each store that could not be removed. If null, as in offline tools, that throws.</summary>
+    public ITraceSink? Trace { get; set; }
+
     /// <summary>Reads the catalog, or creates one.</summary>
     public static StoreCatalog Open(IFileSystem files, IOrderedStoreProvider stores, string directory)
     {
@@ -81,14 +84,12 @@ internal sealed class StoreCatalog
         foreach (var name in _files.List(_directory))
         {
             if (IsUnfinishedCopy(name))
-                _files.DeleteDirectory(Path(name));
+                TryRemove(Path(name), _files.DeleteDirectory);
         }
 
-        if (_discard.Count == 0)
+        var removed = _discard.RemoveWhere(name => TryRemove(Path(name), _stores.Destroy));
+        if (removed == 0)
             return;
-        foreach (var name in _discard)
-            _stores.Destroy(Path(name));
-        _discard.Clear();
         Save();
     }
 
@@ -199,15 +200,31 @@ internal sealed class StoreCatalog
     public void Discard(string path)
     {
         Check.That(path != Current, "the member's store is never removed");
+        if (!TryRemove(path, _stores.Destroy))
+            return;
+        _discard.Remove(path[(_directory.Length + 1)..]);
         try
         {
-            _stores.Destroy(path);
-            _discard.Remove(path[(_directory.Length + 1)..]);
             Save();
         }
         catch (StorageException)
         {
-            // The file still lists the store, so the next start removes what is left of it.
+            // The file still lists the removed store, which does no harm.
+        }
+    }
+
+    /// <summary>A store that cannot be removed only takes space. The next start tries again.</summary>
+    private bool TryRemove(string path, Action<string> remove)
+    {
+        try
+        {
+            remove(path);
+            return true;
+        }
+        catch (StorageException failed) when (Trace is not null)
+        {
+            Trace.Emit(new TraceEvent(TraceKind.StoreLeftBehind, Detail: $"{path}: {failed.Message}"));
+            return false;
         }
     }
 

@@ -144,4 +144,7 @@ public enum TraceKind
     /// Entries kept for a lagging member were dropped. A = the log's new first index. Detail says why.
     /// </summary>
     WalGivenUp,
+
+    /// <summary>An unused store could not be removed. Detail has its path and the cause.</summary>
+    StoreLeftBehind,
 }

@@ -152,17 +152,111 @@ public sealed class FullDiskTests
         late.Start();
         var broken = isAtLeader ? leader : late;
         Break(broken, StoreCall.Open);
-        cluster.Until(
-            () =>
-                broken.Traced.Exists(static traced =>
-                    traced.Detail?.Contains("broken", StringComparison.Ordinal) == true
-                ),
-            "the cause in the log"
-        );
+        cluster.Until(() => HasLoggedTheCause(broken), "the cause in the log");
         MakeSpace(broken);
         cluster.UntilConverged();
         cluster.Alive.Should().HaveCount(3);
         late.Get("k").Should().Be("after");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void SnapshotForAMember_UnreadableCopy_IsDiscarded_AndTheLeaderTriesAgain(bool failsAtOnce)
+    {
+        var cluster = TestCluster.Found(3, seed: 76, ShortLog);
+        var (leader, late) = LeaveOneBehind(cluster);
+        leader.StoreOptions.BeforeScanStep = () =>
+            _ = failsAtOnce || HasBegunToSend(leader) ? throw new StorageException("broken") : 0;
+        late.Start();
+        cluster.Until(() => HasLoggedTheCause(leader), "the cause in the log");
+        ListsAStoreToRemove(leader).Should().BeFalse();
+        leader.StoreOptions.BeforeScanStep = null;
+        cluster.UntilConverged();
+        cluster.Alive.Should().HaveCount(3);
+        late.Get("k").Should().Be("after");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void SnapshotForAMember_SlowCopy_IsNoStall(bool isCopyForACaller)
+    {
+        var cluster = TestCluster.Found(3, seed: 77, ShortLog);
+        var (leader, late) = LeaveOneBehind(cluster);
+        late.Start();
+        // The leader ticks before the first chunk is acknowledged.
+        late.Process.LaneDelay = static _ => TestMember.TickInterval;
+        if (isCopyForACaller)
+        {
+            cluster.Until(() => HasBegunToSend(leader), "a transfer");
+            leader.Call(static (node, id) => node.TryAsk(id, new NodeRequest.CopyStore(new StoreCopy())));
+        }
+
+        leader.StoreOptions.BeforeCall = call =>
+            leader.Process.Spend(TimeSpan.FromSeconds(call == StoreCall.Checkpoint ? 30 : 0));
+        cluster.Until(
+            () => leader.Traced.Exists(static traced => traced.Kind == TraceKind.SnapshotSendFinished),
+            "the end of the transfer"
+        );
+        Failures(leader).Should().Be(0);
+    }
+
+    [Fact]
+    public void SnapshotForAMember_SlowCopyThatFails_DoesNotUseUpTheBackoff()
+    {
+        var cluster = TestCluster.Found(3, seed: 78, ShortLog);
+        var (leader, late) = LeaveOneBehind(cluster);
+        leader.StoreOptions.BeforeCall = call =>
+        {
+            if (call == StoreCall.Checkpoint)
+            {
+                leader.Process.Spend(TimeSpan.FromSeconds(3));
+                throw new StorageException("broken");
+            }
+        };
+        late.Start();
+        cluster.Until(() => Failures(leader) > 0, "a failure");
+        cluster.Run(TimeSpan.FromSeconds(1.5));
+        Failures(leader).Should().Be(1);
+    }
+
+    [Fact]
+    public void Copy_ThatCannotBeRemoved_IsLogged_HindersNoStart_AndIsRemovedLater()
+    {
+        var cluster = TestCluster.Found(1, seed: 79);
+        var member = cluster.Leader();
+        var copy = new StoreCopy();
+        cluster.AwaitOk(member, member.Call((node, id) => node.TryAsk(id, new NodeRequest.CopyStore(copy))));
+        Break(member, StoreCall.Destroy);
+        member.Node!.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)).Should().BeTrue();
+        cluster.Until(() => HasLoggedTheCause(member), "the cause in the log");
+
+        member.Kill();
+        member.Traced.Clear();
+        member.Start();
+        member.IsAlive.Should().BeTrue(member.EndedBecause);
+        HasLoggedTheCause(member).Should().BeTrue();
+        ListsAStoreToRemove(member).Should().BeTrue();
+
+        MakeSpace(member);
+        member.Kill();
+        member.Start();
+        ListsAStoreToRemove(member).Should().BeFalse();
+    }
+
+    private static bool HasBegunToSend(TestMember member) =>
+        member.Traced.Exists(static traced => traced.Kind == TraceKind.SnapshotSendStarted);
+
+    private static bool HasLoggedTheCause(TestMember member) =>
+        member.Traced.Exists(static traced => traced.Detail?.Contains("broken", StringComparison.Ordinal) == true);
+
+    private static bool ListsAStoreToRemove(TestMember member)
+    {
+        using var catalog = member.Disk.Open(StoreCatalog.FileOf("data/member/snap"));
+        var bytes = new byte[catalog.Length];
+        var read = catalog.ReadAt(0, bytes);
+        return bytes.AsSpan(0, read).IndexOf("discard"u8) >= 0;
     }
 
     private static void Break(TestMember member, StoreCall failing) =>

@@ -15,6 +15,8 @@ internal sealed class SimulatedScan : IStoreScan
         SortedBytes.Seek(root, fromInclusive, _path);
     }
 
+    public Action? BeforeStep { get; init; }
+
     public ReadOnlySpan<byte> Key => Pair().Key;
 
     public ReadOnlySpan<byte> Value => Pair().Value;
@@ -22,6 +24,7 @@ internal sealed class SimulatedScan : IStoreScan
     public bool MoveNext()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
+        BeforeStep?.Invoke();
         _pair = _path.Count == 0 ? null : SortedBytes.Pop(_path);
         if (_pair is not null && (_toExclusive.Length == 0 || _pair.Key.AsSpan().SequenceCompareTo(_toExclusive) < 0))
             return true;

@@ -22,6 +22,8 @@ public sealed class SimulatedStore : IOrderedStore
 
     public StoreSizes Sizes => new(SortedBytes.BytesOf(Current()));
 
+    internal Action? BeforeScanStep { get; init; }
+
     public void Write(StoreBatch batch)
     {
         var next = Current();
@@ -67,7 +69,7 @@ public sealed class SimulatedStore : IOrderedStore
     }
 
     public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
-        new SimulatedScan(Current(), fromInclusive, toExclusive);
+        new SimulatedScan(Current(), fromInclusive, toExclusive) { BeforeStep = BeforeScanStep };
 
     public void Flush()
     {

@@ -16,4 +16,7 @@ public sealed record SimulatedStoreOptions
     /// changed nothing.
     /// </summary>
     public Action<StoreCall>? BeforeCall { get; set; }
+
+    /// <summary>Called before each step of a scan, in the stores that are opened while this is set.</summary>
+    public Action? BeforeScanStep { get; set; }
 }

@@ -27,7 +27,7 @@ public sealed class SimulatedStoreProvider : IOrderedStoreProvider
         if (!_directories.TryGetValue(directory, out var files))
             _directories[directory] = files = new SimulatedStoreFiles(null);
         RefuseIfOpen(directory, files);
-        var store = new SimulatedStore(this, files);
+        var store = new SimulatedStore(this, files) { BeforeScanStep = Options.BeforeScanStep };
         files.OpenedBy = store;
         return store;
     }

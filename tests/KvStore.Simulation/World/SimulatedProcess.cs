@@ -11,8 +11,8 @@ public sealed class SimulatedProcess
 {
     private readonly Action<SimulatedProcess, string> _onEnded;
     private readonly double _clockRate;
-    private readonly long _clockStart;
     private readonly Dictionary<string, List<Action>> _hanging = [];
+    private long _clockStart;
     private int _hangs;
     private Instant _pausedUntil;
 
@@ -63,6 +63,9 @@ public sealed class SimulatedProcess
                 Resume();
         });
     }
+
+    /// <summary>Advances only this process's clock, so that the running call seems to take so long.</summary>
+    public void Spend(TimeSpan span) => _clockStart += span.Ticks;
 
     public void Resume()
     {

@@ -87,6 +87,9 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                     ("reason", traceEvent.Detail)
                 );
                 break;
+            case TraceKind.StoreLeftBehind:
+                logger.Warn("failed to remove an unused store", ("error", traceEvent.Detail));
+                break;
             case TraceKind.StoreFlushed:
                 logger.Info("flushed the store", ("consistent-index", a));
                 break;

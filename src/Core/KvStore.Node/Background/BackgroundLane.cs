@@ -26,6 +26,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     private LogIndex _flushed;
     private long _unflushedBytes;
     private Instant _now;
+    private TimeSpan _busy;
     private Instant _flushDue;
     private bool _continues;
     private long _idleUntil;
@@ -59,6 +60,12 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     /// <summary>The lane has no work before this time, so earlier ticks need not wake it. Any thread.</summary>
     public Instant IdleUntil => new(Volatile.Read(ref _idleUntil));
 
+    /// <summary>
+    /// The clock of snapshot transfers, which stands still while the lane handles messages. Without hard links, a copy
+    /// of the store may take minutes. No transfer can advance meanwhile, so that time is neither a stall nor a backoff.
+    /// </summary>
+    private Instant TransferTime => _now - _busy;
+
     /// <summary>Call this once, before the lanes start.</summary>
     public void Attach(ILane<BackgroundMessage> self) => _self = self;
 
@@ -67,7 +74,10 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _now = _clock();
         foreach (var message in batch)
             Handle(message);
-        _sender.Advance(_now);
+        var handled = _clock();
+        _busy += handled - _now;
+        _now = handled;
+        _sender.Advance(TransferTime);
         _hashes.Advance(_store.Mvcc);
         if (_hashes.HasWork && !_continues)
             _continues = _self!.TryPost(BackgroundMessage.Continue.Next);
@@ -102,11 +112,11 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
                 OnApplied(applied);
                 break;
             case BackgroundMessage.SendSnapshot send:
-                _sender.Begin(send, _store.Store, _now);
+                _sender.Begin(send, _store.Store, TransferTime);
                 break;
             case BackgroundMessage.SnapshotFrame frame:
-                if (!_sender.OnPart(frame.From, frame.Part, _now))
-                    _receiver.OnPart(frame.From, frame.Part, _store.Mvcc, _applied, _now);
+                if (!_sender.OnPart(frame.From, frame.Part, TransferTime))
+                    _receiver.OnPart(frame.From, frame.Part, _store.Mvcc, _applied, TransferTime);
                 break;
             case BackgroundMessage.DropSnapshot drop:
                 _receiver.Drop(drop.Path);
@@ -141,7 +151,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
                 _sender.Begin(
                     new BackgroundMessage.SendSnapshot(send.To, send.Term, SnapshotRank.Voter),
                     _store.Store,
-                    _now
+                    TransferTime
                 );
                 break;
             case NodeRequest.ExpectStore expect:
@@ -163,8 +173,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     {
         if (_now >= _flushDue)
             Flush();
-        _sender.Tick(_now, _store.Store);
-        _receiver.Tick(_now, _applied);
+        _sender.Tick(TransferTime, _store.Store);
+        _receiver.Tick(TransferTime, _applied);
         CloseReplaced();
     }
 

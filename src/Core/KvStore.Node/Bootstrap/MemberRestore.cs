@@ -67,6 +67,7 @@ internal sealed record MemberRestore
             if (!platform.Files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
                 openedLog();
             var catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
+            catalog.Trace = platform.Trace;
             // Remove old stores now, because they may fill the disk and the log needs space.
             catalog.RemoveLeftBehind();
             if (catalog.WasEmpty && !IsBlank(openedLog().Recovered))

@@ -10,7 +10,7 @@ public enum CatchUpProblem : byte
     NoAnswer = 2,
     MemberDiskFull = 3,
 
-    /// <summary>The leader cannot copy its store, usually because its disk is full.</summary>
+    /// <summary>The leader cannot make or read a copy of its store, usually because its disk is full.</summary>
     LeaderDiskFull = 4,
     LeaderSuspected = 5,
     Damaged = 6,

@@ -77,7 +77,17 @@ internal sealed class SnapshotSender(
         for (var i = _active.Count - 1; i >= 0; i--)
         {
             var outgoing = _active[i];
-            outgoing.Advance(now);
+            try
+            {
+                outgoing.Advance(now);
+            }
+            catch (StorageException unreadable)
+            {
+                Discard(outgoing);
+                Report(outgoing.To, outgoing.Snapshot.Index, CatchUpProblem.LeaderDiskFull, now, unreadable.Message);
+                continue;
+            }
+
             if (outgoing.Outcome is not { } outcome)
                 continue;
             Discard(outgoing);
@@ -122,18 +132,31 @@ internal sealed class SnapshotSender(
 
             if (IsFull && TransferToEvictFor(request) is { } evicted)
                 Postpone(evicted);
-            // The transfer needs its own copy of the store, because the store changes and may be replaced in the
-            // meantime.
-            if (catalog.TryCopy(store, out var failed) is not { } copy)
-            {
-                Report(to, LogIndex.Zero, CatchUpProblem.LeaderDiskFull, now, failed!.Message);
-                continue;
-            }
+            StartTransfer(request, store, now);
+        }
+    }
 
-            _id++;
+    private void StartTransfer(BackgroundMessage.SendSnapshot request, IOrderedStore store, Instant now)
+    {
+        // The transfer needs its own copy of the store, because the store changes and may be replaced in the meantime.
+        if (catalog.TryCopy(store, out var failed) is not { } copy)
+        {
+            Report(request.To, LogIndex.Zero, CatchUpProblem.LeaderDiskFull, now, failed!.Message);
+            return;
+        }
+
+        _id++;
+        try
+        {
             var outgoing = new OutgoingSnapshot(_id, request, copy.Path, copy.Store, options, sender);
-            trace.Emit(new TraceEvent(TraceKind.SnapshotSendStarted, to.Value, outgoing.Snapshot.Index.Value));
+            trace.Emit(new TraceEvent(TraceKind.SnapshotSendStarted, request.To.Value, outgoing.Snapshot.Index.Value));
             _active.Add(outgoing);
+        }
+        catch (StorageException unreadable)
+        {
+            copy.Store.Dispose();
+            catalog.Discard(copy.Path);
+            Report(request.To, LogIndex.Zero, CatchUpProblem.LeaderDiskFull, now, unreadable.Message);
         }
     }
 
