@@ -1,5 +1,6 @@
 using System.Text;
 using Google.Protobuf;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Commands;
 using KvStore.Protocol.Etcd;
@@ -53,6 +54,21 @@ public sealed class ArchiveWriterTests
         archive.Run(30);
         archive.Store.Names("").Should().Equal(objects);
         archive.Put();
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void StoreCannotBeCopied_TheProblemNamesTheCause_UntilACopySucceeds()
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { BaseInterval = TimeSpan.FromSeconds(5) });
+        var member = archive.Leader;
+        member.StoreOptions.BeforeCall = static call =>
+            _ = call == StoreCall.Checkpoint ? throw new StorageException("broken") : 0;
+        archive.Write(10);
+        archive.Health(member).Problem.Should().Contain("broken");
+
+        member.StoreOptions.BeforeCall = null;
+        archive.Run(60);
         archive.UntilArchived().ShouldBeWholeAndCurrent();
     }
 

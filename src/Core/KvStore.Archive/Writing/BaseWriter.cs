@@ -46,7 +46,12 @@ internal sealed class BaseWriter(
         try
         {
             while (copy.Store is null)
-                yield return Wait(deadline, "the member did not copy its store: is its disk full?");
+            {
+                if (copy.Failure is { } cause)
+                    throw new ArchiveException($"cannot write a base: the member cannot copy its store: {cause}");
+                yield return Wait(deadline, "the member did not copy its store in time");
+            }
+
             var index = MetaRecords.ReadConsistent(copy.Store).Index;
             var copied = feed.WallTime;
             var state = writer.State;

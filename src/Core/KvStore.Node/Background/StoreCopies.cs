@@ -27,8 +27,9 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
             replies.Prolong(request);
         if (catalog.TryCopy(of.Store, out var failed) is not { } made)
         {
+            copy.Failure = failed!.Message;
             var error =
-                failed!.Failure == StorageFailure.NoSpace
+                failed.Failure == StorageFailure.NoSpace
                     ? KvStoreErrors.NoSpaceForCopy
                     : KvStoreErrors.CopyFailed(failed.Message);
             replies.Complete(request, Reply.Refused(request, error));
@@ -68,4 +69,7 @@ public sealed class StoreCopy
 
     /// <summary>The copied store; null until the request is answered without an error.</summary>
     public IOrderedStore? Store { get; internal set; }
+
+    /// <summary>Why copying has failed, for a caller without a request ID, which gets no answer.</summary>
+    public string? Failure { get; internal set; }
 }
