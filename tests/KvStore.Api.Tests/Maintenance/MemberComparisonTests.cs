@@ -337,7 +337,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Digest_ThatDiffers_IsReportedOnce_WithoutAnAlarm_UntilTheMemberAgrees()
+    public async Task Digest_ThatDiffers_IsReportedOnce_WithoutAnAlarm_UntilTheDigestsMatchAgain()
     {
         var changes = new List<(MemberId, bool)>();
         Leader.Services.Digests.OnChanged = (voter, verdict) => changes.Add((voter, verdict.Differs));
@@ -357,6 +357,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         _away = MemberId.None;
         foreach (var follower in _hosts[1..])
             AddUsers(follower.Member, ("carol", "same"));
+        // A restart of the digest forgets the difference, although the users still differ.
         Each(static (member, _) => RestartDigest(member));
         (await CompareDigestsAsync()).Should().Equal("b 0", "c 0");
         changes.Should().Equal((Ids[2], true), (Ids[2], false));

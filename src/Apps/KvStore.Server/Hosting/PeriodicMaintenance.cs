@@ -88,7 +88,12 @@ internal sealed class PeriodicMaintenance(
                 index
             );
         else
-            logger.Info("this member and a peer agree again", peer, index);
+            logger.Warn(
+                "the digests of this member and a peer match again; "
+                    + "unless one of the two was replaced, confirm with `kvctl doctor --hash` that their data does",
+                peer,
+                index
+            );
     }
 
     private void LogAligned(IReadOnlyList<string> users) =>

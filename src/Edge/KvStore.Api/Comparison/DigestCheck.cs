@@ -15,7 +15,10 @@ public sealed class DigestCheck(IKvNode node, MemberComparison comparison, TimeP
 
     private volatile ImmutableDictionary<MemberId, DigestVerdict> _verdicts = [];
 
-    /// <summary>Called when a voter is found to differ from this member, and when it agrees again.</summary>
+    /// <summary>
+    /// Called when a voter's digest begins or ceases to differ from this member's. A restart of the digest may end the
+    /// difference although the data still differs.
+    /// </summary>
     public Action<MemberId, DigestVerdict>? OnChanged { get; set; }
 
     public async Task RunAsync(CancellationToken stopping)
