@@ -188,6 +188,10 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string> MachineFlag = _cluster.Text("machine", "", "The name of this member's machine or Kubernetes node. kvctl doctor warns of voters that share one.");
     public required string Machine { get; init; }
 
+    public static readonly ServerFlag<string> RepairAdviceFlag = _member.Text("repair-advice", "", "How to repair a member in this installation. The log shows it when the member cannot start, or waits without data.");
+    public required string RepairAdvice { get; init; }
+    public (string, object?)[] RepairAdviceFields => RepairAdvice.Length > 0 ? [("advice", RepairAdvice)] : [];
+
     public static readonly ServerFlag<string> FeatureGatesFlag = _member.Text("feature-gates", "", "Features to turn on or off: name=true,name=false.");
     public FeatureGates Gates { get; } = Settings.Gates;
 

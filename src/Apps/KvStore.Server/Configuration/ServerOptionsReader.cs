@@ -97,6 +97,7 @@ internal static class ServerOptionsReader
             LeaderPriority = ReadLeaderPriority(settings),
             Zone = ReadPlace(settings, ZoneFlag, ZoneLengthMax),
             Machine = ReadPlace(settings, MachineFlag, MachineLengthMax),
+            RepairAdvice = settings.Get(RepairAdviceFlag),
             QuotaBytes = quota == 0 ? DefaultQuotaBytes : quota,
             // Raise a limit of 0 to 1. That changes nothing: no request is smaller than a byte, so both refuse every
             // request.

@@ -182,7 +182,7 @@ internal static class MemberProcess
     /// </summary>
     private static void Refuse(ServerOptions options, ILogger logger, string reason)
     {
-        logger.FatalEvent("the member cannot start", ("error", reason));
+        logger.FatalEvent("the member cannot start", [("error", reason), .. options.RepairAdviceFields]);
         if (!LogSetup.WritesToStandardError(options))
             Console.Error.WriteLine(reason);
     }

@@ -217,8 +217,7 @@ internal sealed class EmptyStart
             .Select(static peer => $"{peer.Name}: {peer.Error}");
         _parts.Logger.Warn(
             Describe(reason),
-            ("data-dir", Options.DataDirectory),
-            ("errors", string.Join("; ", errors))
+            [("data-dir", Options.DataDirectory), ("errors", string.Join("; ", errors)), .. Options.RepairAdviceFields]
         );
     }
 
