@@ -7,6 +7,8 @@ usage() {
 members.sh record          note that the cluster exists, so that pods with empty volumes never start a new one
 members.sh rejoin POD      delete the volume of a broken member, and add the pod as a new member
 members.sh scale N         add or remove members, one at a time, until there are N (3 to 9; with Helm, 1 to 9)
+members.sh recover [POD]   after the loss of a majority: continue with the newest data, or with that of POD, and add the other pods again
+members.sh backup FILE     save a snapshot of a healthy member, or else of the survivor with the highest revision
 members.sh restore FILE    stop all members, and start them with the data of a snapshot
 members.sh fetch FILE      with Helm: copy the CronJob's newest backup to FILE, or the one that BACKUP names
 members.sh rollback N      with Helm: go back to the release's revision N, and replace broken members before sound ones
@@ -17,6 +19,7 @@ TXT
 }
 
 readonly SET=${STATEFULSET:-kvstore} VOLUME=/var/lib/kvstore
+readonly DATA=$VOLUME/data
 readonly CHANGE_SECONDS=60 START_SECONDS=600
 # A partition above every pod's number. The chart refuses upgrades while it sees this one.
 readonly HELD=99
@@ -60,20 +63,33 @@ entries() {
   for ((n = $1; n < $2; n++)); do printf ',%s=%s' "$SET-$n" "$(url "$n")"; done
 }
 
-# Chooses the pod that kvctl runs in, among the first $1.
-find_contact() {
-  for ((contact = 0; contact < $1; contact++)); do ! is_healthy $contact || return 0; done
-  die "no member is healthy. Check 'kvctl alarm list' and the logs. Only if a majority has lost its data, restore a snapshot."
+number_of() {
+  [[ "$1" =~ ^"$SET"-[0-8]$ ]] && [ "${1##*-}" -lt "$size" ] || die "'$1' is not a member; give one of $SET-0 to $SET-$((size - 1))"
+  echo "${1##*-}"
 }
 
-# From now on, a pod with an empty volume joins the cluster of $1 members instead of founding one.
+# Chooses the member that kvctl asks, among the first $1. Fails if none is healthy.
+find_contact() {
+  for ((contact = 0; contact < $1; contact++)); do ! is_healthy $contact || return 0; done
+  return 1
+}
+
+need_contact() {
+  ! is_recovering || die "a recovery is unfinished; run 'members.sh recover' again"
+  find_contact "$1" ||
+    die "no member is healthy. Check 'kvctl alarm list' and the logs. Only if a majority has lost its data, run 'members.sh recover', or restore a snapshot."
+}
+
+is_recovering() { [ "$(kubectl get configmap "$SET-members" --ignore-not-found -o 'jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}')" = auto ]; }
+
+# From now on, a pod with an empty volume joins the cluster of $1 members instead of founding one. $2 is auto during a recovery.
 record_size() {
   size=$1
   kubectl apply -f - >/dev/null <<YAML
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: $SET-members, labels: {app.kubernetes.io/name: $SET}}
-data: {ETCD_INITIAL_CLUSTER_STATE: existing, ETCD_ALLOW_FOUNDING: "false", FURTHER_MEMBERS: "$(entries "$founders" "$size")"}
+data: {ETCD_INITIAL_CLUSTER_STATE: ${2:-existing}, ETCD_ALLOW_FOUNDING: "false", FURTHER_MEMBERS: "$(entries "$founders" "$size")"}
 YAML
 }
 
@@ -98,46 +114,7 @@ wait_until_voting() {
   retry $START_SECONDS is_voting "$1"
 }
 
-# ---- commands -----------------------------------------------------------------------------------------------------------
-
-record() {
-  local n
-  find_contact "$size"
-  for ((n = 0; n < size; n++)); do retry $CHANGE_SECONDS is_voting $n; done
-  record_size "$size"
-}
-
-rejoin() {
-  local n=${1#"$SET"-}
-  [[ "$1" =~ ^"$SET"-[0-8]$ ]] && [ "$n" -lt "$size" ] || die "'$1' is not a member; give one of $SET-0 to $SET-$((size - 1))"
-  find_contact "$size"
-  ! is_healthy "$n" || die "$1 is healthy, so its volume stays"
-  record_size "$size"
-  retry $CHANGE_SECONDS remove_member "$n"
-  # Before the addition: the old pod could otherwise join with the volume that is about to be deleted.
-  delete_volume "$n"
-  retry $CHANGE_SECONDS add_member "$n"
-  wait_until_voting "$n"
-}
-
-scale() {
-  local n
-  [[ "$1" =~ ^[1-9]$ ]] && [ "$1" -ge "$founders" ] || die "the number of members is $founders to 9, not '$1'"
-  find_contact "$1"
-  for ((n = size - 1; n >= $1; n--)); do
-    retry $CHANGE_SECONDS remove_member $n
-    set_replicas $n
-    delete_volume $n
-    record_size $n
-  done
-  # Begins with the last recorded member, whose addition may have been interrupted.
-  for ((n = size - 1; n < $1; n++)); do
-    record_size $((n + 1))
-    retry $CHANGE_SECONDS add_member $n
-    set_replicas $((n + 1))
-    wait_until_voting $n
-  done
-}
+# ---- the volumes of stopped members ---------------------------------------------------------------------------------------
 
 # Starts the pod $1 with the label $2, which holds the volume $3 and does nothing. Its resources are $4, or a member's.
 start_pod() {
@@ -154,7 +131,7 @@ spec:
   imagePullSecrets: $(field .spec.template.spec.imagePullSecrets)
   priorityClassName: $(field .spec.template.spec.priorityClassName)
   serviceAccountName: $(field .spec.template.spec.serviceAccountName)
-  volumes: [{name: data, $3}]
+  volumes: [{name: data, $3}, {name: tmp, emptyDir: {}}]
   containers:
     - name: restore
       image: $(field '.spec.template.spec.containers[0].image')
@@ -162,43 +139,203 @@ spec:
       command: [sleep, infinity]
       resources: ${4:-$(field '.spec.template.spec.containers[0].resources')}
       securityContext: $(field '.spec.template.spec.containers[0].securityContext')
-      volumeMounts: [{name: data, mountPath: $VOLUME}]
+      volumeMounts: [{name: data, mountPath: $VOLUME}, {name: tmp, mountPath: /tmp}]
 YAML
   kubectl wait --for condition=Ready --timeout ${START_SECONDS}s "pod/$1"
 }
 
 open_volume() { start_pod "$SET-restore-$1" "$SET-restore" "persistentVolumeClaim: {claimName: \"$2\"}" "${3-}"; }
-close_volumes() { kubectl delete pods -l "app.kubernetes.io/name=$SET-restore"; }
+on_volume() { kubectl exec "$SET-restore-$1" -- "${@:2}"; }
+recover_volume() { on_volume "$1" kvctl member recover --data-dir $DATA "${@:2}"; }
 
-# The old data is moved only when every volume has the new data. After a failure before that, the old cluster starts again.
+close_volumes() {
+  local n
+  for ((n = 0; n < size; n++)); do on_volume $n rm -f $VOLUME/restore.db 2>/dev/null || continue; done
+  kubectl delete pods -l "app.kubernetes.io/name=$SET-restore"
+}
+
+set_data_aside() {
+  local kept=$DATA-before-$stopped_at
+  on_volume "$1" sh -ec "[ -e $DATA/member ] || exit 0; mv $DATA $kept; echo '$SET-$1 keeps its old data in $kept, with any changes that waited for the archive'"
+}
+
+# Begins the procedure $1. If that fails, the members start again.
+stop_members() {
+  procedure=$1 stopped_at=$(date -u +%Y%m%dT%H%M%SZ) replicas=$(field .spec.replicas)
+  trap 'close_volumes; set_replicas "$replicas"; say "the $procedure failed; the data is unchanged"' EXIT
+  set_replicas 0
+  kubectl delete pods -l "app.kubernetes.io/name=$SET" --ignore-not-found
+}
+
+stay_stopped_on_failure() { trap 'say "the $procedure is incomplete, and the members are stopped; run it again"' EXIT; }
+
+# $1 = the --initial-cluster-state of pods without data
+start_members() {
+  close_volumes
+  record_size "$size" "$1"
+  set_replicas "$size"
+  trap - EXIT
+}
+
+# ---- commands -----------------------------------------------------------------------------------------------------------
+
+record() {
+  local n
+  need_contact "$size"
+  for ((n = 0; n < size; n++)); do retry $CHANGE_SECONDS is_voting $n; done
+  record_size "$size"
+}
+
+rejoin() {
+  local n
+  n=$(number_of "$1")
+  need_contact "$size"
+  ! is_healthy "$n" || die "$1 is healthy, so its volume stays"
+  record_size "$size"
+  retry $CHANGE_SECONDS remove_member "$n"
+  # Before the addition: the old pod could otherwise join with the volume that is about to be deleted.
+  delete_volume "$n"
+  retry $CHANGE_SECONDS add_member "$n"
+  wait_until_voting "$n"
+}
+
+scale() {
+  local n
+  [[ "$1" =~ ^[1-9]$ ]] && [ "$1" -ge "$founders" ] || die "the number of members is $founders to 9, not '$1'"
+  need_contact "$1"
+  for ((n = size - 1; n >= $1; n--)); do
+    retry $CHANGE_SECONDS remove_member $n
+    set_replicas $n
+    delete_volume $n
+    record_size $n
+  done
+  # Begins with the last recorded member, whose addition may have been interrupted.
+  for ((n = size - 1; n < $1; n++)); do
+    record_size $((n + 1))
+    retry $CHANGE_SECONDS add_member $n
+    set_replicas $((n + 1))
+    wait_until_voting $n
+  done
+}
+
+# Sets `survivor` to the member with the newest data among the open volumes $@. Exits if the operator must choose.
+choose_survivor() {
+  local n report ranks='' doubt=''
+  local facts='of cluster ([0-9a-f]+),.*term ([0-9]+), index ([0-9]+).revision: +([0-9]+)'
+  for n in "$@"; do
+    report=$(recover_volume "$n" --dry-run 2>&1) || [[ "$report" = *"no member's data"* ]] || doubt="$SET-$n cannot be recovered"
+    case $report in *"no member's data"*) say "$SET-$n has no data"; continue ;; esac
+    say "$SET-$n has:"$'\n'"$report"
+    case $report in
+      *$'\nunchanged: '*) survivor=$n; return ;;
+      *'may be wrong'*) doubt="the data of $SET-$n may be wrong" ;;
+    esac
+    [[ "$report" =~ $facts ]] && ranks+="$n ${BASH_REMATCH[*]:1}"$'\n' || doubt="it is unknown how new the data of $SET-$n is"
+  done
+  [ -n "$ranks$doubt" ] || die "no volume has a member's data; restore a snapshot"
+  # Terms and indexes begin anew at a restore or recovery. Data from before one has a lower revision.
+  local cluster revision other_cluster other_revision
+  read -r survivor cluster _ _ revision < <(sort -k3,3nr -k4,4nr <<<"$ranks")
+  while read -r n other_cluster _ _ other_revision; do
+    [ "$other_cluster" = "$cluster" ] && [ "$other_revision" -le "$revision" ] || doubt="$SET-$n may have writes that $SET-$survivor lacks"
+  done < <(printf %s "$ranks")
+  [ -z "$doubt" ] || die "$doubt. Choose the data to continue with, and run: members.sh recover POD"
+}
+
+# Makes the member $1, or else the one with the newest data, a cluster of one. The other pods start without data.
+continue_alone() {
+  local n phase report survivor=$1 bound=()
+  stop_members recovery
+  # An unbound claim has no data, and opening it could tie it to the survivor's node.
+  for ((n = 0; n < size; n++)); do
+    phase=$(kubectl get "persistentvolumeclaim/data-$SET-$n" --ignore-not-found -o 'jsonpath={.status.phase}')
+    [ "$phase" = Bound ] || continue
+    open_volume $n "data-$SET-$n"
+    bound+=("$n")
+  done
+  [ -n "$survivor" ] || choose_survivor ${bound[@]+"${bound[@]}"}
+  report=$(recover_volume "$survivor" --dry-run 2>&1) || die "$SET-$survivor cannot be recovered: $report"
+  [[ "$report" != *'member: '* || "$report" = *", at $(url "$survivor")"* ]] ||
+    die "the volume of $SET-$survivor has another member's data; give each pod its own volume, or run: members.sh recover POD"
+  say "continuing with the data of $SET-$survivor; writes that had not reached it are lost"
+  stay_stopped_on_failure
+  recover_volume "$survivor"
+  for n in "${bound[@]}"; do [ "$n" = "$survivor" ] || set_data_aside "$n"; done
+  # With `existing`, a pod joins only a cluster that has all the members of its settings. With `auto`, it waits until it is added.
+  start_members auto
+  contact=$survivor
+  wait_until_voting "$survivor"
+}
+
+recover() {
+  local n=''
+  [ $# = 0 ] || n=$(number_of "$1")
+  if ! find_contact "$size"; then continue_alone "$n"
+  elif ! is_recovering; then
+    die "the cluster serves, so replace a broken member with 'members.sh rejoin POD'." \
+      "To give up the cluster's data for that of one pod, first run: kubectl -n $namespace scale statefulset $SET --replicas 0"
+  fi
+  for ((n = 0; n < size; n++)); do
+    retry $CHANGE_SECONDS add_member $n
+    wait_until_voting $n
+  done
+  record_size "$size"
+}
+
+# Prints the revision and the number of each member that answers.
+revisions() {
+  local n
+  for ((n = 0; n < size; n++)); do ask $n endpoint status -w fields 2>/dev/null | sed -n "s/^\"Revision\" : \(.*\)/\1 $n/p" || continue; done
+}
+
+backup() {
+  if ! find_contact "$size"; then
+    [ ! -e "$1" ] || die "no member is healthy, and a survivor may have older data than '$1'; give another name"
+    read -r _ contact < <(revisions | sort -nr) || die "no member answers"
+    say "no member is healthy, so this backup lacks the writes that had not reached $SET-$contact"
+  fi
+  local pod=$SET-$contact
+  [ -z "$client_secret" ] || pod=$SET-kvctl
+  kvctl snapshot save /tmp/backup.db >/dev/null
+  kubectl exec "$pod" -- sh -ec 'cat /tmp/backup.db; rm /tmp/backup.db' >"$1.part"
+  mv "$1.part" "$1"
+  say "$1 is a snapshot of $SET-$contact"
+}
+
+# Replaces the data of the member $1 by its copy of the snapshot, whose revision is raised by $2.
+restore_volume() {
+  local cluster
+  cluster=$(entries 0 "$size")
+  on_volume "$1" kvctl snapshot restore $VOLUME/restore.db --replace --data-dir $DATA --name "$SET-$1" --initial-advertise-peer-urls "$(url "$1")" \
+    --initial-cluster "${cluster#,}" --initial-cluster-token "restored-$stopped_at" --bump-revision "$2" --mark-compacted
+}
+
+# No data is replaced until every volume has a sound copy of the file.
 restore() {
-  # The time in microseconds is higher than any revision that clients saw, also after earlier restores.
-  local n now cluster revision=${REVISION:-$(date +%s)000000}
-  [[ "$revision" =~ ^[1-9][0-9]*$ ]] || die "REVISION is a number above 0, not '$revision'"
+  local n bump report
+  [[ "${REVISION:-1}" =~ ^[1-9][0-9]*$ ]] || die "REVISION is a number above 0, not '$REVISION'"
   [ -f "$1" ] && [ -r "$1" ] || die "cannot read the file '$1'"
   for ((n = 0; n < size; n++)); do
     kubectl get "persistentvolumeclaim/data-$SET-$n" >/dev/null || die "delete the pod $SET-$n, so that it gets a new volume"
   done
-  now=$(date -u +%Y%m%dT%H%M%SZ) cluster=$(entries 0 "$size") replicas=$(field .spec.replicas)
-  trap 'close_volumes; set_replicas "$replicas"; say "the restore failed; the data is unchanged"' EXIT
-  set_replicas 0
-  kubectl delete pods -l "app.kubernetes.io/name=$SET" --ignore-not-found
+  stop_members restore
   for ((n = 0; n < size; n++)); do
     open_volume $n "data-$SET-$n"
-    kubectl exec -i "$SET-restore-$n" -- sh -ec "cd $VOLUME; trap 'rm -f restore.db' EXIT; rm -rf restored; cat >restore.db
-      status=\$(kvctl snapshot status restore.db -w simple); status=\${status#*, }; bump=\$(($revision - \${status%%,*}))
-      [ \$bump -gt 0 ] || { echo 'the revision of the file is ahead of the clock; correct the clock, or set REVISION' >&2; exit 1; }
-      kvctl snapshot restore restore.db --data-dir restored --name $SET-$n --initial-advertise-peer-urls $(url $n) \
-        --initial-cluster ${cluster#,} --initial-cluster-token restored-$now --bump-revision \$bump --mark-compacted" <"$1"
+    kubectl exec -i "$SET-restore-$n" -- sh -ec "cat >$VOLUME/restore.db" <"$1"
+    bump=$(on_volume $n kvctl snapshot bump $VOLUME/restore.db --above "${REVISION:-0}") || die "the file is refused; if kvctl asks for --above, set REVISION"
   done
-  trap 'say "the restore is incomplete, and the members are stopped; run it again"' EXIT
   for ((n = 0; n < size; n++)); do
-    kubectl exec "$SET-restore-$n" -- sh -ec "cd $VOLUME; [ ! -e data ] || mv data data-before-$now; mv restored data"
+    if ! report=$(restore_volume $n "$bump" 2>&1); then
+      # kvctl asks for this if the old data has lost its log, or if the file system cannot exchange directories, as NFS.
+      [[ "$report" = *' away, and run this again'* ]] || die "$report"
+      stay_stopped_on_failure
+      set_data_aside $n
+      report=$(restore_volume $n "$bump")
+    fi
+    stay_stopped_on_failure
+    say "$SET-$n: $report"
   done
-  close_volumes
-  record_size "$size"
-  set_replicas "$size"
-  trap - EXIT
+  start_members existing
   contact=0
   for ((n = 0; n < size; n++)); do wait_until_voting $n; done
 }
@@ -236,6 +373,7 @@ rollback() {
   [[ "$1" =~ ^[1-9][0-9]*$ ]] || die "give a revision from 'helm history $release', not '$1'"
   wanted=$(helm get manifest "$release" --revision "$1" | awk -v name="  name: $SET" '/^---/ { own = 0 } $0 == name { own = 1 } own && /^  replicas: / { print $2 }')
   [ "$wanted" = "$size" ] || die "the cluster has $size members, but revision $1 has ${wanted:-none}; change the members with members.sh scale, not with Helm"
+  [[ "$(helm get manifest "$release" --revision "$1")" != *'updateStrategy: {type: OnDelete}'* ]] || die "revision $1 has manualRestarts; choose another"
   trap 'set_updates RollingUpdate "{partition: $HELD}"; say "the rollback is incomplete, and no member restarts. Repair the members that are down, and run it again"' EXIT
   set_updates RollingUpdate "{partition: $HELD}"
   helm rollback "$release" "$1" --no-hooks
@@ -254,7 +392,7 @@ rollback() {
   helm rollback "$release" "$(helm history "$release" --max 1 | awk 'NR == 2 { print $1 }')" --wait --timeout 15m
 }
 
-[[ "$#:${1-}" =~ ^(1:record|2:(rejoin|scale|restore|fetch|rollback))$ ]] || usage
+[[ "$#:${1-}" =~ ^(1:(record|recover)|2:(rejoin|scale|recover|backup|restore|fetch|rollback))$ ]] || usage
 namespace=$(field .metadata.namespace)
 commas=$(field '.spec.template.spec.containers[0].env[?(@.name=="ETCD_INITIAL_CLUSTER")].value' | tr -cd ,)
 # As for the pods, the record overrides the settings.
@@ -272,5 +410,5 @@ fi
 # In a shell of its own, because a restore sets other traps.
 (
   "$@"
-  kvctl member list -w table
+  [ "$1" = backup ] || kvctl member list -w table
 )

@@ -75,6 +75,11 @@ spec:
             - {name: ETCD_PEER_TRUSTED_CA_FILE, value: /certs/server/ca.crt}
             # The container's memory limit, in bytes. A member also finds it by itself; older releases need to be told.
             - {name: ETCD_MEMORY_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
+            - name: ETCD_REPAIR_ADVICE
+              value: >-
+                On Kubernetes, members.sh repairs lost or wrong data, and runs kvctl for you.
+                If the other members serve, `KVSTORE_NAMESPACE=$(NAMESPACE) STATEFULSET=kvstore bash deploy/kubernetes/members.sh rejoin $(ETCD_NAME)` deletes this volume, and replaces the member.
+                If a majority is lost, `KVSTORE_NAMESPACE=$(NAMESPACE) STATEFULSET=kvstore bash deploy/kubernetes/members.sh recover` continues with the newest data.
             - {name: KVCTL_ENDPOINTS, value: "https://127.0.0.1:2379"}
             - {name: KVCTL_CACERT, value: /certs/client/ca.crt}
             - {name: KVCTL_CERT, value: /certs/client/tls.crt}
@@ -128,7 +133,10 @@ spec:
         - name: client-certs
           secret: {secretName: "kvstore-client", defaultMode: 0440}
   volumeClaimTemplates:
-    - metadata:
+    # Kubernetes adds the first two fields, and Argo CD would show their absence as a difference.
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

@@ -8,7 +8,11 @@ size: 3
 autoRepair: false
 
 # For a rendered chart: set it once the cluster runs, so that pods with empty volumes never found a new one. Helm records this by itself.
+# From then on, a job checks each sync of Argo CD first. The account, Secrets and volumes that a change names must exist before that sync.
 founded: false
+
+# true: a member gets a change only when you delete its pod. Use it for a change that mends a member which is down, and take it out afterwards.
+manualRestarts: false
 
 # global.storageClass, global.imageRegistry and global.imagePullSecrets work as in Bitnami's charts, but `storage.className` and a registry in
 # `image.repository` come first. An installed release keeps its storage class and its registry.
@@ -28,7 +32,7 @@ storage:
   # Empty: the default storage class.
   className: ""
 
-# With `spread.shareNodes`, three members fit on one small node. For production, request a whole processor and as much memory as the limit.
+# Three members fit on one small node. For production, request a whole processor and as much memory as the limit.
 resources:
   requests: {cpu: 200m, memory: 256Mi}
   limits: {memory: 4Gi}
@@ -103,8 +107,9 @@ networkPolicy:
   metrics: []
 
 spread:
-  # Set true if there are fewer usable nodes than members. Otherwise a member waits for a node that has no other member.
-  # If it is not set, only a release that Helm installed and that already shares nodes goes on to.
+  # false: a member waits for a node that has no other member. Set that if an autoscaler adds nodes. true: members only prefer such a node.
+  # If it is not set, members share nodes if Helm finds too few at the installation, and until an upgrade finds each on its own node.
+  # Nodes are not counted for a rendered chart, or in a namespace that has a RoleBinding to a ClusterRole, as a tenant's has.
   # shareNodes: false
   # Members prefer different zones. true: a member waits, rather than going to a zone with more than its share.
   requireZones: false

@@ -301,6 +301,16 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             .Be(!hasMajority);
     }
 
+    [Fact]
+    public void LostMajority_InTheChart_IsRecoveredByItsScript()
+    {
+        var survivor = Listed(1, isUp: true) with { Reading = Sound(1) with { ReadFailure = new IOException() } };
+        survivor.Member.PeerURLs.Add("https://kvstore-0.kvstore-peers.prod.svc:2380");
+
+        var found = JudgeListed(survivor, Listed(2, isUp: false), Listed(3, isUp: false));
+        AdviceOf(found, "QuorumAtRisk").Should().Contain("bash kvstore/members.sh recover`");
+    }
+
     [Theory]
     [InlineData("https://kvstore-0.kvstore-peers.prod.svc:2380", "Notice FoundingAllowed")]
     [InlineData("https://10.0.0.1:2380", "Warning FoundingAllowed")]

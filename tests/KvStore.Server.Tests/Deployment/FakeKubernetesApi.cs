@@ -6,18 +6,18 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// As much of Kubernetes' API as a dry run of Helm reads: the kinds of the chart, and the given objects by their names.
-/// Every list is empty.
+/// As much of Kubernetes' API as a dry run of Helm reads: the kinds of the chart, and the given objects.
 /// </summary>
 internal sealed class FakeKubernetesApi : IAsyncDisposable
 {
     private static readonly Dictionary<string, string[]> Kinds = new()
     {
-        ["v1"] = ["ConfigMap", "PersistentVolumeClaim", "Pod", "Secret", "Service"],
+        ["v1"] = ["ConfigMap", "Node", "PersistentVolumeClaim", "Pod", "Secret", "Service"],
         ["apps/v1"] = ["StatefulSet"],
         ["batch/v1"] = ["CronJob", "Job"],
         ["policy/v1"] = ["PodDisruptionBudget"],
         ["networking.k8s.io/v1"] = ["NetworkPolicy"],
+        ["rbac.authorization.k8s.io/v1"] = ["RoleBinding"],
         ["cert-manager.io/v1"] = ["Certificate"],
         ["monitoring.coreos.com/v1"] = ["PrometheusRule", "ServiceMonitor"],
     };
@@ -70,7 +70,8 @@ internal sealed class FakeKubernetesApi : IAsyncDisposable
             ["apis"] => new { groups = Kinds.Keys.Skip(1).Select(Group) },
             ["api", "v1"] => Resources("v1"),
             ["apis", var group, "v1"] => Resources(group + "/v1"),
-            [.., "namespaces", _, var resource] => EmptyList(resource),
+            [.., "namespaces", _, var resource] => ListOf(resource),
+            ["api", "v1", "nodes"] => ListOf("nodes"),
             [.., "namespaces", _, var resource, var name] => Array.Find(_objects, found =>
                 ResourceOf((string)found["kind"]!) == resource && (string?)found["metadata"]!["name"] == name
             ),
@@ -89,11 +90,11 @@ internal sealed class FakeKubernetesApi : IAsyncDisposable
                 {
                     name = ResourceOf(kind),
                     kind,
-                    namespaced = true,
+                    namespaced = kind != "Node",
                 }),
         };
 
-    private static JsonObject EmptyList(string resource)
+    private JsonObject ListOf(string resource)
     {
         var matches =
             from version in Kinds
@@ -101,11 +102,12 @@ internal sealed class FakeKubernetesApi : IAsyncDisposable
             where ResourceOf(name) == resource
             select (version.Key, name);
         var (apiVersion, kind) = matches.Single();
+        var items = _objects.Where(found => (string?)found["kind"] == kind).Select(static found => found.DeepClone());
         return new JsonObject
         {
             ["apiVersion"] = apiVersion,
             ["kind"] = kind + "List",
-            ["items"] = new JsonArray(),
+            ["items"] = new JsonArray([.. items]),
         };
     }
 

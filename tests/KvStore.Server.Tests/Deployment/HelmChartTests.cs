@@ -48,6 +48,8 @@ public sealed class HelmChartTests
                 }
             );
         settings.Keys.Should().OnlyContain(static name => IsFlag(name));
+        // With the image of an older release, the job would refuse the advice as an unknown setting.
+        settings.Remove("ETCD_REPAIR_ADVICE");
         Flags(objects["Job/kvstore-before-upgrade"]).Should().Contain(settings);
         objects["ConfigMap/kvstore-settings"]
             ["data"]["FURTHER_MEMBERS"]

@@ -9,6 +9,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class HelmReleaseTests
 {
+    private const string Required = "requiredDuringSchedulingIgnoredDuringExecution";
     private const string Globals = "global.storageClass=fast,global.imageRegistry=registry.example";
 
     /// <summary>The record of the cluster, as earlier charts wrote it.</summary>
@@ -130,10 +131,59 @@ public sealed class HelmReleaseTests
         notes.Contains("may share a node", StringComparison.Ordinal).Should().Be(shares);
     }
 
+    /// <summary>Each word of <paramref name="taints"/> is a node, with that taint or none.</summary>
+    [Theory]
+    [InlineData("", "none", true)]
+    [InlineData("", "none none none", false)]
+    [InlineData("", "none none control", true)]
+    [InlineData("", "none none node.kubernetes.io/unschedulable", false)]
+    [InlineData("", "control", false)]
+    [InlineData(",tolerations[0].key=control", "none none control", false)]
+    [InlineData(",tolerations[0].operator=Exists", "none none control", false)]
+    [InlineData(",tolerations[0].key=other", "none none control", true)]
+    [InlineData(",nodeSelector.name=node0", "none none none", true)]
+    [InlineData(",spread.shareNodes=false", "none", false)]
+    public async Task NewRelease_SharesNodes_OnlyIfTooFewAreUsable(string values, string taints, bool shares)
+    {
+        var (objects, notes) = await InstallAsync($"--set={NoKeys}{values}", [.. taints.Split(' ').Select(NodeWith)]);
+        SharesNodes(objects).Should().Be(shares);
+        notes.Contains("do not have a node each", StringComparison.Ordinal).Should().Be(shares);
+    }
+
+    [Fact]
+    public async Task Upgrade_AfterTheLossOfANode_KeepsTheReplacementWaiting()
+    {
+        string[] left = [NodeWith("none", 0), NodeWith("none", 1), Pod(0, "node0"), Pod(1, "node1")];
+        var (objects, _) = await InstallAsync($"--set={NoKeys}", [Record, Set(nodes: "own"), .. left]);
+        SharesNodes(objects).Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task NewRelease_OfATenant_DoesNotCountTheNodes()
+    {
+        const string Binding = """
+            {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": "tenant"},
+             "roleRef": {"kind": "ClusterRole", "name": "admin"}}
+            """;
+        var (objects, _) = await InstallAsync($"--set={NoKeys}", Binding, NodeWith("none", 0));
+        SharesNodes(objects).Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task RuleThatKeepsMembersApart_AdmitsThePodsOfAnUpgradeToSharedNodes()
+    {
+        var (apart, _) = await InstallAsync($"--set={NoKeys}");
+        var (sharing, _) = await InstallAsync($"--set={NoKeys},spread.shareNodes=true");
+        var rules = PodOf(apart["StatefulSet/kvstore"])["affinity"]["podAntiAffinity"][Required];
+        var exemption = Fields(rules[0]["labelSelector"]["matchExpressions"][0]);
+        exemption["operator"].Should().Be("DoesNotExist");
+        PodLabels(sharing).Should().ContainKey(exemption["key"]);
+        PodLabels(apart).Should().NotContainKey(exemption["key"]);
+    }
+
     [Fact]
     public async Task OwnAffinity_IsKept_BesideTheRuleThatKeepsMembersApart()
     {
-        const string Required = "requiredDuringSchedulingIgnoredDuringExecution";
         var (objects, _) = await InstallAsync(
             $"--set={NoKeys},affinity.podAntiAffinity.{Required}[0].topologyKey=rack"
         );
@@ -153,6 +203,21 @@ public sealed class HelmReleaseTests
         var (objects, notes) = await InstallAsync($"--set={NoKeys},{Globals}{values}", existing);
         (ClassOf(objects), ImageOf(objects)).Should().Be((storageClass, image));
         notes.Should().ContainAll("global.storageClass is ignored", "global.imageRegistry is ignored");
+    }
+
+    private static bool SharesNodes(Dictionary<string, YamlMappingNode> objects) =>
+        !Fields(PodOf(objects["StatefulSet/kvstore"])["affinity"]["podAntiAffinity"]).ContainsKey(Required);
+
+    private static Dictionary<string, string> PodLabels(Dictionary<string, YamlMappingNode> objects) =>
+        Fields(objects["StatefulSet/kvstore"]["spec"]["template"]["metadata"]["labels"]);
+
+    private static string NodeWith(string taint, int number)
+    {
+        var spec = taint is "none" ? "{}" : $$"""{"taints": [{"key": "{{taint}}", "effect": "NoSchedule"}]}""";
+        return $$"""
+            {"apiVersion": "v1", "kind": "Node", "spec": {{spec}},
+             "metadata": {"name": "node{{number}}", "labels": {"name": "node{{number}}"} } }
+            """;
     }
 
     private static string? ClassOf(Dictionary<string, YamlMappingNode> objects) =>

@@ -70,7 +70,8 @@ public sealed class KubernetesTests(SharedHttpMember shared)
                 serviceName: kvstore-peers
                 podManagementPolicy: Parallel
                 selector: {matchLabels: {app.kubernetes.io/name: kvstore}}
-                volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}}]
+                # The API server has given released claims their apiVersion and kind, too.
+                volumeClaimTemplates: [{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}}]
                 """
             )
         );

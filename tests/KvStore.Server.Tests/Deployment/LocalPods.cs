@@ -16,7 +16,7 @@ internal sealed partial class LocalPods : IDisposable
     private const int Pods = 4;
 
     /// <summary>A job starts kvctl about twenty times, perhaps on a busy machine.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(8);
+    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(8);
 
     private readonly TestFolder _folder = new();
     private readonly int[] _ports = FreePorts.Take(3 * Pods);

@@ -8,6 +8,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class RenderedChartTests
 {
+    private const string Recover = "KVSTORE_NAMESPACE=prod STATEFULSET=kvstore bash kvstore/members.sh recover";
     private const string Values =
         "--set=tls.source=secret,tls.serverSecret=s,tls.clientSecret=c,auth.enabled=true,auth.passwordSecret=p,auth.users.shop./shop/=readwrite";
 
@@ -57,6 +58,36 @@ public sealed class RenderedChartTests
             )
         );
         members.Should().NotContain(static member => member.Process.Errors.Contains("ready to serve client requests"));
+        await LocalPods.UntilPrintedAsync(members[0].Process, Recover);
+    }
+
+    [Fact]
+    public async Task MemberThatCannotStart_NamesTheScript_AndOnlyAChangeThatRestartsNobodyPassesTheCheck()
+    {
+        using var pods = await LocalPods.MakeAsync();
+        var first = await RenderAsync("kvstore", Values);
+        ServerProcess[] majority = [pods.StartMember(first, 1), pods.StartMember(first, 2)];
+        await Task.WhenAll(majority.Select(static member => member.UntilReadyAsync()));
+
+        var rolling = await RenderAsync("kvstore", Values + ",founded=true");
+        await LocalPods.UntilPrintedAsync(pods.StartMember(rolling, 0).Process, Recover);
+        using (var refusing = pods.StartJob(JobOf(rolling, "check")))
+            await LocalPods.UntilPrintedAsync(refusing, "add the value manualRestarts: true");
+
+        var manual = await RenderAsync("kvstore", Values + ",founded=true,manualRestarts=true");
+        manual["StatefulSet/kvstore"]["spec"]["updateStrategy"]["type"].ToString().Should().Be("OnDelete");
+        using var passing = pods.StartJob(JobOf(manual, "check"));
+        await passing.WaitForExitAsync(LocalPods.Patience);
+        passing.ExitCode.Should().Be(0, passing.Errors);
+    }
+
+    [Fact]
+    public async Task FirstSync_RunsNoJobBeforeItsObjectsExist_AndItsClaimsLookAsKubernetesStoresThem()
+    {
+        var objects = await RenderAsync("kvstore", Values + ",serviceAccountName=made-by-this-sync");
+        objects.Values.Should().NotContain(static made => made["metadata"].ToString().Contains("PreSync"));
+        var claim = Fields(objects["StatefulSet/kvstore"]["spec"]["volumeClaimTemplates"][0]);
+        claim.Should().Contain("apiVersion", "v1").And.Contain("kind", "PersistentVolumeClaim");
     }
 
     [Theory]
@@ -80,8 +111,8 @@ public sealed class RenderedChartTests
     [InlineData("settings.ETCD_QUOTA_BACKEND_BYTES=1")]
     public async Task LaterApply_WithOtherValues_ChangesNoJob(string change)
     {
-        var first = await RenderAsync("kvstore", Values);
-        var later = await RenderAsync("kvstore", $"{Values},{change}");
+        var first = await RenderAsync("kvstore", $"{Values},founded=true");
+        var later = await RenderAsync("kvstore", $"{Values},founded=true,{change}");
         later.Keys.Should().NotContain($"Job/{JobOf(first, "setup")["metadata"]["name"]}");
         foreach (
             var job in first

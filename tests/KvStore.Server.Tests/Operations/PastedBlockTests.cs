@@ -75,11 +75,6 @@ public sealed partial class PastedBlockTests
             .Calls.Should()
             .ContainInOrder("kubectl rollout status statefulset/kvstore", "members.sh record");
 
-    /// <summary>Only the test of the manifests runs this block on machines.</summary>
-    [Fact]
-    public void Backup_WithHelm_IsThatOfTheManifests() =>
-        BlocksOf(Helm)[""].Should().Equal(BlocksOf(Kubernetes)["backup"].Single());
-
     private static ILookup<string, string> BlocksOf(string page) =>
         Fence()
             .Matches(File.ReadAllText(Path.Combine(Checkout.Root, page)))

@@ -12,15 +12,7 @@ public sealed class RestoreTests : IDisposable
     private static readonly string Guide =
         $"cp $BACKUP backup.db\n{OperationsGuide.Block("restore-bump")}{OperationsGuide.Block("restore")}";
 
-    /// <summary>The functions of the script, for one pod.</summary>
-    private static readonly string Kubernetes =
-        Functions(File.ReadAllText(Path.Combine(Checkout.Root, "deploy/kubernetes/members.sh")))
-        + """
-            kubectl() { case "$1 $2" in 'exec -i') "${@:5}" ;; exec*) "${@:4}" ;; esac; }
-            open_volume() { :; }; wait_until_voting() { :; }
-            namespace=test size=1
-            restore "$BACKUP"
-            """;
+    private static readonly string Kubernetes = MembersScriptTests.OnePod + "restore $BACKUP";
 
     private readonly LocalMachine _machine = new();
 
@@ -38,9 +30,6 @@ public sealed class RestoreTests : IDisposable
                 await _machine.ShellAsync("kvctl snapshot save new.db");
             await _machine.WhileStoppedAsync(async () =>
             {
-                // A restore takes its revision from the clock, in whole seconds. Only a test can make two in one
-                // second.
-                await _machine.ShellAsync($"until [ $(date +%s)000000 -gt {seen} ]; do sleep 0.05; done");
                 var result = await _machine.PasteAsync($"BACKUP={backup}\n{restore}");
                 result.ExitCode.Should().Be(0, result.ToString());
                 events.Take();
@@ -69,6 +58,4 @@ public sealed class RestoreTests : IDisposable
     }
 
     public void Dispose() => _machine.Dispose();
-
-    private static string Functions(string script) => script[..script.IndexOf("\n[[ \"$#:", StringComparison.Ordinal)];
 }

@@ -6,7 +6,7 @@
 # The first node needs coredns in its PATH. All need forwarding switched on, and the same folder at /var/volumes.
 set -euo pipefail
 export KUBECONFIG=/etc/kubernetes/admin.conf
-readonly VOLUMES=16 NODES=3 NUMBER=${HOSTNAME#node}
+readonly VOLUMES=20 NODES=3 NUMBER=${HOSTNAME#node}
 case $1 in
   4) readonly DNS=10.96.0.10 SUBNET=10.244.N.0/24 ADDRESS=10.0.0.N ;;
   6) readonly DNS=fd00:96::a SUBNET=fd00:244:N::/64 ADDRESS=fd00::N ;;

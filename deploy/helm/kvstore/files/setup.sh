@@ -35,6 +35,7 @@ check_settings() {
 
 # Kubernetes restarts the last member first, and waits for it. It does not ask whether the others are up.
 check_health() {
+  [ -z "${MANUAL_RESTARTS-}" ] || return 0
   others=$KVCTL_ENDPOINTS attempt=0
   while endpoint=${others%%,*} && [ "$endpoint" != "$others" ]; do
     others=${others#*,}
@@ -142,7 +143,8 @@ wait_until() {
   done
 }
 
-task=$1 size=$2 advice='' remedy="Repair it first, or upgrade with --no-hooks"
+task=$1 size=$2 advice=''
+remedy="Repair it first. If this change is the repair, add the value manualRestarts: true, delete that member's pod afterwards, and then take the value out"
 shift 2
 [ "$task" != before-rollback ] || remedy="Use 'members.sh rollback', which replaces that member first" \
   advice=". Helm now refuses upgrades: roll back to the revision that 'helm history' shows as deployed"

@@ -43,6 +43,9 @@ template:
         {{- end }}
         env:
           - {name: TLS_SOURCE, value: {{ ternary "pending" $root.Values.tls.source $isRendered }}}
+          {{- if $root.Values.manualRestarts }}
+          - {name: MANUAL_RESTARTS, value: "true"}
+          {{- end }}
           - {name: ETCD_NAME, value: {{ $name }}-0}
           - {name: FURTHER_MEMBERS, value: {{ include "kvstore.furtherMembers" $root | toJson }}}
           {{- include "kvstore.memberFlags" $root | nindent 10 }}

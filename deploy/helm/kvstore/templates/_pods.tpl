@@ -44,49 +44,6 @@ resources: {{ (.Values.jobs).resources | default (fromYaml "{requests: {cpu: 100
 {{- end }}
 {{- end -}}
 
-{{/*
-Not empty if members may share a node. Without spread.shareNodes, an installed release may if its members do not have a node each:
-local volumes can tie them to their nodes, and an upgrade would then leave a pod pending.
-*/}}
-{{- define "kvstore.sharesNodes" -}}
-{{- $name := include "kvstore.name" . -}}
-{{- $shares := (.Values.spread).shareNodes -}}
-{{- if kindIs "invalid" $shares -}}
-{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
-{{- $nodes := list -}}
-{{- range until (int .Values.size) -}}
-{{- $nodes = append $nodes (lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) | dig "spec" "nodeName" "") -}}
-{{- end -}}
-{{- $nodes = compact $nodes -}}
-{{- if not $set -}}
-{{- $shares = lt (len (uniq $nodes)) (len $nodes) -}}
-{{- else if ne (dig "metadata" "annotations" "kvstore/nodes" "" $set) "own" -}}
-{{- $shares = lt (len (uniq $nodes)) (int .Values.size) -}}
-{{- end -}}
-{{- end -}}
-{{- if $shares }}true{{ end -}}
-{{- end -}}
-
-{{/*
-The value `affinity` as JSON, with a rule that keeps the members apart. A spread constraint alone counts only the nodes that exist,
-so after the loss of a node it would put the new member beside another one.
-*/}}
-{{- define "kvstore.affinity" -}}
-{{- $affinity := deepCopy (.Values.affinity | default dict) -}}
-{{- if not (or .Values.plainManifests .Values.topologySpreadConstraints) -}}
-{{- $rule := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "kvstore.selector" . | fromYaml)) -}}
-{{- $kind := "requiredDuringSchedulingIgnoredDuringExecution" -}}
-{{- if include "kvstore.sharesNodes" . -}}
-{{- $rule = dict "weight" 100 "podAffinityTerm" $rule -}}
-{{- $kind = "preferredDuringSchedulingIgnoredDuringExecution" -}}
-{{- end -}}
-{{- $apart := $affinity.podAntiAffinity | default dict -}}
-{{- $_ := set $apart $kind (append (get $apart $kind | default list) $rule) -}}
-{{- $_ := set $affinity "podAntiAffinity" $apart -}}
-{{- end -}}
-{{- toJson $affinity -}}
-{{- end -}}
-
 {{- define "kvstore.clientFiles" -}}
 - {name: KVCTL_CACERT, value: /certs/client/ca.crt}
 - {name: KVCTL_CERT, value: /certs/client/tls.crt}

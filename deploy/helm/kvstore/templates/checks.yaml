@@ -41,7 +41,7 @@
 {{- end -}}
 {{- end -}}
 
-{{- $own := "^ETCD_(NAME|(DATA|WAL)_DIR|CONFIG_FILE|FORCE_NEW_CLUSTER|ALLOW_FOUNDING|MACHINE|MEMORY_BYTES|INITIAL_CLUSTER.*|.*(LISTEN|ADVERTISE).*_URLS|ARCHIVE_(URL|RETENTION|KEY_FILE)|(PEER_)?((CERT|KEY|TRUSTED_CA)_FILE|CLIENT_CERT_AUTH))$" -}}
+{{- $own := "^ETCD_(NAME|(DATA|WAL)_DIR|CONFIG_FILE|FORCE_NEW_CLUSTER|ALLOW_FOUNDING|MACHINE|REPAIR_ADVICE|MEMORY_BYTES|INITIAL_CLUSTER.*|.*(LISTEN|ADVERTISE).*_URLS|ARCHIVE_(URL|RETENTION|KEY_FILE)|(PEER_)?((CERT|KEY|TRUSTED_CA)_FILE|CLIENT_CERT_AUTH))$" -}}
 {{- range keys .Values.settings -}}
 {{- if regexMatch $own . -}}
 {{- fail (printf "remove %s from settings: the chart decides it" .) -}}
@@ -109,6 +109,16 @@
 {{- end -}}
 {{- else if eq (dig "spec" "updateStrategy" "rollingUpdate" "partition" 0 $set | int) 99 -}}
 {{- fail (printf "an unfinished 'members.sh rollback' holds all restarts back, so this upgrade would not reach the members. Run it again, or end it with: kubectl -n %s patch statefulset %s --patch 'spec: {updateStrategy: {rollingUpdate: {partition: 0}}}'" $namespace $name) -}}
+{{- end -}}
+
+{{- if and .Values.manualRestarts (dig "spec" "updateStrategy" "rollingUpdate" "" $set) -}}
+{{- fail (printf "an earlier rollback has left a partition, which Kubernetes refuses beside manualRestarts. With Helm 4, add --force-conflicts to this upgrade. First run: kubectl -n %s patch statefulset %s --patch 'spec: {updateStrategy: {rollingUpdate: null}}'" $namespace $name) -}}
+{{- end -}}
+
+{{- /* The rule of an earlier chart's running pod keeps all new pods off its node, and Kubernetes replaces that pod only once they are ready. */ -}}
+{{- $isApart := eq (dig "metadata" "annotations" "kvstore/nodes" "" $set) "own" -}}
+{{- if and $isApart (not (contains "kvstore/shares-node" (toJson $set.spec))) (include "kvstore.hasNeverServed" .) (include "kvstore.sharesNodes" .) -}}
+{{- fail (printf "the pods of the first installation wait for a node each, and an upgrade cannot replace them. Run this, which keeps the volumes, and install again: helm -n %s uninstall %s --wait" $namespace .Release.Name) -}}
 {{- end -}}
 
 {{- with dig "metadata" "annotations" "kvstore/storage" "" $set -}}

@@ -6,6 +6,8 @@ its spec. A finished job expires, so that a later apply runs it again. Argo CD t
 {{- $name := include "kvstore.name" . -}}
 {{- $check := include "kvstore.setupJob" (list . "before-upgrade") -}}
 {{- $setup := include "kvstore.setupJob" (list . "start") -}}
+{{- /* The check runs before all other objects are applied. At the first sync, it would wait for its account, Secrets and volumes. */ -}}
+{{- if .Values.founded -}}
 # Stops a sync of Argo CD if the settings are wrong, or a member is down. With kubectl it can stop nothing, and --no-hooks leaves it out.
 apiVersion: batch/v1
 kind: Job
@@ -21,6 +23,7 @@ spec:
   ttlSecondsAfterFinished: 1800
   {{- $check | nindent 2 }}
 ---
+{{ end -}}
 # Makes the users, and switches authentication on. It is not a hook of Helm, so --no-hooks keeps it.
 apiVersion: batch/v1
 kind: Job

@@ -24,13 +24,13 @@ spec:
   replicas: {{ int .Values.size }}
   # A new cluster needs a majority to become ready, so start all members at once. Updates still go one by one.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy: {type: {{ ternary "OnDelete" "RollingUpdate" (.Values.manualRestarts | default false) }}}
   selector:
     matchLabels: {{ include "kvstore.selector" . }}
   template:
     metadata:
-      {{- if .Values.podLabels }}
-      labels: {{ include "kvstore.merged" (list (include "kvstore.labels" . | fromYaml) .Values.podLabels) }}
+      {{- if or .Values.podLabels $sharesNodes }}
+      labels: {{ include "kvstore.merged" (list (include "kvstore.labels" . | fromYaml) .Values.podLabels (ternary (dict "kvstore/shares-node" "true") dict $sharesNodes)) }}
       {{- else }}
       labels: {{ include "kvstore.labels" . }}
       {{- end }}
@@ -83,6 +83,15 @@ spec:
             {{- if not .Values.plainManifests }}
             - {name: ETCD_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             {{- end }}
+            {{- $script := printf "KVSTORE_NAMESPACE=$(NAMESPACE) STATEFULSET=%s bash %s/members.sh" $name (ternary "deploy/kubernetes" "kvstore" (.Values.plainManifests | default false)) }}
+            - name: ETCD_REPAIR_ADVICE
+              value: >-
+                On Kubernetes, members.sh repairs lost or wrong data, and runs kvctl for you.
+                {{- if not .Values.plainManifests }}
+                Unpack it from the chart with tar.
+                {{- end }}
+                If the other members serve, `{{ $script }} rejoin $(ETCD_NAME)` deletes this volume, and replaces the member.
+                If a majority is lost, `{{ $script }} recover` continues with the newest data.
             - {name: KVCTL_ENDPOINTS, value: "https://127.0.0.1:2379"}
             {{- if $hasClient }}
             {{- include "kvstore.clientFiles" . | nindent 12 }}
@@ -160,7 +169,10 @@ spec:
         {{- end }}
         {{- include "kvstore.items" .Values.extraVolumes | indent 8 }}
   volumeClaimTemplates:
-    - metadata:
+    # Kubernetes adds the first two fields, and Argo CD would show their absence as a difference.
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

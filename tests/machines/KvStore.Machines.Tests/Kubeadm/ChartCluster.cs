@@ -95,6 +95,20 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
         );
     }
 
+    /// <summary>Puts the chart of a commit into deploy/helm/kvstore on the first node.</summary>
+    public async Task UnpackEarlierChartAsync(string commit)
+    {
+        using var folder = new TestFolder();
+        var archive = folder.Combine("earlier.tar");
+        await Host.RunAsync("git", ["-C", Checkout.Root, "archive", "--output", archive, commit, "deploy"]);
+        await Podman.CommandAsync("cp", archive, $"{First.Container}:/root/");
+        await ShellAsync("tar -xf earlier.tar");
+    }
+
+    /// <summary>The claims go first, so that no new pod gets its old volume.</summary>
+    public Task DeleteVolumesAsync(string pods) =>
+        ShellAsync($"kubectl delete persistentvolumeclaim/data-{pods} --wait=false; kubectl delete pod/{pods}");
+
     /// <summary>Writes keys below /load/, and notes those that were acknowledged.</summary>
     public Task StartWriterAsync() =>
         ShellAsync(

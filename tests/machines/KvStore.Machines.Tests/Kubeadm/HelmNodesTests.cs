@@ -1,4 +1,3 @@
-using KvStore.Testing;
 using static KvStore.Machines.Tests.ChartCluster;
 
 namespace KvStore.Machines.Tests;
@@ -50,12 +49,7 @@ public sealed class HelmNodesTests : IAsyncDisposable
     /// <summary>The earlier chart ignores the global values. No node could provide that class or that image.</summary>
     private async Task InstallEarlierChartAsync()
     {
-        using var folder = new TestFolder();
-        await Host.RunAsync(
-            "git",
-            ["-C", Checkout.Root, "archive", "--output", folder.Combine("earlier.tar"), "c0d77520", "deploy"]
-        );
-        await Podman.CommandAsync("cp", folder.Combine("earlier.tar"), $"{_cluster.First.Container}:/root/");
+        await _cluster.UnpackEarlierChartAsync("c0d77520");
         await ShellAsync(
             $"""
             cat > values.yaml <<'YAML'
@@ -63,7 +57,7 @@ public sealed class HelmNodesTests : IAsyncDisposable
               storageClass: fast
               imageRegistry: registry.example
             YAML
-            tar -xf earlier.tar; tar -xzf $chart kvstore/members.sh
+            tar -xzf $chart kvstore/members.sh
             kubectl config set-context --current --namespace kvstore
             helm install kvstore deploy/helm/kvstore --values values.yaml --set image.tag=$VERSION,spread.shareNodes=true --wait --timeout 8m
             """

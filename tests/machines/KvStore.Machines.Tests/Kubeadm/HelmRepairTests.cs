@@ -10,7 +10,7 @@ namespace KvStore.Machines.Tests;
 public sealed class HelmRepairTests : IAsyncDisposable
 {
     /// <summary>The blocks of the guide that only this class runs.</summary>
-    internal static readonly string[] OwnBlocks = ["render"];
+    internal static readonly string[] OwnBlocks = ["render", "recover"];
 
     private const string Voters = "kv member list | grep -c ', started, .*, false$'";
 
@@ -33,13 +33,25 @@ public sealed class HelmRepairTests : IAsyncDisposable
             YAML
             """
         );
-        await _cluster.BlockAsync("install");
+        (await _cluster.BlockAsync("install")).Should().NotContain("share a node");
+        await RecoverAsync();
         await LoseVolumesAsync();
 
         await RemoveAllButTheSecretsAsync();
         await RenderAsync();
         await LoseVolumesAsync();
         await LoseANodeAsync();
+    }
+
+    private async Task RecoverAsync()
+    {
+        await ShellAsync("tar -xzf $chart kvstore/members.sh");
+        await _cluster.DeleteVolumesAsync("kvstore-{1,2}");
+        await UntilLoggedAsync("kvstore-1", "no majority");
+        await _cluster.BlockAsync("recover");
+        (await ShellAsync($"{Voters}; kv get greeting")).Should().Be("3\ngreeting\nhello");
+        var nodes = await ShellAsync("kubectl get pod kvstore-{0,1,2} -o 'jsonpath={.items[*].spec.nodeName}'");
+        nodes.Split(' ').Should().BeEquivalentTo("node1", "node2", "node3");
     }
 
     private async Task LoseVolumesAsync()
@@ -57,7 +69,7 @@ public sealed class HelmRepairTests : IAsyncDisposable
     {
         const string Id = "kv member list | grep ', kvstore-1, ' | cut -d, -f1";
         var old = await ShellAsync(Id);
-        await DeleteVolumesAsync("kvstore-1");
+        await _cluster.DeleteVolumesAsync("kvstore-1");
         await UntilLoggedAsync("kvstore-1", "replaces its old member");
         await _cluster.UntilAsync($"new=$({Id}) && [ \"$new\" != {old} ] && [ \"$({Voters})\" = 3 ]");
         await ShellAsync("kubectl wait pod/kvstore-1 --for condition=Ready --timeout 5m");
@@ -77,7 +89,7 @@ public sealed class HelmRepairTests : IAsyncDisposable
 
     private async Task LoseTheMajorityAsync()
     {
-        await DeleteVolumesAsync("kvstore-{1,2}");
+        await _cluster.DeleteVolumesAsync("kvstore-{1,2}");
         await UntilLoggedAsync("kvstore-1", "no majority.*member recover");
         await UntilLoggedAsync("kvstore-2", "no majority.*member recover");
         await ShouldNotServeAsync();
@@ -93,7 +105,7 @@ public sealed class HelmRepairTests : IAsyncDisposable
     /// </summary>
     private async Task LoseTheLastVolumeAsync()
     {
-        await DeleteVolumesAsync("kvstore-0");
+        await _cluster.DeleteVolumesAsync("kvstore-0");
         await ShellAsync("kubectl delete pod/kvstore-{1,2}");
         foreach (var pod in Enumerable.Range(0, 3))
             await UntilLoggedAsync($"kvstore-{pod}", "start all members with --allow-founding");
@@ -168,10 +180,6 @@ public sealed class HelmRepairTests : IAsyncDisposable
             .Should()
             .Be("false false 0 0");
     }
-
-    /// <summary>The claims go first, so that no new pod gets its old volume.</summary>
-    private Task<string> DeleteVolumesAsync(string pods) =>
-        ShellAsync($"kubectl delete persistentvolumeclaim/data-{pods} --wait=false; kubectl delete pod/{pods}");
 
     private Task UntilLoggedAsync(string pod, string pattern) =>
         _cluster.UntilAsync($"kubectl logs {pod} | grep -e '{pattern}'");

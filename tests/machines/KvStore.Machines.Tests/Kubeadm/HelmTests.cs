@@ -34,7 +34,12 @@ public sealed class HelmTests : IAsyncDisposable
         await ShellAsync("fetch user-shop; tar -xzf $chart kvstore/members.sh");
         await Task.WhenAll(FirstReleaseAsync(), SecondReleaseAsync());
         _cluster
-            .BlocksRun.Concat(["values", .. HelmNodesTests.OwnBlocks, .. HelmRepairTests.OwnBlocks])
+            .BlocksRun.Concat([
+                "values",
+                .. HelmNodesTests.OwnBlocks,
+                .. HelmRepairTests.OwnBlocks,
+                .. HelmOneNodeTests.OwnBlocks,
+            ])
             .Should()
             .BeEquivalentTo(Blocks.Keys);
     }

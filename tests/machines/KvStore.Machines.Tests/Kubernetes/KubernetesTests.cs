@@ -84,13 +84,19 @@ public sealed class KubernetesTests : IAsyncLifetime
         await ShellAsync(
             "kubectl delete persistentvolumeclaim/data-kvstore-{0,1} pod/kvstore-{0,1}; "
                 + ShellText.Until("kubectl get pod kvstore-{0,1}")
+                + "; kubectl wait persistentvolumeclaim/data-kvstore-0 --for 'jsonpath={.status.phase}=Bound' --timeout 5m"
         );
         await RefusedAsync("rejoin kvstore-1", "restore a snapshot");
         (await AttemptAsync(_blocks["backup"]))
             .ExitCode.Should()
             .NotBe(0, "a backup without a majority must not replace the good one");
+        await KillAsync("recover", before: "restore-0 -- sh -ec");
+        await KillAsync("recover", before: "member add kvstore-1");
+        await RefusedAsync("rejoin kvstore-1", "a recovery is unfinished");
+        await BlockAsync("recover");
+        await ShouldServeAsync(members: 3, "later");
         // One of three volumes has got its new data.
-        await KillAsync("restore backup.db", before: "restore-1 -- sh -ec cd /var/lib/kvstore; [ ! -e data ]");
+        await KillAsync("restore backup.db", before: "restore-1 -- kvctl snapshot restore");
         await BlockAsync("restore");
         await ShouldServeAsync(members: 3, "hello");
 

@@ -55,7 +55,8 @@ internal sealed partial class Prescriptions
         {
             Installation.Etcd =>
                 "stop all members, and start the one with the right data once with --force-new-cluster. Add the others again, with empty data directories.",
-            Installation.Chart => $"restore the right data with `{_script} restore FILE`.",
+            Installation.Chart =>
+                $"continue with one member's data by `{_script} recover`, or restore the right data with `{_script} restore FILE`.",
             _ => "follow troubleshoot/index.md#a-majority-is-lost in the manual.",
         };
 

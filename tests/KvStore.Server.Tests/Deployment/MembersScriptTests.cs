@@ -1,0 +1,103 @@
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>The functions of members.sh that work on volumes. kubectl is a stand-in.</summary>
+[Trait("Tier", "e2e")]
+public sealed class MembersScriptTests : IDisposable
+{
+    /// <summary>The script's functions, for one pod whose volume is the folder of a local machine.</summary>
+    internal static readonly string OnePod =
+        Functions(File.ReadAllText(Path.Combine(Checkout.Root, "deploy/kubernetes/members.sh")))
+        + """
+
+            kubectl() { case "$1 $2" in 'exec -i') command "${@:5}" ;; exec*) command "${@:4}" ;; esac; }
+            open_volume() { :; }; wait_until_voting() { :; }
+            namespace=test size=1
+
+            """;
+
+    /// <summary>Stand-ins for kvctl's dry run. `has` takes cluster, term, index and revision.</summary>
+    private const string Reports = """
+        has() { printf 'member:        m (1) of cluster %s, at url\nlast entry:    term %s, index %s\nrevision:      %s\n' "$@"; }
+        empty() { echo "Error: there is no member's data in data"; return 1; }
+        damaged() { echo 'Error: the log is damaged'; return 1; }
+        corrupt() { has a 2 9 9; echo 'warning: the alarm CORRUPT names this member, so its data may be wrong'; }
+        recovered() { has a 1 1 1000; echo 'unchanged: data is already a new cluster of one'; }
+        recover_volume() { ${volumes[$1]}; }
+
+        """;
+
+    private readonly LocalMachine _machine = new();
+
+    [Theory]
+    [InlineData("empty empty 'has a 2 9 5'", "chose 2")]
+    [InlineData("'has a 2 9 5' 'has a 2 10 5' empty", "chose 1")]
+    [InlineData("'has a 9 20 5' 'has a 10 19 5' empty", "chose 1")]
+    [InlineData("'has a 2 9 5' recovered empty", "chose 1")]
+    [InlineData("'has a 9 90 50' 'has a 2 9 1000' empty", "kvstore-1 may have writes that kvstore-0 lacks")]
+    [InlineData("'has a 9 90 50' 'has b 2 9 5' empty", "kvstore-1 may have writes that kvstore-0 lacks")]
+    [InlineData("'has a 2 9 5' damaged empty", "members.sh recover POD")]
+    [InlineData("damaged empty empty", "members.sh recover POD")]
+    [InlineData("'has a 2 8 8' corrupt empty", "members.sh recover POD")]
+    [InlineData("empty empty empty", "restore a snapshot")]
+    public async Task Recover_ChoosesTheNewestData_OrLeavesTheChoiceToTheOperator(string volumes, string expected)
+    {
+        var result = await _machine.PasteAsync(
+            $"{OnePod}{Reports}volumes=({volumes}); choose_survivor 0 1 2; say chose $survivor"
+        );
+        result.Errors.Should().Contain(expected);
+    }
+
+    [Fact]
+    public async Task Recover_UnderstandsTheReportsOfKvctl()
+    {
+        const string Choose = "choose_survivor 0; say chose $survivor";
+        (await _machine.PasteAsync(OnePod + Choose)).Errors.Should().Contain("no volume has a member's data");
+        await _machine.StartAsync();
+        await _machine.WhileStoppedAsync(async () =>
+            (await _machine.PasteAsync(OnePod + Choose)).Errors.Should().Contain("chose 0")
+        );
+    }
+
+    [Fact]
+    public async Task Restore_KeepsTheChangesThatWaitForTheArchive()
+    {
+        var archive = Directory.CreateDirectory(_machine.PathOf("archive")).FullName;
+        var log = $"kvctl archive log file://{archive}";
+        await _machine.StartAsync($"--archive-url=file://{archive}");
+        await _machine.ShellAsync($"until kvctl put early 1 && {log} | grep early; do sleep 1; done");
+        await _machine.ShellAsync("kvctl snapshot save backup.db");
+        await _machine.WhileStoppedAsync(() => _machine.ShellAsync("mv archive unmounted; touch archive"));
+        await _machine.ShellAsync("kvctl put late 1");
+
+        await _machine.WhileStoppedAsync(async () =>
+        {
+            await RestoreAsync();
+            Directory.GetDirectories(_machine.PathOf("data/member"), "archive-inherited-*").Should().NotBeEmpty();
+        });
+    }
+
+    [Fact]
+    public async Task Restore_OverDataThatHasLostItsLog_SetsThatDataAside()
+    {
+        await _machine.StartAsync();
+        await _machine.ShellAsync("kvctl put key saved; kvctl snapshot save backup.db");
+        await _machine.WhileStoppedAsync(async () =>
+        {
+            Directory.Delete(_machine.PathOf("data/member/wal"), recursive: true);
+            await RestoreAsync();
+        });
+        (await _machine.ShellAsync("kvctl get key; ls data-before-*")).Should().ContainAll("saved", "member");
+    }
+
+    public void Dispose() => _machine.Dispose();
+
+    private async Task RestoreAsync()
+    {
+        var result = await _machine.PasteAsync(OnePod + "restore backup.db");
+        result.ExitCode.Should().Be(0, result.ToString());
+    }
+
+    private static string Functions(string script) => script[..script.IndexOf("\n[[ \"$#:", StringComparison.Ordinal)];
+}
