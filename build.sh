@@ -255,7 +255,9 @@ test_net8() {
 lint() {
   local scripts
   lint_format
-  build
+  # A restore that has nothing to do would not ask for new advisories.
+  build KvStore.sln --force
+  ! grep -E 'warning NU190[1-4]' "$CACHE/build.log" | sort -u >&2 || die "update the packages above, which have known vulnerabilities"
   say "the analyzers found no fault in the C#"
   need_program shellcheck "to check the shell scripts"
   mapfile -t scripts < <(git grep --untracked -InE '^(#!.*[/ ](ba)?sh|# shellcheck shell=bash)$' | sed -n 's/:1:.*//p')

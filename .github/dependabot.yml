@@ -1,0 +1,19 @@
+version: 2
+updates:
+  - package-ecosystem: nuget
+    directories: [/, /deploy/package]
+    schedule: {interval: weekly}
+    groups:
+      # These share the number of .NET's patch, which a release then embeds (eng/release.sh).
+      dotnet:
+        patterns: [System.*, Microsoft.AspNetCore.*, Microsoft.Bcl.*, Microsoft.Extensions.*]
+        update-types: [patch]
+    ignore:
+      # Directory.Packages.props says why.
+      - {dependency-name: FluentAssertions, versions: [">= 8"]}
+  - package-ecosystem: npm
+    directory: /tests/console
+    schedule: {interval: monthly}
+  - package-ecosystem: github-actions
+    directories: [/, /.github/actions/setup]
+    schedule: {interval: monthly}
