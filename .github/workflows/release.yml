@@ -14,7 +14,8 @@ jobs:
     timeout-minutes: 90
     container:
       image: node:22-bookworm
-      options: --init
+      # The tests with real faults make namespaces and mounts.
+      options: --init --privileged
     steps:
       - uses: actions/checkout@v5
         with:
@@ -23,6 +24,7 @@ jobs:
       - uses: ./.github/actions/setup
       - uses: mamba-org/setup-micromamba@v2
       - run: test "v$(./build.sh version)" = "$GITHUB_REF_NAME"
+      - run: ./build.sh lint
       - run: ./build.sh test
       - run: ./build.sh test-e2e
       - run: ./build.sh package

@@ -14,7 +14,8 @@ jobs:
     timeout-minutes: 90
     container:
       image: node:22-bookworm
-      options: --init
+      # The tests with real faults make namespaces and mounts.
+      options: --init --privileged
     steps:
       - uses: actions/checkout@v5
         with:

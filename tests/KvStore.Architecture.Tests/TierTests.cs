@@ -12,6 +12,7 @@ public sealed partial class TierTests
     private static readonly string[] NotSizes =
     [
         "KVSTORE_REWRITE",
+        "KVSTORE_EXPECTED_SKIPS",
         "KVSTORE_TWIN",
         "KVSTORE_SUITES",
         "KVSTORE_STORE_PARTS",

@@ -180,6 +180,9 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
             case "test-passed":
                 Passed++;
                 break;
+            case "test-skipped" when SkipPolicy.Forbids(TextOf(report, "Reason")):
+                _failures.Add($"{_running[id].Name} [FAIL]\nunexpected skip: {TextOf(report, "Reason")}\n");
+                break;
             case "test-skipped":
                 Skipped++;
                 break;
