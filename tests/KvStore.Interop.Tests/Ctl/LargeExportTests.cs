@@ -102,9 +102,10 @@ public sealed class LargeExportTests : IDisposable
         return server;
     }
 
+    /// <summary>The heap limit is hexadecimal. A native program ignores it if it begins with 0x.</summary>
     private Task<string> CtlAsync(ServerProcess server, string words) =>
         ShellAsync(
-            $"{_group?.Enter ?? "export DOTNET_GCHeapHardLimit=0x6000000"} && '{Checkout.Ctl}' {At(server)} {words}"
+            $"{_group?.Enter ?? "export DOTNET_GCHeapHardLimit=6000000"} && '{Checkout.Ctl}' {At(server)} {words}"
         );
 
     /// <summary>Runs commands that must succeed, and returns their standard error.</summary>
