@@ -4,9 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Follows "A large gap" of docs/reference/export.md.</summary>
+/// <summary>Runs the blocks of docs/reference/export.md.</summary>
 [Trait("Tier", "e2e")]
-public sealed class RevisionGapTests
+public sealed class ExportPageTests
 {
     private const long Gap = 100_000_000;
 
@@ -23,8 +23,7 @@ public sealed class RevisionGapTests
         var staying = await client.Kv.GetAsync("/staying/key");
         (await ImportAsync(member)).Should().Contain("take a new backup");
 
-        var page = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/reference/export.md"));
-        var block = page.Split("```sh gap\n")[1].Split("```")[0];
+        var block = Block("gap");
         const string Writer = """kvctl() { command kvctl "$@" && command kvctl put late write >&2; }""";
         (await ShellAsync(folder, member, $"{Writer}\n{block}")).ExitCode.Should().Be(1);
         (await ShellAsync(folder, member, block)).ExitCode.Should().Be(0);
@@ -42,6 +41,32 @@ public sealed class RevisionGapTests
         (await ImportAsync(member)).Should().StartWith("imported: 1 created");
         (await client.Kv.GetAsync("/moving/key"))!.ModRevision.Value.Should().BeGreaterThan(Gap);
         (await client.Kv.GetAsync("/staying/key")).Should().Be(staying);
+    }
+
+    [Fact]
+    public async Task ConfigurationInGit_MakesThePrefixEqualToTheEditedFile()
+    {
+        using var folder = new TestFolder();
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
+        member.Start();
+        await member.UntilReadyAsync();
+        var commands = $"""
+            set -e
+            kvctl put /app/colour blue
+            {Block("git-export")}
+            sed -i s/blue/green/ app.jsonl
+            kvctl put /app/stray 1
+            {Block("git-import")}
+            kvctl export /app/ | cmp - app.jsonl
+            """;
+        var result = await ShellAsync(folder, member, commands);
+        result.ExitCode.Should().Be(0, result.ToString());
+    }
+
+    private static string Block(string name)
+    {
+        var page = File.ReadAllText(Path.Combine(Checkout.Root, "docs/reference/export.md"));
+        return page.Split($"```sh {name}\n")[1].Split("```")[0];
     }
 
     private static async Task<string> ImportAsync(ServerProcess member)
