@@ -4,7 +4,7 @@ updates:
     directories: [/, /deploy/package]
     schedule: {interval: weekly}
     groups:
-      # These share the number of .NET's patch, which a release then embeds (eng/release.sh).
+      # When these get a new patch, raise CurrentRuntime in src/Apps/AheadOfTime.props, too.
       dotnet:
         patterns: [System.*, Microsoft.AspNetCore.*, Microsoft.Bcl.*, Microsoft.Extensions.*]
         update-types: [patch]

@@ -20,6 +20,11 @@ version() {
 # The projects that say IsPackable, and kvctl. They are built in a folder of their own, because only packages contain their commit.
 # The symbols are inside the assemblies: a debugger then needs no symbol server.
 pack() {
+  need_dotnet
+  need_program jq "to gather the notices"
+  mkdir -p "$CACHE"
+  dotnet restore src/Apps/Programs.slnf -v quiet >&2
+  deploy/package/notices.sh >"$CACHE/THIRD-PARTY-NOTICES"
   pack_projects "$CACHE/packages" src/*/*/*.csproj deploy/package/tool/*.csproj
   ls "$CACHE/packages"
 }
@@ -76,6 +81,7 @@ package_arm64() {
 begin_release() {
   need_program jq "to write the image and the bill of materials"
   KVSTORE_VERSION=$(version)
+  export KVSTORE_CURRENT_RUNTIME=${KVSTORE_CURRENT_RUNTIME:-true}
   [ -z "$(git status --porcelain 2>/dev/null)" ] || say "the checkout has uncommitted changes, which the version $KVSTORE_VERSION does not show"
 }
 

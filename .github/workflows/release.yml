@@ -12,6 +12,9 @@ jobs:
   package:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    env:
+      # The tests then run the same .NET as the release.
+      KVSTORE_CURRENT_RUNTIME: "true"
     container:
       image: node:22-bookworm
       # The tests with real faults make namespaces and mounts.

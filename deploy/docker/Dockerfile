@@ -7,14 +7,15 @@ ARG BASE=ubuntu:24.04
 
 FROM ${BASE} AS build
 RUN apt-get update \
- && apt-get install -y --no-install-recommends dotnet-sdk-10.0 dotnet-sdk-aot-10.0 gcc libc6-dev libssl-dev libbrotli-dev zlib1g-dev \
+ && apt-get install -y --no-install-recommends dotnet-sdk-10.0 dotnet-sdk-aot-10.0 gcc jq libc6-dev libssl-dev libbrotli-dev zlib1g-dev \
  && rm -rf /var/lib/apt/lists/*
 ENV DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1
 WORKDIR /source
 COPY . .
 ARG KVSTORE_VERSION
 RUN dotnet publish src/Apps/KvStore.Server -c Release -p:HandOut=Native -o /out -nologo -v quiet \
- && dotnet publish src/Apps/KvStore.Ctl -c Release -p:HandOut=Native -o /out -nologo -v quiet
+ && dotnet publish src/Apps/KvStore.Ctl -c Release -p:HandOut=Native -o /out -nologo -v quiet \
+ && deploy/package/notices.sh >THIRD-PARTY-NOTICES
 
 FROM ${BASE}
 RUN apt-get update \
@@ -23,6 +24,7 @@ RUN apt-get update \
  && useradd --system --uid 10379 --home-dir /var/lib/kvstore --create-home --shell /usr/sbin/nologin kvstore \
  && chmod 0700 /var/lib/kvstore
 COPY --from=build /out /opt/kvstore
+COPY --from=build /source/LICENSE /source/THIRD-PARTY-NOTICES /usr/share/doc/kvstore/
 RUN ln -s /opt/kvstore/kvstore /opt/kvstore/kvctl /usr/local/bin/
 ENV ETCD_DATA_DIR=/var/lib/kvstore
 USER 10379:10379

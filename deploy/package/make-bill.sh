@@ -17,9 +17,11 @@ trap 'rm -rf "$work"' EXIT
 } >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
 
 # The tool sees NuGet packages only. The programs also contain .NET, and the image has files of the system.
-dotnet msbuild ../../src/Apps/KvStore.Server -getProperty:BundledNETCoreAppPackageVersion | jq -R '
+dotnet msbuild ../../src/Apps/KvStore.Server -t:FindEmbeddedRuntime -getProperty:EmbeddedRuntime | jq -R '
   ("Microsoft.NETCore.App", "Microsoft.AspNetCore.App") as $name
   | {type: "framework", $name, version: ., purl: "pkg:nuget/\($name)@\(.)", licenses: [{license: {id: "MIT"}}]}' >"$work/more"
+jq '.libraries[] | del(.licence) + {type: "library", description: "Inside librocksdb.", licenses: [{license: {id: .licence}}],
+  purl: "pkg:generic/\([.name, .version // empty] | join("@"))"}' inside-rocksdb.json >>"$work/more"
 if [ -e /etc/debian_version ]; then
   ./system-files.sh "$programs" packages | while read -r package; do query_packages --show "$package"; done |
     jq -R --arg system "$(sed -n 's/^ID=//p' /etc/os-release)" '

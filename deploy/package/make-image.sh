@@ -42,6 +42,7 @@ add_system() {
 add_programs() {
   install -D -t "$root/opt/kvstore" "$programs"/{kvstore,kvctl,*.so}
   install -D -m 644 "$here/../../LICENSE" "$root/usr/share/doc/kvstore/copyright"
+  "$here/notices.sh" >"$root/usr/share/doc/kvstore/THIRD-PARTY-NOTICES"
   mkdir -p "$root/usr/local/bin"
   ln -s /opt/kvstore/{kvstore,kvctl} "$root/usr/local/bin/"
 }

@@ -38,6 +38,7 @@ cp -r "$root/deploy/monitoring" "$tree/share/kvstore/"
 sed -i "s|file:///usr/share|file://$prefix/share|" "$tree"/share/kvstore/monitoring/*.yml
 # All pages, because they link to each other.
 cp -r "$root/LICENSE" "$root"/docs/* "$tree/share/doc/kvstore/"
+"$here/notices.sh" >"$tree/share/doc/kvstore/THIRD-PARTY-NOTICES"
 "$root/eng/moved-pages.sh" "$tree/share/doc/kvstore"
 
 if [ "$prefix" = /usr ]; then zsh=vendor-completions; else zsh=site-functions; fi

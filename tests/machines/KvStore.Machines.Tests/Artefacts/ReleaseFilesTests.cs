@@ -8,6 +8,8 @@ namespace KvStore.Machines.Tests;
 
 public sealed class ReleaseFilesTests
 {
+    private const string ImageLayer = "tar -xOf $0 $(tar -xOf $0 manifest.json | jq -r '.[0].Layers[0]') | zcat";
+
     [Fact]
     public async Task Checksums_CoverEveryFile_AndAllHaveOneVersion()
     {
@@ -42,7 +44,29 @@ public sealed class ReleaseFilesTests
             .Select(component => component!["name"]!.ToString())
             .Should()
             .Contain(["RocksDB", "Google.Protobuf", "Serilog", "HdrHistogram", "Microsoft.NETCore.App", "libc6"])
+            .And.Contain(["bzip2", "lz4", "snappy", "zlib", "zstd"])
             .And.NotContain("FluentAssertions");
+    }
+
+    [Theory]
+    [InlineData("*.deb", "dpkg-deb --fsys-tarfile $0")]
+    [InlineData("*-linux-*.tar.gz", "zcat $0")]
+    [InlineData("kvstore-?.*.oci.tar", ImageLayer)]
+    [InlineData("kvstore-etcd-*.oci.tar", ImageLayer)]
+    public async Task FileWithPrograms_HasTheNoticesOfWhatTheyEmbed(string pattern, string unpack)
+    {
+        var read = $"{unpack} | tar -xO --wildcards '*/THIRD-PARTY-NOTICES'";
+        var notices = await Host.RunAsync("sh", "-c", read, Release.FileOf(pattern));
+        notices.Should().ContainAll("google.protobuf/", "snappy, inside", "ASP.NET Core", "== BSD-3-Clause ==");
+    }
+
+    [Theory]
+    [InlineData("kvctl")]
+    [InlineData("kvstore")]
+    public void Tool_HasTheNotices(string name)
+    {
+        using var package = ZipFile.OpenRead(PackageOf(name, Release.Version));
+        package.GetEntry("THIRD-PARTY-NOTICES").Should().NotBeNull();
     }
 
     [Fact]
