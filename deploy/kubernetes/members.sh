@@ -220,7 +220,7 @@ scale() {
 
 # Sets `survivor` to the member with the newest data among the open volumes $@. Exits if the operator must choose.
 choose_survivor() {
-  local n report ranks='' doubt=''
+  local n report ranks='' doubt='' fenced=' '
   local facts='of cluster ([0-9a-f]+),.*term ([0-9]+), index ([0-9]+).revision: +([0-9]+)'
   for n in "$@"; do
     report=$(recover_volume "$n" --dry-run 2>&1) || [[ "$report" = *"no member's data"* ]] || doubt="$SET-$n cannot be recovered"
@@ -229,6 +229,7 @@ choose_survivor() {
     case $report in
       *$'\nunchanged: '*) survivor=$n; return ;;
       *'may be wrong'*) doubt="the data of $SET-$n may be wrong" ;;
+      *'this data was refused'*) fenced+="$n " ;;
     esac
     [[ "$report" =~ $facts ]] && ranks+="$n ${BASH_REMATCH[*]:1}"$'\n' || doubt="it is unknown how new the data of $SET-$n is"
   done
@@ -238,6 +239,8 @@ choose_survivor() {
   read -r survivor cluster _ _ revision < <(sort -k3,3nr -k4,4nr <<<"$ranks")
   while read -r n other_cluster _ _ other_revision; do
     [ "$other_cluster" = "$cluster" ] && [ "$other_revision" -le "$revision" ] || doubt="$SET-$n may have writes that $SET-$survivor lacks"
+    # A fenced volume can be the newest, because older copies go on serving until they meet a member that knows better.
+    [[ "$n" = "$survivor" || "$fenced" != *" $survivor "* ]] || doubt="$SET-$survivor is fenced, so $SET-$n may have writes that it lacks"
   done < <(printf %s "$ranks")
   [ -z "$doubt" ] || die "$doubt. Choose the data to continue with, and run: members.sh recover POD"
 }
@@ -257,6 +260,7 @@ continue_alone() {
   report=$(recover_volume "$survivor" --dry-run 2>&1) || die "$SET-$survivor cannot be recovered: $report"
   [[ "$report" != *'member: '* || "$report" = *", at $(url "$survivor")"* ]] ||
     die "the volume of $SET-$survivor has another member's data; give each pod its own volume, or run: members.sh recover POD"
+  [[ "$report" != *'the recovery needs about'* ]] || die "enlarge the volume of $SET-$survivor: $report"
   say "continuing with the data of $SET-$survivor; writes that had not reached it are lost"
   stay_stopped_on_failure
   recover_volume "$survivor"
@@ -324,15 +328,14 @@ restore() {
     kubectl exec -i "$SET-restore-$n" -- sh -ec "cat >$VOLUME/restore.db" <"$1"
     bump=$(on_volume $n kvctl snapshot bump $VOLUME/restore.db --above "${REVISION:-0}") || die "the file is refused; if kvctl asks for --above, set REVISION"
   done
+  stay_stopped_on_failure
   for ((n = 0; n < size; n++)); do
     if ! report=$(restore_volume $n "$bump" 2>&1); then
       # kvctl asks for this if the old data has lost its log, or if the file system cannot exchange directories, as NFS.
       [[ "$report" = *' away, and run this again'* ]] || die "$report"
-      stay_stopped_on_failure
       set_data_aside $n
       report=$(restore_volume $n "$bump")
     fi
-    stay_stopped_on_failure
     say "$SET-$n: $report"
   done
   start_members existing
