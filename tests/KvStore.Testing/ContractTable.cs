@@ -1,13 +1,12 @@
 namespace KvStore.Testing;
 
 /// <summary>
-/// The tables behind docs/reference/compatibility.md, for tests that hold all rows of a kind against the product or
-/// against etcd.
+/// Reads the tables behind docs/reference/compatibility.md, for tests that check each row against KvStore or etcd.
 /// </summary>
 public static class ContractTable
 {
-    /// <summary>The columns of every row.</summary>
-    /// <param name="name">Of the file, beside the architecture tests.</param>
+    /// <summary>Returns the rows of a table, split into columns.</summary>
+    /// <param name="name">The table's file name.</param>
     public static IReadOnlyList<string[]> Read(string name) =>
         [
             .. File.ReadLines(

@@ -10,8 +10,8 @@ public sealed class Witness
 
     public void Saw(string what) => _seen.Add(what);
 
-    /// <summary>At the end of the run.</summary>
-    /// <param name="file">Under the checkout: tests/…/testdata/witnessed-….txt.</param>
+    /// <summary>Asserts that the run has observed everything in the file. Call this at the end of the run.</summary>
+    /// <param name="file">The path relative to the checkout: tests/…/testdata/witnessed-….txt.</param>
     /// <param name="test">The test, as Class.Method.</param>
     public void Hold(string file, string test)
     {

@@ -183,7 +183,7 @@ public abstract class FileSystemContract
     public void SyncDirectory_Missing_IsAFailure() =>
         Invoking(() => FileSystem.SyncDirectory(Path("none"))).Should().ThrowExactly<StorageException>();
 
-    // D12
+    // D12: a second process cannot use the same data directory.
     [Fact]
     public void Lock_HeldTwice_SecondIsRefusedUntilReleased()
     {

@@ -12,7 +12,7 @@ public abstract class OrderedStoreContract
 {
     protected abstract IOrderedStoreProvider Provider { get; }
 
-    /// <summary>A directory nobody has used yet; its parent exists.</summary>
+    /// <summary>Returns the path of an unused directory whose parent exists.</summary>
     protected abstract string NewDirectory();
 
     [Fact]
@@ -59,7 +59,7 @@ public abstract class OrderedStoreContract
     }
 
     /// <summary>
-    /// The values are in two files and in memory, and their places are in the opposite order of the keys.
+    /// The values are spread over two files and memory. In the destination, their order is the reverse of the keys'.
     /// </summary>
     [Fact]
     public void TryGetMany_ValuesOfAllSizes_FillTheirPlacesAndNothingElse()
@@ -374,8 +374,7 @@ public abstract class OrderedStoreContract
     }
 
     /// <summary>
-    /// Goal: readers on other threads see whole batches in the order they were written. Each batch writes its number
-    /// under two keys.
+    /// Each batch writes its number under two keys. Readers on other threads must see whole batches, in order.
     /// </summary>
     [Fact]
     public void Scan_BesideAWriter_SeesWholeBatches()
@@ -399,8 +398,8 @@ public abstract class OrderedStoreContract
     }
 
     /// <summary>
-    /// Method: random batches against a plain sorted map, with flushes and reopenings between, compared in full and by
-    /// point.
+    /// Applies random batches to the store and to a sorted map, with flushes and reopenings in between. Compares full
+    /// scans and point lookups.
     /// </summary>
     [Theory]
     [InlineData(1)]

@@ -3,7 +3,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Testing;
 
-/// <summary>The dumb model of an ordered store: a sorted dictionary, and batches that change both alike.</summary>
+/// <summary>A sorted dictionary as the model of an ordered store, with random batches to apply to both.</summary>
 public static class OrderedStoreModel
 {
     public static IComparer<byte[]> ByBytes { get; } =
@@ -63,7 +63,7 @@ public static class OrderedStoreModel
         model.Remove(key);
     }
 
-    // Few distinct bytes and lengths, so that keys meet again and are prefixes of each other.
+    // Uses few distinct bytes and lengths, so that keys repeat and are prefixes of each other.
     private static byte[] RandomKey(Prng prng)
     {
         var key = new byte[1 + prng.Below(3)];

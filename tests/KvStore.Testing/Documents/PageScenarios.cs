@@ -111,7 +111,7 @@ public abstract partial class PageScenarios : IDisposable
         var site = await StartAsync(7);
         await Until.TrueAsync(async () =>
         {
-            // On an overloaded machine, the first load can miss its limit of 10 s.
+            // On an overloaded machine, the first load of the configuration can time out after 10 s.
             if (site.HasExited && site.Errors.Contains("the configuration was not read", StringComparison.Ordinal))
                 site = await StartAsync(7);
             return Listening().IsMatch(site.Output);
@@ -185,7 +185,7 @@ public abstract partial class PageScenarios : IDisposable
             ClientPage.Programs[number - 1].Project == "console"
                 ? [_member.Endpoint]
                 : [$"--KvStore={_member.Endpoint}", "--urls=http://127.0.0.1:0"];
-        // Protecting the JIT compiler's memory takes a tenth of a short program's time.
+        // W^X protection of the JIT compiler's memory costs a tenth of a short program's run time.
         var environment = new Dictionary<string, string> { ["DOTNET_EnableWriteXorExecute"] = "0" };
         _started.Add(
             ChildProcess.Start(

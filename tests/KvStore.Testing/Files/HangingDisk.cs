@@ -74,7 +74,7 @@ public sealed class HangingDisk : IDisposable
 
     private HangingDisk() { }
 
-    /// <summary>The variables that the process needs.</summary>
+    /// <summary>The environment variables that preload the library into a process.</summary>
     public IReadOnlyDictionary<string, string> Environment =>
         new Dictionary<string, string>
         {
@@ -94,8 +94,8 @@ public sealed class HangingDisk : IDisposable
     }
 
     /// <summary>
-    /// Replaces a file with a named pipe, so that opening it hangs in any process. Those calls go on hanging when it is
-    /// replaced again.
+    /// Replaces a file with a named pipe, so that opening it hangs in any process. Calls that hang already keep hanging
+    /// if the pipe is replaced with a file again.
     /// </summary>
     public static async Task HangOpeningAsync(string path)
     {
@@ -103,13 +103,13 @@ public sealed class HangingDisk : IDisposable
         File.Move(path + ".pipe", path, overwrite: true);
     }
 
-    /// <summary>From now on, these calls hang on files whose paths contain one of the parts.</summary>
+    /// <summary>Makes calls of this kind hang on every file whose path contains one of the given strings.</summary>
     public void Hang(DiskCall call, params string[] pathParts) =>
         File.WriteAllLines(_folder.Combine(call.ToString()), pathParts);
 
     public void HangLog() => Hang(DiskCall.Sync, ".wal");
 
-    /// <summary>Only pairs that the store does not have in memory are read from these files.</summary>
+    /// <summary>Makes reads of the store's files hang. Key-value pairs in the store's memory stay readable.</summary>
     public void HangStore() => Hang(DiskCall.Read, ".sst", ".blob");
 
     public Task UntilHeldAsync(int threads = 1) =>

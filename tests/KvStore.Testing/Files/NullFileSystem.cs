@@ -2,7 +2,7 @@ using KvStore.Platform;
 
 namespace KvStore.Testing;
 
-/// <summary>A disk that takes everything and keeps nothing: what is measured on it is the log's own work.</summary>
+/// <summary>A file system that discards all writes, to measure the write-ahead log without the cost of I/O.</summary>
 public sealed class NullFileSystem : IFileSystem
 {
     public IFile Open(string path) => new NullFile();

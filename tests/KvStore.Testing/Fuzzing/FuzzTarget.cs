@@ -7,13 +7,14 @@ namespace KvStore.Testing;
 public abstract class FuzzTarget
 {
     /// <summary>
-    /// All allocations count, also the target's own and the garbage. So this is far above what a parser ever holds.
+    /// The allocation limit counts garbage and the fuzz target's own objects, so it is far above a parser's live
+    /// memory.
     /// </summary>
     private const long BytesForAnyInput = 32 << 20;
 
     private const long BytesForEachByte = 2000;
 
-    /// <summary>What the fuzzer cannot guess, such as the names of fields.</summary>
+    /// <summary>The fuzzer's dictionary: strings that it cannot guess, such as field names.</summary>
     public virtual IEnumerable<string> Words => [];
 
     /// <summary>Valid inputs, from our own writers.</summary>
@@ -34,7 +35,9 @@ public abstract class FuzzTarget
         return isAccepted;
     }
 
-    /// <summary>Otherwise a change of a format could leave the fuzzer in front of a checksum.</summary>
+    /// <summary>
+    /// If a format change made the starting inputs invalid, the fuzzer might never get past the first checksum.
+    /// </summary>
     [Fact]
     public void StartingInputs_AreAccepted()
     {

@@ -3,14 +3,17 @@ using System.Text;
 namespace KvStore.Testing;
 
 /// <summary>
-/// An input of a fuzzer that has several parts, such as the records of a log. A mark stands between them. Unlike a
-/// length, it stays right when the fuzzer inserts or removes bytes. The target then adds lengths and checksums itself.
+/// Joins and splits a fuzzer's input that has several parts, such as the records of a log. The parts are divided by a
+/// separator, which unlike a length prefix stays valid when the fuzzer inserts or removes bytes. The fuzz target adds
+/// lengths and checksums itself.
 /// </summary>
 public static class Parts
 {
     public const string Mark = "<||>";
 
-    /// <summary>A target may make a page or a file of each part.</summary>
+    /// <summary>
+    /// The number of parts is limited, because a fuzz target may create a page or a file for each part.
+    /// </summary>
     private const int CountMax = 200;
 
     private static readonly byte[] _mark = Encoding.ASCII.GetBytes(Mark);
@@ -20,7 +23,7 @@ public static class Parts
 
     public static byte[] Join(params IEnumerable<string> parts) => Join(parts.Select(Encoding.UTF8.GetBytes));
 
-    /// <summary>There is at least one part.</summary>
+    /// <summary>Splits the input at the separators. Returns at least one part.</summary>
     public static List<byte[]> Split(ReadOnlySpan<byte> input)
     {
         var parts = new List<byte[]>();

@@ -5,9 +5,9 @@ using FluentAssertions.Formatting;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Shows tuples on one line, and the product's values by their own text, when an assertion fails. FluentAssertions
-/// lists the properties of records instead, and Revision.Next has a Next again. Compiled into every test project, so
-/// that it is there before the first assertion.
+/// Formats values for failed assertions: tuples on one line, and KvStore's types with ToString. By default,
+/// FluentAssertions lists a record's properties, which recurses endlessly on Revision.Next. This file is compiled into
+/// every test project, so that the formatter is registered before the first assertion.
 /// </summary>
 internal sealed class OwnTexts : IValueFormatter
 {

@@ -4,9 +4,9 @@ using System.Text.RegularExpressions;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Forgets the developer's settings that would send a test, or a program that it starts, to another host: endpoints,
-/// proxies, collectors and Amazon's files. Compiled into every test project and the benchmarks, so that it runs before
-/// the first test, however the project is started.
+/// Clears the inherited environment variables that could send a test or its child processes to another host: endpoints,
+/// proxies, collectors and AWS configuration. This file is compiled into every test project and the benchmarks, so that
+/// it runs before the first test, however the project is started.
 /// </summary>
 internal static partial class OwnVariables
 {
@@ -20,7 +20,7 @@ internal static partial class OwnVariables
                 .Where(static name => LeadsElsewhere().IsMatch(name))
         )
             Environment.SetEnvironmentVariable(name, null);
-        // The file must exist: otherwise the SDK reads the one in ~/.aws.
+        // The file must exist, or the AWS SDK falls back to ~/.aws.
         Environment.SetEnvironmentVariable("AWS_CONFIG_FILE", "/dev/null");
         Environment.SetEnvironmentVariable("AWS_SHARED_CREDENTIALS_FILE", "/dev/null");
         Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");

@@ -16,16 +16,16 @@ public enum LinkFault
     /// </summary>
     DropsRequests,
 
-    /// <summary>The member's bytes are lost, with the same consequence.</summary>
+    /// <summary>The member's bytes are lost. A connection that has lost bytes stays silent after the fault.</summary>
     DropsAnswers,
 
-    /// <summary>All bytes wait. Afterwards they arrive, even if their client has given up long ago.</summary>
+    /// <summary>All bytes are held until the fault ends, and then delivered even if the client has given up.</summary>
     Freezes,
 
-    /// <summary>All connections are reset, also new ones.</summary>
+    /// <summary>All open and new connections are reset.</summary>
     Resets,
 
-    /// <summary>All bytes take a tenth of a second.</summary>
+    /// <summary>All bytes are delayed by 100 ms.</summary>
     Delays,
 
     /// <summary>Each connection carries 100 kB a second.</summary>
@@ -41,12 +41,14 @@ public sealed class FaultyLink : IAsyncDisposable
     private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Between two pieces that were frozen, so that the member works on a request before it reads that the request is
-    /// cancelled.
+    /// The delay between two chunks after a freeze, so that the member starts on a request before it reads the
+    /// request's cancellation.
     /// </summary>
     private static readonly TimeSpan ThawPause = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>A limited link saves up unused time for this long, because timers are late on a busy machine.</summary>
+    /// <summary>
+    /// A rate-limited link can catch up on this much idle time, because timers fire late on a busy machine.
+    /// </summary>
     private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(100);
 
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
@@ -74,10 +76,12 @@ public sealed class FaultyLink : IAsyncDisposable
 
     public int MemberPort { get; }
 
-    /// <summary>Another address than the loopback is one in a test's own network namespaces.</summary>
+    /// <summary>The member's address: the loopback, or an address in the test's own network namespaces.</summary>
     public IPAddress MemberAddress { get; init; } = IPAddress.Loopback;
 
-    /// <summary>Makes the link a load balancer: it gets the number of a new connection, and gives its member.</summary>
+    /// <summary>
+    /// Makes the link a load balancer: maps the number of each new connection to a member's endpoint.
+    /// </summary>
     public Func<int, IPEndPoint>? Balance { get; init; }
 
     /// <summary>Finds the ID of the process that has connected from a port, for <see cref="FreezeProcess"/>.</summary>
@@ -86,10 +90,10 @@ public sealed class FaultyLink : IAsyncDisposable
     /// <summary>Gives each connection the whole speed of <see cref="Limit"/>, instead of a share.</summary>
     public bool LimitsEachConnection { get; init; }
 
-    /// <summary>Pieces that were read and are not delivered yet.</summary>
+    /// <summary>The number of chunks that the link has read but not yet delivered.</summary>
     public int Held => Volatile.Read(ref _held);
 
-    /// <summary>Connections that were accepted so far.</summary>
+    /// <summary>The number of connections accepted so far.</summary>
     public int Connections => Volatile.Read(ref _connections);
 
     public void Set(LinkFault fault)
@@ -164,7 +168,7 @@ public sealed class FaultyLink : IAsyncDisposable
         }
         catch (Exception ended) when (IsEnd(ended))
         {
-            // The client finds its connection closed.
+            // The member is unreachable or the link is closing. The client sees a closed connection.
         }
         finally
         {
@@ -196,7 +200,7 @@ public sealed class FaultyLink : IAsyncDisposable
             }
             catch (Exception ended) when (IsEnd(ended))
             {
-                // The other direction may still have bytes to deliver.
+                // Ignore the closed socket: the opposite direction may still have bytes to deliver.
             }
 
             Interlocked.Decrement(ref _held);
@@ -226,7 +230,7 @@ public sealed class FaultyLink : IAsyncDisposable
         }
         catch (Exception ended) when (IsEnd(ended))
         {
-            // What was read before is still delivered.
+            // The socket is closed. The chunks that were read before are still delivered.
         }
 
         pieces.Complete();
@@ -259,7 +263,7 @@ public sealed class FaultyLink : IAsyncDisposable
     {
         public LinkFault Fault => fault;
 
-        /// <summary>Later connections do not have the fault.</summary>
+        /// <summary>The fault affects only connections whose number is at most this value.</summary>
         public int ConnectionsMax { get; init; } = int.MaxValue;
 
         /// <summary>If set, the connections of other processes do not have the fault.</summary>
@@ -274,7 +278,7 @@ public sealed class FaultyLink : IAsyncDisposable
     {
         public int Number => number;
 
-        /// <summary>Looked up only when a fault asks for it, because that takes milliseconds.</summary>
+        /// <summary>The ID of the client's process. The lookup is lazy, because it takes milliseconds.</summary>
         public int? Process => process.Value;
 
         public Phase? DamagedSince { get; set; }

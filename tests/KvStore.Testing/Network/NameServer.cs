@@ -15,11 +15,13 @@ public sealed class NameServer : IDisposable
     private readonly UdpClient _udp;
     private readonly TcpListener _tcp;
 
-    /// <summary>On a free port of the loopback.</summary>
+    /// <summary>Listens on a free loopback port.</summary>
     public NameServer()
         : this(new IPEndPoint(IPAddress.Loopback, 0)) { }
 
-    /// <summary>On an address in a test's own network namespace.</summary>
+    /// <summary>
+    /// Listens on the given address, which must be the loopback or in the test's own network namespace.
+    /// </summary>
     public NameServer(IPEndPoint endpoint)
     {
         (_udp, _tcp) = BindBoth(endpoint);
@@ -30,17 +32,17 @@ public sealed class NameServer : IDisposable
 
     public IPEndPoint Endpoint { get; }
 
-    /// <summary>Whether answers over UDP are cut short, as those are that do not fit.</summary>
+    /// <summary>If true, answers over UDP are truncated, as if they were too large for a datagram.</summary>
     public bool CutsDatagrams { get; set; }
 
-    /// <summary>So many questions are refused first, as by a server that has not read its zone yet.</summary>
+    /// <summary>How many of the first UDP queries fail, as on a server that has not loaded its zone yet.</summary>
     public int RefusedFirst { get; set; }
 
-    /// <summary>Questions over UDP up to now.</summary>
+    /// <summary>The number of UDP queries so far.</summary>
     public int Asked { get; private set; }
 
     /// <summary>
-    /// The name now has these records; every other name does not exist. A question for an A record gets the targets
+    /// Sets the records of a name. Names that were not added do not exist. A query for A records returns the targets
     /// that are IPv4 addresses.
     /// </summary>
     public void Add(string name, params (string Target, int Port)[] records) => _zone[name] = records;
@@ -51,7 +53,8 @@ public sealed class NameServer : IDisposable
         _tcp.Dispose();
     }
 
-    // The records' own name is a pointer to the question's, as servers write it. No records: the name does not exist.
+    // Encodes a DNS answer; null records mean NXDOMAIN. As in real answers, each record's name is a compression pointer
+    // to the question.
     public static byte[] Answer(byte[] question, (string Target, int Port)[]? records, bool isCut)
     {
         const byte typeAddress = 1;
@@ -110,7 +113,7 @@ public sealed class NameServer : IDisposable
         return message;
     }
 
-    /// <summary>One port for both; one that is free for datagrams may be taken by a connection.</summary>
+    /// <summary>Binds UDP and TCP to the same port. Retries, because a free UDP port may be in use for TCP.</summary>
     private static (UdpClient Udp, TcpListener Tcp) BindBoth(IPEndPoint endpoint)
     {
         while (true)
@@ -147,7 +150,7 @@ public sealed class NameServer : IDisposable
         }
         catch (Exception over) when (over is ObjectDisposedException or SocketException)
         {
-            // the test is over
+            // The test has disposed the server.
         }
     }
 
@@ -170,7 +173,7 @@ public sealed class NameServer : IDisposable
         }
         catch (Exception over) when (over is ObjectDisposedException or SocketException or IOException)
         {
-            // the test is over
+            // The test has disposed the server, or a client has closed its connection early.
         }
     }
 

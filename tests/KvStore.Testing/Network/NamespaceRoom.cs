@@ -2,15 +2,14 @@ using System.Globalization;
 
 namespace KvStore.Testing;
 
-/// <summary>
-/// Machines that are network namespaces, from which nothing leads out. They share the files.
-/// </summary>
-/// <param name="trial">Commands that fail if this host cannot make the room.</param>
+/// <summary>A set of isolated network namespaces that act as machines. They share one file system.</summary>
+/// <param name="trial">Commands that fail if this host cannot create the namespaces.</param>
 /// <param name="setup">
-/// Makes a namespace for each machine, named by its number. It then prints "ready", and runs until the room ends.
+/// A script that creates a namespace for each machine, named by its number. The script then prints "ready", and runs
+/// until this object is disposed.
 /// </param>
 /// <param name="needsRoot">
-/// False: the room has a user namespace, and anybody can make it. True: it has none, so it can mount disk images.
+/// If false, a user namespace is used, so any user can run the test. If true, the test can mount disk images.
 /// </param>
 public abstract class NamespaceRoom(string trial, string setup, bool needsRoot = false) : IDisposable
 {
@@ -24,7 +23,7 @@ public abstract class NamespaceRoom(string trial, string setup, bool needsRoot =
                 .Select(Path.GetDirectoryName)
                 .Append(Environment.GetEnvironmentVariable("PATH"))
         ),
-        // The defaults of 2 and 5 s are too short for a busy machine.
+        // kvctl's default timeouts of 2 and 5 s are too short for a busy machine.
         ["KVCTL_DIAL_TIMEOUT"] = "30s",
         ["KVCTL_COMMAND_TIMEOUT"] = "60s",
     };
@@ -47,7 +46,7 @@ public abstract class NamespaceRoom(string trial, string setup, bool needsRoot =
         _hub.Output.Should().Be("ready\n", _hub.Errors);
     }
 
-    /// <summary>Starts a program on a machine. It ends with the room.</summary>
+    /// <summary>Starts a program on a machine. Disposing this object kills the program.</summary>
     public ServerProcess Start(
         int machine,
         string program,
@@ -97,7 +96,7 @@ public abstract class NamespaceRoom(string trial, string setup, bool needsRoot =
         GC.SuppressFinalize(this);
     }
 
-    /// <summary>Writes a line to the standard input of the setup.</summary>
+    /// <summary>Writes a line to the standard input of the setup script.</summary>
     protected async Task TellAsync(string line)
     {
         await _hub!.Input.WriteLineAsync(line);

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Testing;
 
 /// <summary>
-/// URLs as typing errors, scripts with an unset variable and strangers make them: parts of good ones and odd ones, put
-/// together by chance. Some are valid. Nobody may dial them: their hosts are names and addresses of anywhere.
+/// Generates random URLs from valid and malformed parts, like those from typos, unset variables or hostile input. Some
+/// are valid. Never dial these URLs: they can name any host.
 /// </summary>
 public static class OddUrls
 {
@@ -140,7 +140,7 @@ public static class OddUrls
             + Pick(chance, Ends);
         if (!chance.Chance(1, 8))
             return url;
-        // Any character in any place.
+        // Insert a random character at a random position.
         var at = chance.Below(url.Length + 1);
         return url[..at] + (char)chance.Below(chance.Chance(1, 2) ? 0x80 : 0x10000) + url[at..];
     }
@@ -149,7 +149,7 @@ public static class OddUrls
     {
         if (!chance.Chance(1, 10))
             return Pick(chance, Hosts);
-        // Long ones, around the limits of labels, names and paths, and far beyond.
+        // Build a long host name: near the length limits of labels, names and paths, or far beyond them.
         var host = new StringBuilder();
         for (var labels = chance.Below(6); labels >= 0; labels--)
             host.Append('a', chance.Chance(1, 20) ? chance.Below(10_000) : 60 + chance.Below(6))

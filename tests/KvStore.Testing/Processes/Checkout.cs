@@ -9,7 +9,7 @@ public static class Checkout
 
     public static string Ctl => field ??= Quickest("src/Apps/KvStore.Ctl", "kvctl", ".cache/kvctl");
 
-    /// <summary>etcd 3.5, the peer that answers are compared with.</summary>
+    /// <summary>The path of etcd 3.5, whose answers the tests compare with KvStore's.</summary>
     public static string Etcd => Peer("KVSTORE_ETCD_DIR", ".cache/etcd/usr/bin", "etcd");
 
     public static string Etcdctl => Peer("KVSTORE_ETCD_DIR", ".cache/etcd/usr/bin", "etcdctl");
@@ -18,7 +18,7 @@ public static class Checkout
     public static string OldEtcdctl => Peer("KVSTORE_ETCD_OLD_DIR", ".cache/etcd-old/usr/bin", "etcdctl");
 
     /// <summary>
-    /// The server of etcd 3.4, which gives a directory its past. It is missing on a machine without micromamba.
+    /// The path of etcd 3.4, used to create old data directories. It is missing on a machine without micromamba.
     /// </summary>
     public static string Etcd34 => Path.Combine(Root, ".cache/etcd-3.4/bin/etcd");
 
@@ -35,7 +35,9 @@ public static class Checkout
             "minio"
         );
 
-    /// <summary>The one that build.sh has fetched, or else the machine's. Null if there is none.</summary>
+    /// <summary>
+    /// The path of the Helm that build.sh has fetched, or else of Helm on the PATH. Null if neither exists.
+    /// </summary>
     public static string? Helm =>
         (Environment.GetEnvironmentVariable("PATH") ?? "")
             .Split(':')
@@ -61,8 +63,8 @@ public static class Checkout
     }
 
     /// <summary>
-    /// For hundreds of starts: as it is handed out, where that was made of this build; it starts in half the time. Else
-    /// as it was built, in the configuration of the tests.
+    /// Prefers the published program if it is up to date: it starts in half the time, and the tests start it hundreds
+    /// of times. Otherwise returns the build output for the tests' configuration.
     /// </summary>
     private static string Quickest(string project, string name, string publishedFolder)
     {

@@ -6,13 +6,13 @@ using System.Text;
 namespace KvStore.Testing;
 
 /// <summary>
-/// A program started by a test: its output is kept, and its owner's end kills it with what it started. Standard output
-/// and error are read to their end, so a chatty child never blocks.
+/// A program started by a test. Disposing it kills its process tree. Standard output and error are captured
+/// continuously, so the program never blocks on a full pipe.
 /// </summary>
 public sealed partial class ChildProcess : IDisposable
 {
     /// <summary>
-    /// Ignored by the children of a shell that runs the tests in the background: nothing may hang on it alone.
+    /// Processes ignore SIGINT if a shell runs the tests in the background, so no test may rely on this signal alone.
     /// </summary>
     public const int SignalInterrupt = 2;
 
@@ -21,7 +21,9 @@ public sealed partial class ChildProcess : IDisposable
     public const int SignalContinue = 18;
     public const int SignalStop = 19;
 
-    /// <summary>A killed process ends as soon as the system has taken back its memory.</summary>
+    /// <summary>
+    /// The timeout for a signal to take effect. A killed process exits only after the kernel has freed its memory.
+    /// </summary>
     private static readonly TimeSpan EndLimit = TimeSpan.FromMinutes(1);
 
     private readonly Process _process;
@@ -113,12 +115,12 @@ public sealed partial class ChildProcess : IDisposable
     {
         if (!_process.HasExited)
             Signal(_process.Id, signal);
-        // One thread gets the signal, and the others go on serving until that one has had the processor.
+        // SIGSTOP is asynchronous: the process keeps serving until the thread that gets the signal is scheduled.
         if (signal == SignalStop && !SpinWait.SpinUntil(() => HasExited || IsStopped(), EndLimit))
             throw new TimeoutException($"{_process.StartInfo.FileName} did not stop within {EndLimit}");
     }
 
-    /// <summary>Sends a signal to a process that a test has started otherwise.</summary>
+    /// <summary>Sends a signal to a process that the test has started without this class.</summary>
     public static void Signal(int process, int signal)
     {
         if (Kill(process, signal) != 0)
@@ -150,8 +152,8 @@ public sealed partial class ChildProcess : IDisposable
         if (!_process.HasExited)
         {
             _process.Kill(entireProcessTree: HasChildren());
-            // Without a limit it would also wait for the end of the output, which a process that left the tree may hold
-            // open for ever.
+            // Without a timeout, WaitForExit also waits for the end of the output, which a detached descendant may hold
+            // open forever.
             _process.WaitForExit(EndLimit);
         }
 
@@ -162,7 +164,7 @@ public sealed partial class ChildProcess : IDisposable
         File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{_process.Id}/status"))
             .Contains("State:\tT", StringComparison.Ordinal);
 
-    // Most have none, and .NET looks at every process of the machine to find them.
+    // Killing a process tree is slow, because .NET scans all processes of the machine. Most programs have no children.
     private bool HasChildren()
     {
         try
@@ -173,7 +175,7 @@ public sealed partial class ChildProcess : IDisposable
         }
         catch (IOException)
         {
-            // It has just ended, or the system does not say.
+            // The process has just exited, or the kernel does not list children.
             return true;
         }
     }

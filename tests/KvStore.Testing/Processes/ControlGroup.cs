@@ -24,10 +24,10 @@ public sealed class ControlGroup : IDisposable
     /// <summary>The command with which a shell enters this group.</summary>
     public string Enter => $"echo $$ >{_path}/cgroup.procs";
 
-    /// <summary>The same member, which enters this group before its program starts.</summary>
+    /// <summary>Returns a copy of the member that enters this control group before its program starts.</summary>
     public ServerProcess Hold(ServerProcess member) =>
         member.RunBy("/bin/sh").Behind("-c", $"{Enter} && exec \"$@\"", "sh", member.Program);
 
-    /// <summary>Call this after its processes have ended.</summary>
+    /// <summary>Deletes the control group. All of its processes must have exited.</summary>
     public void Dispose() => Directory.Delete(_path);
 }

@@ -5,31 +5,30 @@ using System.Net.Sockets;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Loopback ports that nobody uses, below those that the system gives to outgoing connections: none of these can take
-/// one before the process that it was meant for listens on it. Test processes that run at once take them from slices of
-/// their own.
+/// Hands out unused loopback ports below the ephemeral range, so that no outgoing connection takes a port before its
+/// server listens. Each test process has its own slice of ports.
 /// </summary>
 public static class FreePorts
 {
-    /// <summary>Below it are the ports of services.</summary>
+    /// <summary>Lower ports are left to the machine's services.</summary>
     private const int First = 10_000;
 
-    /// <summary>macOS and Windows give the ports from this one on to outgoing connections (RFC 6335).</summary>
+    /// <summary>The start of the ephemeral port range on macOS and Windows (RFC 6335).</summary>
     private const int FirstDynamic = 49_152;
 
     /// <summary>
-    /// A test process has at most some hundred in use; a port comes round again long after its process has ended.
+    /// A test process uses at most a few hundred ports at once, so a port is reused long after its server has exited.
     /// </summary>
     private const int SliceSize = 500;
 
-    // Held as long as this process lives.
+    // The lock file that reserves this process's slice of ports until the process exits.
     private static readonly FileStream _slice = TakeSlice();
     private static readonly int _firstOfSlice = int.Parse(Path.GetFileName(_slice.Name), CultureInfo.InvariantCulture);
     private static int _next;
 
     /// <summary>
-    /// Skips the calling test on Windows. A test takes a port to start the server, which needs Linux, or to have its
-    /// connections refused at once.
+    /// Returns unused ports. Skips the calling test on Windows: a test takes a port either to start the server, which
+    /// needs Linux, or to have its connections refused at once.
     /// </summary>
     public static int[] Take(int count)
     {
@@ -55,8 +54,8 @@ public static class FreePorts
     }
 
     /// <summary>
-    /// The probe must not listen. A child process that another thread is just starting keeps a copy of it for a moment,
-    /// which would accept connections and keep a server from binding the port.
+    /// The probe socket must not listen. A child process that another thread is starting briefly inherits the socket,
+    /// which would then accept connections and keep a server from binding the port.
     /// </summary>
     private static bool IsFree(int port)
     {
@@ -91,7 +90,7 @@ public static class FreePorts
             }
             catch (IOException)
             {
-                // Another test process has this one.
+                // Another test process has locked this slice.
             }
         }
 

@@ -1,8 +1,8 @@
 namespace KvStore.Testing;
 
 /// <summary>
-/// A member in clear text, started for a test class or for all of a project's. On other systems than Linux it starts
-/// nothing, so that a project with this fixture can still run its tests that need no member.
+/// A fixture with one member without TLS, for a test class or a whole project. Outside Linux it starts nothing, so that
+/// the project's tests that need no member can still run.
 /// </summary>
 public sealed class OneMember : IAsyncLifetime
 {

@@ -3,12 +3,12 @@ using System.Globalization;
 namespace KvStore.Testing;
 
 /// <summary>The resource usage of a process, as the kernel reports it.</summary>
-/// <param name="ResidentBytes">Memory it holds.</param>
-/// <param name="Processor">Processor time since its start, all threads, in the kernel and outside.</param>
+/// <param name="ResidentBytes">The resident set size.</param>
+/// <param name="Processor">The user and system time of all threads since the process started.</param>
 /// <param name="Descriptors">Open files and sockets.</param>
 public readonly record struct ProcessFigures(long ResidentBytes, TimeSpan Processor, int Descriptors)
 {
-    /// <summary>The unit of times in /proc; Linux has shown no other to programs for decades.</summary>
+    /// <summary>USER_HZ, the unit of times in /proc. Linux has kept it at 100 for decades.</summary>
     private const double TicksPerSecond = 100;
 
     public static ProcessFigures Of(int process)
@@ -20,8 +20,8 @@ public readonly record struct ProcessFigures(long ResidentBytes, TimeSpan Proces
             status["VmRSS:".Length..].Replace("kB", "", StringComparison.Ordinal).Trim(),
             CultureInfo.InvariantCulture
         );
-        // The name before the last parenthesis may hold blanks; user and system time are the 12th and 13th words after
-        // it.
+        // The process name, in parentheses, may contain spaces. User and system time are the 12th and 13th fields after
+        // the name.
         var stat = File.ReadAllText(folder + "/stat");
         var words = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
         var ticks =
@@ -34,7 +34,7 @@ public readonly record struct ProcessFigures(long ResidentBytes, TimeSpan Proces
     }
 
     /// <summary>
-    /// How many files this process, and a child of it, may open; the runtime has raised it as far as it may.
+    /// The open-files limit of this process and its children. The runtime has raised it to the hard limit.
     /// </summary>
     public static int DescriptorLimit
     {

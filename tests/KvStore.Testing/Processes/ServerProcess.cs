@@ -4,11 +4,11 @@ using System.Net;
 namespace KvStore.Testing;
 
 /// <summary>
-/// One member, ours or etcd's, as a process of its own: started, seen to answer, signalled, restarted on the same data.
+/// A KvStore or etcd member in its own process, which a test can start, signal, and restart on the same data.
 /// </summary>
 public sealed class ServerProcess : IDisposable
 {
-    /// <summary>For a start or an end on a machine that many others keep busy.</summary>
+    /// <summary>The timeout for a member to start or exit on a busy machine.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(30) };
@@ -38,21 +38,22 @@ public sealed class ServerProcess : IDisposable
 
     public string Name { get; }
 
-    /// <summary>The words that the program is started with.</summary>
     public IReadOnlyList<string> Arguments => _arguments;
 
     public int ClientPort { get; }
 
     public int PeerPort { get; }
 
-    /// <summary>host:port, as clients are given it.</summary>
+    /// <summary>The client endpoint, as host:port.</summary>
     public string Endpoint => string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{ClientPort}");
 
     public ChildProcess Process => _process ?? throw new InvalidOperationException($"{Name} was not started");
 
     public bool WasStarted => _process is not null;
 
-    /// <summary>A cluster of one, in clear text, with its data in a folder.</summary>
+    /// <summary>
+    /// Describes a single-member cluster without TLS, with its data in the folder. Does not start it.
+    /// </summary>
     public static ServerProcess OneMember(string program, string folder, params string[] further)
     {
         var member = OnLoopback(program, "single", folder, "http", FreePorts.TakePair());
@@ -101,12 +102,12 @@ public sealed class ServerProcess : IDisposable
         new(Program, Name, ClientPort, PeerPort, [.. _arguments, .. further], _environment);
 
     /// <summary>
-    /// The same member whose program is given further words first: a wrapper that starts the real one.
+    /// Returns a copy of this member with arguments prepended, for a program that is a wrapper around the server.
     /// </summary>
     public ServerProcess Behind(params IEnumerable<string> words) =>
         new(Program, Name, ClientPort, PeerPort, [.. words, .. _arguments], _environment);
 
-    /// <summary>The same member with these environment variables.</summary>
+    /// <summary>Returns a copy of this member with these environment variables.</summary>
     public ServerProcess In(IReadOnlyDictionary<string, string> environment) =>
         new(Program, Name, ClientPort, PeerPort, _arguments, environment);
 
@@ -116,9 +117,7 @@ public sealed class ServerProcess : IDisposable
         _process = ChildProcess.Start(Program, _arguments, _environment);
     }
 
-    /// <summary>
-    /// Waits until the member says that it serves clients (its log line), or fails when it ends instead.
-    /// </summary>
+    /// <summary>Waits until the member logs that it serves clients. Throws if the member exits first.</summary>
     public async Task UntilReadyAsync(TimeSpan? limit = null)
     {
         await Until.TrueAsync(
@@ -149,7 +148,7 @@ public sealed class ServerProcess : IDisposable
         }
     }
 
-    /// <summary>The memory that the system cannot take back from the process.</summary>
+    /// <summary>The process's anonymous resident memory, which the kernel cannot reclaim.</summary>
     public long OwnMemoryBytes()
     {
         var line = File.ReadLines(string.Create(CultureInfo.InvariantCulture, $"/proc/{Process.Id}/status"))

@@ -1,13 +1,13 @@
 namespace KvStore.Testing;
 
-/// <summary>Certificates made by the script that is shipped.</summary>
+/// <summary>Creates certificates with the shipped script deploy/certs/make-certs.sh.</summary>
 public static class TestCertificates
 {
     /// <summary>The files of a set for three members. They are made once, because openssl takes its time.</summary>
     private static readonly Lazy<Task<Dictionary<string, byte[]>>> _sharedSet = new(MakeSharedSetAsync);
 
     /// <summary>
-    /// As the script is told: an authority, a member or a client, into the folder. Throws what it said when it failed.
+    /// Runs the script to create a CA, member or client certificate in the folder. Throws if the script fails.
     /// </summary>
     public static async Task MakeAsync(string folder, params string[] arguments)
     {

@@ -1,6 +1,6 @@
 namespace KvStore.Testing;
 
-/// <summary>A folder for one test, private to its owner and removed with it.</summary>
+/// <summary>A private temporary folder for one test. Disposing it deletes the folder.</summary>
 public sealed class TestFolder : IDisposable
 {
     public TestFolder()

@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 namespace KvStore.Testing;
 
 /// <summary>
-/// The named command blocks of the operator's guide. The name stands behind the language: <c>```sh backup</c>.
+/// The named command blocks of the operator's guide. A block's name follows its language: <c>```sh backup</c>.
 /// </summary>
 public static partial class OperationsGuide
 {
@@ -25,17 +25,18 @@ public static partial class OperationsGuide
         _pages.Select(page => File.ReadAllText(Path.Combine(Checkout.Root, $"docs/{page}.md")))
     );
 
-    /// <summary>Without the blocks that run playbooks.</summary>
+    /// <summary>The text of the guide, without the blocks that run Ansible playbooks.</summary>
     public static string Text { get; } = Playbook().Replace(_whole, "");
 
-    /// <summary>The commands of the blocks that are named <c>ansible-PLAYBOOK</c>, by the playbook.</summary>
+    /// <summary>The commands of the blocks named <c>ansible-PLAYBOOK</c>, keyed by the playbook's name.</summary>
     public static IReadOnlyDictionary<string, string> Playbooks { get; } =
         Playbook()
             .Matches(_whole)
             .ToDictionary(match => match.Groups[1].Value, match => match.Groups[2].Value, StringComparer.Ordinal);
 
     /// <summary>
-    /// Name to commands. A fence without a name has the empty one, which OperationsGuideTests refuses.
+    /// The commands of each block, keyed by its name. Unnamed blocks, which OperationsGuideTests rejects, have the
+    /// empty key.
     /// </summary>
     public static ILookup<string, string> Blocks { get; } =
         Fence()

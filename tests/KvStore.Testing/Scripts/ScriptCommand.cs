@@ -49,7 +49,7 @@ public sealed record ScriptCommand(
             var other => throw new ScriptException($"'{Line}': {key} is true or false, not {other}"),
         };
 
-    /// <summary>A list written 1,2,3.</summary>
+    /// <summary>Parses an option whose value is a list such as 1,2,3.</summary>
     public IReadOnlyList<ulong> Numbers(string key) =>
         Option(key) is { Length: > 0 } text ? [.. text.Split(',').Select(ToNumber)] : [];
 

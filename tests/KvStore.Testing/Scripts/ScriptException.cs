@@ -1,6 +1,6 @@
 namespace KvStore.Testing;
 
-/// <summary>The script itself is wrong, or its transcript is not what came out.</summary>
+/// <summary>A script is invalid, or its output differs from its transcript.</summary>
 public sealed class ScriptException : Exception
 {
     public ScriptException() { }

@@ -3,10 +3,9 @@ using System.Text;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Runs a script file and compares what comes out with what the file says. A file is a row of blocks: comment lines
-/// (#), command lines, a line of four dashes, the expected output, and an empty line. With
-/// <see cref="RewriteVariable"/> set to 1 the output is written into the file instead; the change is then reviewed like
-/// any other.
+/// Runs a script file and compares the output with the expected output in the file. A file is a sequence of blocks:
+/// comment lines (#), command lines, a line of four dashes, the expected output, and an empty line. With
+/// <see cref="RewriteVariable"/> set to 1, the output is written into the file instead, to be reviewed as a diff.
 /// </summary>
 public static class Transcript
 {
@@ -25,7 +24,9 @@ public static class Transcript
 
     public static string PathOf(string testProject, string file) => Path.Combine(FolderOf(testProject), file);
 
-    /// <summary>Each command writes its output; a command that fails throws.</summary>
+    /// <summary>
+    /// Runs a script. The callback executes one command and appends its output, or throws on failure.
+    /// </summary>
     public static void Run(string path, Action<ScriptCommand, StringBuilder> run)
     {
         var blocks = Parse(File.ReadAllLines(path));

@@ -1,6 +1,6 @@
 namespace KvStore.Testing;
 
-/// <summary>The system's time, a hundred times as fast: limits of seconds pass in a test.</summary>
+/// <summary>A clock that runs a hundred times as fast as real time, so that long timeouts expire quickly.</summary>
 public sealed class HurriedTime : TimeProvider
 {
     private const int Factor = 100;

@@ -9,7 +9,7 @@ namespace KvStore.Testing;
 /// </summary>
 public static class Until
 {
-    /// <summary>Enough for an overloaded machine. Most conditions come true within milliseconds.</summary>
+    /// <summary>The default suits an overloaded machine. Most conditions come true within milliseconds.</summary>
     private static readonly TimeSpan _defaultTimeout = TimeSpan.FromSeconds(100);
 
     private static readonly TimeSpan _backoffMin = TimeSpan.FromMilliseconds(2);
@@ -24,7 +24,7 @@ public static class Until
         CancellationToken cancellationToken = default
     ) => TrueAsync(() => Task.FromResult(condition()), timeout, interval, details, what, cancellationToken);
 
-    /// <summary>For a long condition, which reads better as the last argument.</summary>
+    /// <summary>An overload for a long condition, which reads better as the last argument.</summary>
     public static Task TrueAsync(string what, Func<Task<bool>> condition) => TrueAsync(condition, what: what);
 
     /// <param name="condition">Checked at once, and then after each interval.</param>

@@ -1,6 +1,6 @@
 namespace KvStore.Testing;
 
-/// <summary>A frame as it stands on the wire (RFC 9113, section 4.1).</summary>
+/// <summary>An HTTP/2 frame (RFC 9113, section 4.1).</summary>
 public sealed record Http2Frame(byte Type, byte Flags, int Stream, byte[] Payload)
 {
     public const byte Data = 0;

@@ -26,13 +26,12 @@ public sealed class Http2Wire : IDisposable
     public static byte[] Preface { get; } = Encoding.ASCII.GetBytes("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 
     /// <summary>
-    /// The preface, settings that leave everything at its default, and a window for the connection that is never used
-    /// up.
+    /// A client's first bytes: the preface, default settings, and a connection window too large to run out.
     /// </summary>
     public static byte[] Hello { get; } =
     [.. Preface, .. Frame(Http2Frame.Settings, 0, 0, []), .. Frame(Http2Frame.WindowUpdate, 0, 0, [0x7f, 0, 0, 0])];
 
-    /// <summary>On this machine; with TLS it takes any certificate.</summary>
+    /// <summary>Connects to a loopback port. With TLS, any server certificate is accepted.</summary>
     public static async Task<Http2Wire> ConnectAsync(int port, bool tls = false)
     {
         var socket = new TcpClient { NoDelay = true };
@@ -62,7 +61,7 @@ public sealed class Http2Wire : IDisposable
         }
     }
 
-    /// <summary>Null when the server hangs up at once.</summary>
+    /// <summary>Connects to a loopback port. Returns null if the server refuses or resets the connection.</summary>
     public static async Task<Http2Wire?> TryConnectAsync(int port)
     {
         try
@@ -87,7 +86,8 @@ public sealed class Http2Wire : IDisposable
     }
 
     /// <summary>
-    /// The headers of a gRPC call: indexed POST and http, the rest as literals that no table remembers.
+    /// Encodes the headers of a gRPC call with HPACK: method and scheme from the static table, and the other headers as
+    /// literals without indexing.
     /// </summary>
     public static byte[] Head(string path) =>
         [
@@ -99,7 +99,7 @@ public sealed class Http2Wire : IDisposable
             .. Literal("te", "trailers"),
         ];
 
-    /// <summary>A header that no table remembers.</summary>
+    /// <summary>Encodes a header as an HPACK literal without indexing.</summary>
     public static byte[] Literal(string name, string value) => [0, .. Text(name), .. Text(value)];
 
     /// <summary>The headers that begin a stream, in as many frames as they need.</summary>
@@ -132,14 +132,14 @@ public sealed class Http2Wire : IDisposable
         return framed;
     }
 
-    /// <summary>A whole call with one message; it stays open for more when told.</summary>
+    /// <summary>Encodes a gRPC call with one message. Unless the message is the last, the stream stays open.</summary>
     public static byte[] Call(int stream, string path, byte[] message, bool isLast = true) =>
         [
             .. Frame(Http2Frame.Headers, Http2Frame.EndHeaders, stream, Head(path)),
             .. Frame(Http2Frame.Data, isLast ? Http2Frame.EndStream : (byte)0, stream, Message(message)),
         ];
 
-    /// <summary>Sends, and says whether the connection still took it.</summary>
+    /// <summary>Sends the bytes. Returns false if the connection is closed.</summary>
     public async Task<bool> SendAsync(byte[] bytes, CancellationToken cancellationToken = default)
     {
         try
@@ -199,7 +199,7 @@ public sealed class Http2Wire : IDisposable
         throw new EndOfStreamException($"the connection ended before stream {stream} was answered");
     }
 
-    // RFC 7541, sections 5.1 and 5.2: the length in seven bits, or what is beyond them in bytes of seven bits each.
+    // Encodes an HPACK string, whose length is an integer with a 7-bit prefix (RFC 7541, sections 5.1 and 5.2).
     private static byte[] Text(string text)
     {
         const int Prefix = 127;
@@ -235,12 +235,12 @@ public sealed class Http2Wire : IDisposable
             var buffer = new byte[64 * 1024];
             while (await _stream.ReadAsync(buffer).AsTask().WaitAsync(Patience).ConfigureAwait(false) > 0)
             {
-                // what it says on the way is of no interest
+                // Discard the server's bytes.
             }
         }
         catch (Exception closed) when (closed is IOException or InvalidOperationException)
         {
-            // reset: closed as well
+            // A reset connection counts as closed.
         }
     }
 
