@@ -1,8 +1,8 @@
 using System.Globalization;
 using KvStore.Simulation;
 
-// Exit codes: 0 all well, 1 a seed failed or many did too little, 2 usage, 3 the one seed asked for gave two different
-// transcripts.
+// Exit codes: 0 success, 1 a seed failed or the seeds' coverage was too low, 2 wrong usage, 3 the seed given with
+// --seed produced two different transcripts.
 const string Usage = """
     ./build.sh simulate --seed N [--lines]   one seed, twice; with --lines its transcript
     ./build.sh simulate --seeds A..B         many seeds: the ones that fail, and a summary of what was reached; a hundred and more
@@ -96,7 +96,7 @@ static int One(Func<ulong, TextWriter?, RunResult> run, ulong seed, bool lines)
     return 3;
 }
 
-// A seed with two transcripts fails, whatever they say: nothing it shows can be looked at again.
+// Runs each seed twice, and fails it if the transcripts differ, because such a run cannot be reproduced.
 static Func<ulong, TextWriter?, RunResult> Twice(Func<ulong, TextWriter?, RunResult> run) =>
     (seed, lines) =>
     {

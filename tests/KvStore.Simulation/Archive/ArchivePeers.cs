@@ -17,14 +17,18 @@ public sealed class ArchivePeers(SimulatedWorld world, Func<MemberId, MemberId, 
 
     private readonly Dictionary<(ulong History, MemberId Member), SimulatedArchiver> _members = [];
 
-    /// <summary>If set, finds the member that a question reaches. Otherwise its history and its ID find it.</summary>
+    /// <summary>
+    /// If set, finds the recipient of a question. By default, it is looked up by the sender's history and the member
+    /// ID.
+    /// </summary>
     internal Func<SimulatedArchiver, MemberId, SimulatedArchiver?>? Find { get; init; }
 
     internal void Connect(SimulatedArchiver archiver) =>
         _members[(archiver.ClusterHistory, archiver.Process.Member)] = archiver;
 
     /// <summary>
-    /// Calls <paramref name="onEnded"/> once, unless the asking process ends; with null if the call fails.
+    /// Sends a question. Calls <paramref name="onEnded"/> once with the answer, or with null if the call fails, unless
+    /// the sender's process ends first.
     /// </summary>
     internal void Send(SimulatedArchiver from, PeerQuestion asked, Action<ChangesAnswer?> onEnded)
     {

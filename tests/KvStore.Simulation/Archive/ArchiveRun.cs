@@ -30,7 +30,7 @@ public sealed class ArchiveRun
     private readonly SortedDictionary<MemberId, GapJudge> _judges = [];
     private readonly SortedList<LogIndex, string> _states = [];
 
-    /// <summary>When the first member had applied each entry, by the true clock.</summary>
+    /// <summary>The true time at which each entry was first applied by any member.</summary>
     private readonly SortedList<LogIndex, DateTime> _appliedAt = [];
     private readonly List<(LogIndex Index, DateTime Time)> _restored = [];
     private readonly Prng _sampling;
@@ -71,7 +71,9 @@ public sealed class ArchiveRun
 
     private DateTime Now => SimulatedArchiver.Epoch + new TimeSpan(World.Now.Ticks);
 
-    /// <summary>The least that a hundred seeds must reach: about a quarter of the average.</summary>
+    /// <summary>
+    /// Creates a report with the minimum counts for a hundred seeds, each about a quarter of the average.
+    /// </summary>
     public static SeedReport NewReport() => new(Minimums, answeredPerSeed: 300);
 
     public static IReadOnlyDictionary<string, int> Minimums { get; } =
@@ -129,7 +131,7 @@ public sealed class ArchiveRun
             _states[index] = _members[member].Archiver.State(node);
     }
 
-    /// <summary>Call this when the cluster has healed, and its clients have stopped.</summary>
+    /// <summary>Checks the final archive. Call this when the cluster has healed and its clients have stopped.</summary>
     internal void Finish()
     {
         _run.Must(
@@ -202,7 +204,7 @@ public sealed class ArchiveRun
         }
     }
 
-    /// <summary>The run's clients know only keys and leases.</summary>
+    /// <summary>Changes users, roles and limits, because the run's clients change only keys and leases.</summary>
     private void Administer()
     {
         var name = FormattableString.Invariant($"n{World.Chance.Below(3)}");
@@ -278,7 +280,7 @@ public sealed class ArchiveRun
         });
 
     /// <summary>
-    /// A time selects the state after the last change that is not later, whichever base and clocks are involved.
+    /// Restoring to a time must give the state after the last change up to that time, with any base and clock skew.
     /// </summary>
     private void CompareByTime(ArchiveReader reader, ArchiveSpan span)
     {
@@ -295,8 +297,8 @@ public sealed class ArchiveRun
             || state != StateText.Of(ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(reached.Index)))
         )
             World.Fail($"{ArchiveTimes.Text(time)} was restored as {reached}, which is not the state of that time");
-        // All that a client may have seen before that time must be there, however late the member that archived it has
-        // applied it.
+        // The restore must include every change that a client may have seen by that time, even if the archiving member
+        // applied the change later.
         var applied = _appliedAt.LastOrDefault(entry => entry.Value < time - ClockErrorMax).Key;
         if (
             applied > reached.Index

@@ -3,14 +3,17 @@ using KvStore.Platform;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One member's way to the archive's store. It loses, delays and repeats requests, and loses their answers.
+/// One member's connection to the archive's store. It loses, delays and repeats requests, and loses their answers.
 /// </summary>
 public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore store) : IArchiveStore
 {
-    /// <summary>Longer than a run keeps merged segments, so that late uploads find their names free again.</summary>
+    /// <summary>
+    /// The delay can exceed the time for which merged segments are kept, so a late upload can recreate a deleted
+    /// object.
+    /// </summary>
     private static readonly TimeSpan DelayMax = TimeSpan.FromSeconds(20);
 
-    /// <summary>The share of calls with a fault.</summary>
+    /// <summary>The percentage of calls that get a fault.</summary>
     public int FaultPercent { get; set; }
 
     public bool IsDown { get; set; }
@@ -49,7 +52,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
 
     private bool IsFaulty => FaultPercent > 0 && world.Chance.Chance(FaultPercent, 100);
 
-    /// <summary>Nobody waits for the answer to a late request.</summary>
+    /// <summary>Runs a delayed request and ignores its result, because the sender no longer waits.</summary>
     private static void Unheard(Func<bool> change)
     {
         try

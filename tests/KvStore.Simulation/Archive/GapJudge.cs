@@ -4,16 +4,16 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Knows, without the archive's own queue, which changes one member may lack: those that it never applied, those that a
-/// kill or a loss of power took before they were in its files, and those that did not fit. A gap without such a change
-/// was needless. It outlives a process.
+/// Tracks, independently of the archive's queue, which changes one member may lack: changes that it never applied, that
+/// a kill or power loss destroyed before they were in its files, or that did not fit into the queue. Any other gap in
+/// the archive is a bug. This object survives restarts of the member.
 /// </summary>
 public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions options, SimulatedDisk disk)
 {
-    /// <summary>More than the queue adds to the rows of an entry: its head, and the name of a user.</summary>
+    /// <summary>An upper bound of the queue's overhead for each entry: a header and a user name.</summary>
     private const int EntryBytes = 104;
 
-    /// <summary>More than the tags and lengths of a row.</summary>
+    /// <summary>An upper bound of the queue's overhead for each row: tags and lengths.</summary>
     private const int RowBytes = 16;
 
     private readonly Queue<(LogIndex Index, int Bytes)> _waiting = [];
@@ -28,7 +28,9 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
     private long _powerLosses;
     private Instant? _lastFull;
 
-    /// <summary>The archive's last change. A queue that knows it may let the changes up to it go.</summary>
+    /// <summary>
+    /// The last archived index that the member knows of. Its queue may drop the changes up to this index.
+    /// </summary>
     public LogIndex KnownEnd
     {
         get;
@@ -41,7 +43,7 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
 
     public void OnStart()
     {
-        // This start may fail before it opens the store, and the next one must still know of the loss.
+        // Record a power loss now: this start may fail before it opens the store, and the next start must still know.
         _applied = _inFiles = disk.PowerLosses == _powerLosses ? _inFiles : LogIndex.Zero;
         _powerLosses = disk.PowerLosses;
         _bytesInMemory = 0;
@@ -74,7 +76,7 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
         _waiting.Enqueue((index, bytes + EntryBytes));
         _waitingBytes += bytes + EntryBytes;
         _bytesInMemory += bytes + EntryBytes;
-        // Beside them, the files have up to a ring of archived changes.
+        // Besides the waiting changes, the queue's files hold up to RingBytes of changes that are archived already.
         if (
             _bytesInMemory > options.RingBytes
             || _waitingBytes + options.RingBytes > options.QueueDiskBytesMax
@@ -114,7 +116,10 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
             ? _lastChangeInFiles
             : null;
 
-    /// <summary>The queue asks for the free space once a second, and not at all while its process is paused.</summary>
+    /// <summary>
+    /// True if the disk is full or recently was. The queue checks the free space only once a second, and not while its
+    /// process is paused.
+    /// </summary>
     private bool IsDiskFull
     {
         get

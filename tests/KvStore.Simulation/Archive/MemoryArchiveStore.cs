@@ -2,19 +2,21 @@ using KvStore.Platform;
 
 namespace KvStore.Simulation;
 
-/// <summary>An archive's store that fails only when it is full, or keeps its objects. One thread.</summary>
+/// <summary>
+/// An archive store in memory. It fails only if it is full or set to refuse deletions. Not thread-safe.
+/// </summary>
 public sealed class MemoryArchiveStore : IArchiveStore
 {
     public SortedDictionary<string, byte[]> Objects { get; init; } = new(StringComparer.Ordinal);
 
-    /// <summary>False: it ignores the condition of an upload, as some real stores do.</summary>
+    /// <summary>If false, a conditional upload overwrites an existing object, as in some real stores.</summary>
     public bool IsConditional { get; set; } = true;
 
     public long CapacityBytes { get; set; } = long.MaxValue;
 
     public bool RefusesDeletions { get; set; }
 
-    /// <summary>If set, deletions go here, and not to the objects.</summary>
+    /// <summary>If set, deletions are recorded in this list instead of being carried out.</summary>
     public List<string>? HeldDeletions { get; set; }
 
     public Action<string>? BeforeUpload { get; set; }
@@ -28,10 +30,12 @@ public sealed class MemoryArchiveStore : IArchiveStore
 
     public int ListedSegments { get; private set; }
 
-    /// <summary>If set, it gets the name of each deleted object, as in a bucket with versions.</summary>
+    /// <summary>
+    /// If set, collects the name of each deleted object, like the delete markers of a versioned bucket.
+    /// </summary>
     public SortedSet<string>? DeleteMarkers { get; init; }
 
-    /// <summary>For each folder, the most delete markers that one listing had to pass.</summary>
+    /// <summary>For each folder, the largest number of delete markers that one listing had to skip.</summary>
     public Dictionary<string, int> PassedMarkersMax { get; } = [];
 
     public MemoryArchiveStore Copy() => new() { Objects = new(Objects, StringComparer.Ordinal) };

@@ -22,7 +22,8 @@ public sealed class SimulatedArchiver : IChangeObserver
     private readonly TimeSpan _gapTimeout;
 
     /// <summary>
-    /// For each member that was asked: about which end of the archive, since when, and whether it lacks the change.
+    /// For each member that was asked for changes: the archive's end in the question, the time of the first attempt,
+    /// and whether the member lacks the next change.
     /// </summary>
     private readonly Dictionary<MemberId, (ulong End, Instant Since, bool Lacks)> _asked = [];
     private KvNode? _node;
@@ -47,27 +48,30 @@ public sealed class SimulatedArchiver : IChangeObserver
         gaps.OnStart();
     }
 
-    /// <summary>False: its commands have no time, as those of an earlier release.</summary>
+    /// <summary>If false, the member's commands have no timestamp, as in an earlier release.</summary>
     public bool DatesCommands { get; set; } = true;
 
     public long NowMicros => DatesCommands ? _feed.NowMicros : 0;
 
     public TimeSpan ClockError { get; set; }
 
-    /// <summary>Until then, the writer and the upkeep hang in a call of the store.</summary>
+    /// <summary>Until this time, the archive's writer and upkeep hang in a call to the store.</summary>
     public Instant HangsUntil { get; set; }
 
-    /// <summary>The way to the other members. Without it, none of them answers.</summary>
+    /// <summary>The connection to the other members. If null, every question to them fails.</summary>
     public ArchivePeers? Peers { get; init; }
 
-    /// <summary>False: it neither understands a question nor answers one, as an earlier release.</summary>
+    /// <summary>If false, the member does not answer its peers' questions, as in an earlier release.</summary>
     public bool AnswersQuestions { get; set; } = true;
 
     public Archiver? Archiver { get; private set; }
 
     public List<(ArchiveEvent Kind, string Detail)> Events { get; } = [];
 
-    /// <summary>Hears of lost moments that only damage to the store, or a copy of the cluster, could explain.</summary>
+    /// <summary>
+    /// Called with a description when the archive loses changes that it should have kept. Only a damaged store or a
+    /// clone of the cluster could justify such a loss.
+    /// </summary>
     public Action<string>? OnNeedlessLoss { get; init; }
 
     internal SimulatedProcess Process => _process;
@@ -78,7 +82,7 @@ public sealed class SimulatedArchiver : IChangeObserver
         set => _feed.ClusterHistory = value;
     }
 
-    /// <summary>Hears of each gap that this member leaves, with the last archived entry before the gap.</summary>
+    /// <summary>Called for each gap that this member leaves, with the last archived entry before the gap.</summary>
     internal Action<LogIndex>? OnGap { get; init; }
 
     private LogIndex KnownEnd => Archiver?.Health.End?.Index ?? LogIndex.Zero;
@@ -106,7 +110,7 @@ public sealed class SimulatedArchiver : IChangeObserver
         Repeat(Archiver.StepUpkeep, TimeSpan.Zero);
     }
 
-    /// <summary>The member's state, between two batches.</summary>
+    /// <summary>Returns the member's state as text. Call this between two batches of the Apply lane.</summary>
     public string State(KvNode node)
     {
         using var view = node.OpenView();
@@ -136,7 +140,10 @@ public sealed class SimulatedArchiver : IChangeObserver
             _gaps.OnQueueHandedOver();
     }
 
-    /// <summary>Null if the member gives no answer. A member that has the next change must not deny it.</summary>
+    /// <summary>
+    /// Answers a peer's question, or returns null for no answer. Checks that the member does not deny a change that it
+    /// has.
+    /// </summary>
     internal ChangesAnswer? Answer(ChangesQuestion question)
     {
         if (!AnswersQuestions)
@@ -163,7 +170,7 @@ public sealed class SimulatedArchiver : IChangeObserver
 
     private void Ask(PeerQuestion asked)
     {
-        // Only a question for changes names the archive's end.
+        // Only a request for changes carries the last archived index. For other questions, it is null.
         var end = asked.Question.Archived?.Index;
         if (end is not null && (!_asked.TryGetValue(asked.To, out var known) || known.End != end))
             _asked[asked.To] = (end.Value, _process.World.Now, Lacks: false);
@@ -182,8 +189,8 @@ public sealed class SimulatedArchiver : IChangeObserver
     }
 
     /// <summary>
-    /// AR-9: each other member must have said that it lacks the next change, or have been asked in vain for the
-    ///   timeout.
+    /// AR-9: before a gap, each other member must have said that it lacks the next change, or have been asked without
+    /// success until the timeout.
     /// </summary>
     private void JudgeAsking(string gap)
     {

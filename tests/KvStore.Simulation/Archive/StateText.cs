@@ -6,7 +6,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>All of a state that an archive promises to bring back, as a text to compare.</summary>
+/// <summary>Renders as text, for comparisons, all state that an archive promises to restore.</summary>
 public static class StateText
 {
     /// <summary>The revisions, HashKV, and every row of the tables of users, roles, limits and leases.</summary>
@@ -30,7 +30,7 @@ public static class StateText
         return text.ToString();
     }
 
-    /// <summary>Restores a moment without a bump.</summary>
+    /// <summary>Restores the replay without a revision bump, and returns the state as text.</summary>
     public static string Of(ArchiveReplay replay)
     {
         using var store = Restore(replay);

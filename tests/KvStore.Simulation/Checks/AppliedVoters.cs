@@ -5,9 +5,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Whose disks have to hold an entry: those of the voters at the time when a member first applied it. Not of the voters
-/// that a member names while it starts again or catches up: it applies many entries at once, and learns only afterwards
-/// who was added or removed by them.
+/// Tracks whose disks must hold each entry: those of the voters at the time when any member first applied it. The
+/// member list of a member that restarts or catches up cannot be used: that member applies many entries at once, and
+/// updates its list only afterwards.
 /// </summary>
 public sealed class AppliedVoters
 {
@@ -26,17 +26,14 @@ public sealed class AppliedVoters
     }
 
     /// <summary>
-    /// True for a leader that has not applied the newest change of the members. As in etcd, it commits with a majority
-    /// of the voters before that change, and each majority of the later ones has one of those.
+    /// True for a leader that has not applied the latest membership change. As in etcd, that leader commits with a
+    /// majority of the old voters, which overlaps every majority of the new voters.
     /// </summary>
     public bool LeadsEarlierVoters(NodeStatus status) =>
         status.IsLeader && !VotersOf(status.Members).SequenceEqual(VotersOf(_latest));
 
-    /// <summary>
-    /// The voters for an entry that a member has applied, for the first time or again; empty where nobody outside can
-    /// say.
-    /// </summary>
-    /// <param name="index">Of the entry.</param>
+    /// <summary>Returns the voters for an applied entry, or an empty list if the checker cannot know them.</summary>
+    /// <param name="index">The entry's index.</param>
     /// <param name="isSettled">False while the membership changes: then the voters depend on the index.</param>
     public IReadOnlyList<MemberId> Of(LogIndex index, bool isSettled)
     {

@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The history of client requests and replies. Every reply carries the position in the one order of writes at which it
-/// is true, so linearizability is two cheap questions: is the value right for that position, and does no call that
-/// began after another had ended have an earlier position.
+/// Checks client requests and replies for linearizability. Every reply carries the log index at which it is true, so
+/// two cheap checks suffice: the value is right for that index, and no call has an earlier index than a call that ended
+/// before it began.
 /// </summary>
 public sealed class ClientHistory
 {
@@ -30,10 +30,10 @@ public sealed class ClientHistory
 
     public RequestId BeginGet(int key) => Begin(new Call(false, key, 0, _heard));
 
-    /// <summary>The client gave up: the outcome stays unknown.</summary>
+    /// <summary>Forgets a request whose client gave up. Its outcome stays unknown.</summary>
     public void Forget(RequestId request) => _open.Remove(request);
 
-    /// <summary>The member said that nothing was done and nothing will be.</summary>
+    /// <summary>Records that the member refused the request, which therefore never takes effect.</summary>
     public void OnRefused(RequestId request)
     {
         if (_open.Remove(request))

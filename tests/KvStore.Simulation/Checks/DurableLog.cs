@@ -34,7 +34,7 @@ public sealed class DurableLog
         _pending.Clear();
     }
 
-    /// <summary>The process ended; a new one found this on the disk.</summary>
+    /// <summary>Replaces the tracked entries with those that a restarted process found on the disk.</summary>
     public void Restart(LogIndex start, IReadOnlyList<LogEntry> entries)
     {
         _pending.Clear();

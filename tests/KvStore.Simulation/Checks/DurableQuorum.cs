@@ -5,13 +5,14 @@ using KvStore.Wal;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// D4: what was applied, and so may have been answered, is on the disks of a majority of the voters. Asked of the disks
-/// themselves: each log is opened as it would be found if all power were lost at this moment.
+/// D4: checks that an applied entry, which may have been acknowledged, is on the disks of a majority of the voters. The
+/// check opens each log as it would be after a power loss at this moment.
 /// </summary>
 public sealed class DurableQuorum(SimulatedWorld world, string walDirectory, WalOptions options)
 {
     /// <summary>
-    /// Opening every log costs as much as hundreds of entries; a mistake lasts longer than one batch.
+    /// Only one in this many batches is checked. Opening all logs costs as much as hundreds of entries, and a bug
+    /// affects more than one batch.
     /// </summary>
     private const int OneOf = 25;
 

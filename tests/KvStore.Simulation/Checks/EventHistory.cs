@@ -6,13 +6,13 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Everything that ever happened to the key space, read from whichever member publishes a revision first, or for real
-/// members from one watch of all keys. Watchers, serializable reads and acknowledged writes are held against it. That
-/// the members agree with each other is <see cref="StateChecks"/>' matter.
+/// All changes of the key space, read from the first member that publishes each revision or, for real members, from one
+/// watch of all keys. Watchers, serializable reads and acknowledged writes are checked against this history.
+/// <see cref="StateChecks"/> checks that the members agree with each other.
 /// </summary>
 /// <remarks>
-/// Revisions that are compacted in the batch that made them are read from nobody. They form a gap, and questions that
-/// touch it are not checked.
+/// A revision that is compacted in the batch that created it cannot be read. Such revisions form a gap, and checks that
+/// depend on the gap are skipped.
 /// </remarks>
 public sealed class EventHistory(IVerdict verdict)
 {
@@ -31,7 +31,9 @@ public sealed class EventHistory(IVerdict verdict)
 
     public int Changes => _changes.Count;
 
-    /// <summary>A member published a revision, by applying entries, by a snapshot or by starting.</summary>
+    /// <summary>
+    /// Records the new revisions that a member published after applying entries, installing a snapshot or starting.
+    /// </summary>
     public void OnPublished(MvccView view)
     {
         OnCompacted(view.Compacted);
@@ -53,7 +55,7 @@ public sealed class EventHistory(IVerdict verdict)
         Known = view.Current;
     }
 
-    /// <summary>The next response of the watch that follows all keys from the first revision on.</summary>
+    /// <summary>Records the next response of the watch that follows all keys from the first revision on.</summary>
     public void OnWatched(IEnumerable<Event> events)
     {
         var sub = 0;
@@ -69,14 +71,14 @@ public sealed class EventHistory(IVerdict verdict)
         }
     }
 
-    /// <summary>A compaction may have begun.</summary>
+    /// <summary>Records that a compaction at this revision may have begun.</summary>
     public void OnCompacted(Revision at)
     {
         if (at > Compacted)
             Compacted = at;
     }
 
-    /// <summary>False when the history from a revision on is not wholly known.</summary>
+    /// <summary>True if the history has no gap from this revision on.</summary>
     public bool IsWhole(Revision from) => from > _gapEnd;
 
     /// <summary>The position of the first change at or after a revision.</summary>
@@ -106,9 +108,7 @@ public sealed class EventHistory(IVerdict verdict)
         return keys.Select(one => LastChange(one, at)).OfType<Change>().Where(static change => !change.IsDelete);
     }
 
-    /// <summary>
-    /// An acknowledged write has to be where its answer said; a lost one is found here, deletes like puts.
-    /// </summary>
+    /// <summary>Checks that an acknowledged put or delete is in the history, at the revision in its response.</summary>
     public void MustContain(Revision revision, string key, bool isDelete)
     {
         if (!IsWhole(revision))
@@ -194,13 +194,13 @@ public sealed class EventHistory(IVerdict verdict)
     }
 
     /// <summary>One change of one key.</summary>
-    /// <param name="At">Where in the history it stands.</param>
-    /// <param name="Key">One character for each byte.</param>
-    /// <param name="IsDelete">A tombstone.</param>
-    /// <param name="Bytes">As stored.</param>
-    /// <param name="KeyValue">As a client reads it.</param>
-    /// <param name="Previous">The change of the same key before.</param>
-    /// <param name="PreviousIsKnown">Whether there may be one in a gap between.</param>
+    /// <param name="At">The revision and sub-revision.</param>
+    /// <param name="Key">The key, with one character for each byte.</param>
+    /// <param name="IsDelete">True for a tombstone.</param>
+    /// <param name="Bytes">The encoded key-value pair.</param>
+    /// <param name="KeyValue">The decoded key-value pair.</param>
+    /// <param name="Previous">The previous change of the same key.</param>
+    /// <param name="PreviousIsKnown">False if a gap in the history may hide the previous change.</param>
     public sealed record Change(
         ItemRevision At,
         string Key,

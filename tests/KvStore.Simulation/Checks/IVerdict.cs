@@ -3,7 +3,7 @@ namespace KvStore.Simulation;
 /// <summary>Takes the findings of the checks, in a simulated run or for a history of real clients.</summary>
 public interface IVerdict
 {
-    /// <summary>A check has failed. Only the first failure counts.</summary>
+    /// <summary>Reports a failed check. Only the first failure is kept.</summary>
     void Fail(string what);
 
     /// <summary>Counts a rare case, so that a run can show that it was tested.</summary>

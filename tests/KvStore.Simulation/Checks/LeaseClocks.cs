@@ -3,13 +3,12 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// No lease ends early (L1, L2, L5). A client that was granted or renewed a lease owns it for its time to live from the
-/// moment it asked; nobody asks for a revoke in these runs, so every end is an expiry. Clocks may run wrong by what the
-/// plan says, and no more.
+/// Checks that no lease expires early (L1, L2, L5). After a grant or renewal, a lease must live for its TTL from the
+/// time of the request, apart from the simulated clock drift. Clients never revoke leases in these runs.
 /// </summary>
 public sealed class LeaseClocks(SimulatedWorld world)
 {
-    /// <summary>The fastest clock: 2 % per process; a rate is read as a share of a hundred.</summary>
+    /// <summary>A simulated process's clock runs at most this many percent too fast.</summary>
     private const int FastestPercent = 2;
 
     private readonly Dictionary<LeaseId, Instant> _until = [];
@@ -17,9 +16,7 @@ public sealed class LeaseClocks(SimulatedWorld world)
 
     public long Judged { get; private set; }
 
-    /// <summary>
-    /// An answer said that the lease lives for so long; it was asked for at <paramref name="asked"/>, true time.
-    /// </summary>
+    /// <summary>Records a grant or renewal. <paramref name="asked"/> is the true time of the request.</summary>
     public void OnRenewed(LeaseId lease, Instant asked, long ttlSeconds)
     {
         var until = asked + (TimeSpan.FromSeconds(ttlSeconds) * (100 - FastestPercent) / 100);
@@ -29,7 +26,7 @@ public sealed class LeaseClocks(SimulatedWorld world)
 
     public bool HasEnded(LeaseId lease) => _ended.Contains(lease);
 
-    /// <summary>The end of a lease is applied somewhere.</summary>
+    /// <summary>Checks that a lease whose expiry a member has applied did not expire early.</summary>
     public void OnExpired(LeaseId lease)
     {
         _ended.Add(lease);

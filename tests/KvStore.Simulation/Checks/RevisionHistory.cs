@@ -3,11 +3,11 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The history of client requests and replies for whole members. The revisions in the replies order the writes, so
-/// linearizability needs no search: (1) no call that began after another had ended is answered as of an earlier
-/// revision, and a write comes after it; (2) a revision belongs to one write and a written value to one revision; (3) a
-/// client that saw a key at a revision saw its last write up to there, deletes too, among all writes that any client
-/// observed; (4) every acknowledged write has happened.
+/// Checks the requests and replies of whole members for linearizability. The revisions in the replies order the writes,
+/// so no search is needed. (1) A call has no earlier revision than any call that ended before it began, and a write has
+/// a later revision. (2) Each revision belongs to one write, and each written value to one revision. (3) A read at a
+/// revision returns the key's last write up to that revision, among all puts and deletes that any client observed. (4)
+/// Every acknowledged write has happened.
 /// </summary>
 public sealed class RevisionHistory
 {
@@ -40,10 +40,10 @@ public sealed class RevisionHistory
         return request;
     }
 
-    /// <summary>Refused, failed or given up: the outcome is not known.</summary>
+    /// <summary>Forgets a request that was refused, failed or timed out. Its outcome is unknown.</summary>
     public void Forget(RequestId request) => _open.Remove(request);
 
-    /// <summary>The reply's revision; false for a call that nobody waits for any more.</summary>
+    /// <summary>Checks the revision of a reply. Returns false if the client no longer waits for the reply.</summary>
     public bool OnAnswer(RequestId request, Revision at)
     {
         if (!_open.Remove(request, out var call))
@@ -57,7 +57,9 @@ public sealed class RevisionHistory
         return true;
     }
 
-    /// <summary>A client has learned of a revision, also from an answer that may be old, such as an event.</summary>
+    /// <summary>
+    /// Records that a client has seen a revision, even in a possibly stale response such as an event.
+    /// </summary>
     public void OnHeard(Revision at)
     {
         if (at > Heard)
@@ -74,7 +76,7 @@ public sealed class RevisionHistory
     }
 
     /// <summary>
-    /// Somebody saw a key as of a revision: written at <paramref name="modified"/>, or absent (zero).
+    /// Records a read of a key at a revision. <paramref name="modified"/> is its mod revision, or zero if it is absent.
     /// </summary>
     public void OnSeen(int key, Revision at, Revision modified, ulong value)
     {
@@ -83,7 +85,9 @@ public sealed class RevisionHistory
         _sightings.Add((key, at, modified));
     }
 
-    /// <summary>At the end, when all that will ever be known of the writes is known.</summary>
+    /// <summary>
+    /// Checks all recorded reads and writes. Call this at the end of the run, when all writes are known.
+    /// </summary>
     public void CheckSightings(EventHistory events)
     {
         foreach (var (key, writes) in _writes)

@@ -31,7 +31,7 @@ public sealed class SafetyChecks
             _world.Fail($"two leaders in term {term}: {_leaders[term]} and {member}");
     }
 
-    /// <summary>A member is about to apply an entry.</summary>
+    /// <summary>Checks an entry that a member is about to apply.</summary>
     public void OnCommitted(MemberId member, in LogEntry entry)
     {
         var data = Crc32C.Of(entry.Data.Span);

@@ -5,8 +5,8 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// M3, R1 of whole members: one leader per term; the same state at the same applied index on every member, regardless
-/// of batches and restarts; revisions never go back while a process runs.
+/// Checks M3 and R1 on whole members: each term has one leader, and all members have the same state at the same applied
+/// index, regardless of batches and restarts.
 /// </summary>
 public sealed class StateChecks
 {

@@ -6,8 +6,8 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Checks each response of one watcher, across all its streams and members: no gap, no reorder, no duplicate, no
-/// revision split, nothing before its start, prev_kv right, progress true (W1 to W5).
+/// Checks each response of one watcher, across all its streams and members (W1 to W5). No event may be missing,
+/// reordered, duplicated or before the start, and no revision split. prev_kv and progress notifications must be right.
 /// </summary>
 public sealed class WatchChecker(
     IVerdict verdict,
@@ -31,17 +31,17 @@ public sealed class WatchChecker(
 
     public bool WantsPrevious => wantsPrevious;
 
-    /// <summary>
-    /// The first revision of which something may still come; zero before the first stream said from where it starts.
-    /// </summary>
+    /// <summary>The first revision whose events may still arrive. Zero until the start revision is known.</summary>
     public Revision Next { get; private set; }
 
     public long Events { get; private set; }
 
-    /// <summary>A watcher in the past or in the future instead of from now on.</summary>
+    /// <summary>Sets a start revision, for a watcher that starts in the past or the future.</summary>
     public void StartAt(Revision start) => Next = start;
 
-    /// <summary>A stream was lost. A revision whose fragments arrived only in part is sent again in full.</summary>
+    /// <summary>
+    /// Call this when the stream is lost. A revision that arrived only in part is then sent again in full.
+    /// </summary>
     public void Interrupt()
     {
         _isWithinFragments = false;
@@ -62,7 +62,7 @@ public sealed class WatchChecker(
             OnEvents(response);
     }
 
-    /// <summary>True when everything that happened has come.</summary>
+    /// <summary>True if the watcher has received all its events so far.</summary>
     public bool IsComplete =>
         Next > Revision.Zero && (!history.IsWhole(Next) || Expected(history.PositionOf(Next)) is null);
 
@@ -159,7 +159,7 @@ public sealed class WatchChecker(
 
     private EventHistory.Change? Expected(int position) => history.At(Skip(position));
 
-    /// <summary>The next change from a position on that this watcher asked for.</summary>
+    /// <summary>Returns the position of the next change that matches the watcher's range and filters.</summary>
     private int Skip(int position)
     {
         while (history.At(position) is { } change && !IsWanted(change))

@@ -4,22 +4,23 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A member always catches up. In a cluster that has healed, a follower is away for long, and returns behind a link
-/// that is only a few times as fast as the writes. It must catch up while they go on, with at most one snapshot, even
-/// if the leader changes after that one. It must need none if the entries that it missed are smaller than a snapshot.
+/// Checks that a lagging member catches up. In a healed cluster, a follower is down for a long time, and returns behind
+/// a link that is only a few times as fast as the writes. The follower must catch up while the writes continue, with at
+/// most one snapshot, even if the leader changes after that snapshot. It must need no snapshot if the entries that it
+/// missed are smaller than a snapshot.
 /// </summary>
 internal sealed class CatchUpPhase(NodeRun run)
 {
     private const int ValueBytes = 2_000;
 
-    /// <summary>More than a put needs in the log beside its value.</summary>
+    /// <summary>An upper bound of a put's size in the log, not counting its value.</summary>
     private const int AroundValueBytes = 200;
 
     private const int LinkBytesPerSecondMin = 30_000;
 
     private static readonly TimeSpan _writePause = TimeSpan.FromMilliseconds(200);
 
-    // In the leader's log, for the member that is away.
+    // The bytes of the leader's log that the absent member needs.
     private long _neededBytes;
     private bool _isOver;
 
@@ -73,7 +74,8 @@ internal sealed class CatchUpPhase(NodeRun run)
         && _neededBytes <= options.CatchUpBytes + leader.Applied.DatabaseBytes;
 
     /// <summary>
-    /// These segments have other entries, too, also overwritten ones. The name of a segment ends with its first index.
+    /// Returns the size of the segments from the given index on, including their earlier and overwritten entries. A
+    /// segment's name ends with its first index.
     /// </summary>
     private long SegmentBytesFrom(NodeMember member, LogIndex first)
     {

@@ -14,7 +14,7 @@ internal static class ClientCalls
     public static byte[] Put(RequestId request, int key, byte[] value) =>
         Command(request, CommandKind.Put, PutBody(key, value, default));
 
-    /// <summary>A put of exactly so many bytes.</summary>
+    /// <summary>Returns a put that is padded to the given command size.</summary>
     public static byte[] LargestPut(RequestId request, int key, ulong value, int commandBytes)
     {
         var ballast = commandBytes / 2;
@@ -25,7 +25,7 @@ internal static class ClientCalls
             command = Put(request, key, value, ballast, default);
         }
 
-        // A length that takes a byte more when it grows can jump over the aim.
+        // The command can overshoot the size when a varint length grows by a byte.
         return command.Length == commandBytes
             ? command
             : Put(request, key, value, ballast - (command.Length - commandBytes), default);
@@ -53,7 +53,7 @@ internal static class ClientCalls
         return Command(request, CommandKind.LeaseGrant, body);
     }
 
-    /// <summary>Puts only if the key was last written at a revision.</summary>
+    /// <summary>Returns a transaction that puts the value only if the key has the given mod revision.</summary>
     public static byte[] PutIfUnchanged(RequestId request, int key, Revision modified, ulong value)
     {
         const int TargetModRevision = 2;
@@ -94,7 +94,7 @@ internal static class ClientCalls
         return 0;
     }
 
-    /// <summary>The seconds a LeaseKeepAliveResponse gives; zero when the lease is gone.</summary>
+    /// <summary>Returns the TTL in a LeaseKeepAliveResponse, in seconds; zero if the lease is gone.</summary>
     public static long TimeToLive(ReadOnlySpan<byte> body)
     {
         while (Wire.TryReadField(ref body, out var field, out _, out var number, out _))

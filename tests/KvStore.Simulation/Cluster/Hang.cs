@@ -2,9 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>A way in which a member is half dead: some of its lanes stand still, or its whole process.</summary>
-/// <param name="Name">For the transcript and the counts.</param>
-/// <param name="Lanes">None for the whole process.</param>
+/// <summary>A fault that stalls some lanes of a member, or its whole process.</summary>
+/// <param name="Name">The fault's name in the transcript and the counters.</param>
+/// <param name="Lanes">The lanes that stall; empty for the whole process.</param>
 internal sealed record Hang(string Name, string[] Lanes)
 {
     public static readonly Hang Disk = new("disk", ["log", "apply", "watch", "background"]);
@@ -23,7 +23,7 @@ internal sealed record Hang(string Name, string[] Lanes)
 
     public static Hang Any(Prng chance) => _all[chance.Below(_all.Length)];
 
-    /// <summary>Seconds, and rarely minutes.</summary>
+    /// <summary>Draws the duration of a hang: usually seconds, rarely minutes.</summary>
     public static TimeSpan AnyDuration(SimulatedWorld world) =>
         world.Chance.Chance(1, 40)
             ? world.Between(TimeSpan.FromMinutes(1), TimeSpan.FromMinutes(3))

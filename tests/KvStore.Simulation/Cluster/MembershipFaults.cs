@@ -5,20 +5,19 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// An operator who adds learners, promotes and removes members, and replaces one by another (a joint change, which the
-/// leader makes by itself), by chance and while everything else fails. A member that was removed is switched off some
-/// time after a leader that stays knows of it, and for good.
+/// Simulates an operator who randomly adds learners, and promotes, removes and replaces members, during other faults. A
+/// replacement is a joint change that the leader completes by itself. A removed member is shut down permanently, some
+/// time after a leader that stays in the cluster has applied the removal.
 /// </summary>
 internal sealed class MembershipFaults(NodeRun run)
 {
-    /// <summary>Disks that may come in addition to the founders'.</summary>
+    /// <summary>The maximum number of members that a run adds.</summary>
     private const int AddedMax = 3;
 
     private const ulong FirstAdded = 101;
 
     /// <summary>
-    /// A change without an answer after so long was lost with its leader: later than a member ends the waiting of what
-    /// it holds.
+    /// A change that is unanswered after this time was lost with its leader. Members time out a queued change sooner.
     /// </summary>
     private static readonly TimeSpan AnsweredWithin = TimeSpan.FromSeconds(10);
 
@@ -31,8 +30,8 @@ internal sealed class MembershipFaults(NodeRun run)
     private Instant _lastAsked;
 
     /// <summary>
-    /// When the last change was asked for, or was seen to be under way: until it has settled, nobody outside can say
-    /// who the voters are.
+    /// The last time at which a membership change was requested or seen in progress. Until a change has settled, the
+    /// checkers cannot know the voters.
     /// </summary>
     public Instant LastChange { get; private set; }
 
@@ -40,7 +39,7 @@ internal sealed class MembershipFaults(NodeRun run)
 
     public bool WasRemoved(MemberId member) => _removed.Contains(member);
 
-    /// <summary>False when the reply is not to an operator.</summary>
+    /// <summary>Handles the reply to a membership change. Returns false for any other reply.</summary>
     public bool OnReply(RequestId request, in Reply reply)
     {
         if (!_asked.Remove(request, out var done))
@@ -86,8 +85,8 @@ internal sealed class MembershipFaults(NodeRun run)
     }
 
     /// <summary>
-    /// Nothing is left in the middle: no answer that may still let a process join, no process that is about to, no
-    /// joint membership, and no member that runs waits for its promotion.
+    /// True if no membership change is in progress: no reply is pending, no process is about to join, no membership is
+    /// joint, and no running learner waits for its automatic promotion.
     /// </summary>
     public bool IsDone =>
         _joining == 0
@@ -100,7 +99,7 @@ internal sealed class MembershipFaults(NodeRun run)
             )
         );
 
-    /// <summary>Switches off who was removed; from the beginning to the end of a run.</summary>
+    /// <summary>Polls for removed members throughout the run, and shuts them down.</summary>
     public void Watch() => World.After(LookAgain, () =>
         {
             foreach (var member in run.Active)
@@ -114,8 +113,8 @@ internal sealed class MembershipFaults(NodeRun run)
                     )
                 )
                     LastChange = World.Now;
-                // As kvctl's word: a leader that stays. In a cluster of one, the successor alone may still need the
-                // vote of who goes.
+                // Like kvctl, trust only a leader that stays in the cluster. When a single member is replaced, its
+                // successor may still need the vote of the removed member.
                 if (!node.Status.IsLeader || node.Status.RemovedMembers.Contains(node.Status.Self))
                     continue;
                 foreach (var removed in node.Status.RemovedMembers)
@@ -161,7 +160,9 @@ internal sealed class MembershipFaults(NodeRun run)
         JoinWhenKnown(id);
     }
 
-    /// <summary>A process that joins asks the members who they are, until one of them knows it.</summary>
+    /// <summary>
+    /// Starts the new member once a running member lists it, as a real joining process polls the member list.
+    /// </summary>
     private void JoinWhenKnown(MemberId id) => World.After(World.Between(TimeSpan.Zero, LookAgain), () =>
         {
             foreach (var member in run.Active)

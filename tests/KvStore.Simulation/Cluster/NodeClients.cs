@@ -4,9 +4,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>
-/// The clients that write and read: what they ask for, by chance, and what they hold against the answers.
-/// </summary>
+/// <summary>Simulated clients that send random reads and writes, and check the replies.</summary>
 internal sealed class NodeClients(NodeRun run)
 {
     public const int Keys = 8;
@@ -197,8 +195,8 @@ internal sealed class NodeClients(NodeRun run)
     private void Get(NodeMember asked, int key)
     {
         var request = History.Begin(isWrite: false);
-        // A linearizable read is a confirmation by a quorum, unless the member answers alone, and then a view of that
-        // member.
+        // A linearizable read opens a view of the member after a quorum has confirmed the read index. A member that
+        // answers alone needs no confirmation.
         _calls[request] = (member, _) =>
         {
             using var view = member.Node!.OpenView();
@@ -215,7 +213,7 @@ internal sealed class NodeClients(NodeRun run)
     }
 
     /// <summary>
-    /// Without asking anybody: the state of some revision that was, and never an older one than this process has shown.
+    /// A serializable read must show the exact state of some revision, and a process's revision must never decrease.
     /// </summary>
     private void ReadSerializable(NodeMember member)
     {
@@ -259,7 +257,7 @@ internal sealed class NodeClients(NodeRun run)
 
     private void Propose(KvNode node, RequestId request, byte[] command)
     {
-        // Both ways in, without a draw that would change the runs of all seeds.
+        // Alternate between both overloads. A random choice would change the runs of all known seeds.
         if (
             !(
                 request.Value % 2 == 0

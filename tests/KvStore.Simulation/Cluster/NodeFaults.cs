@@ -8,7 +8,7 @@ namespace KvStore.Simulation;
 /// </summary>
 internal sealed record NodeFaults
 {
-    /// <summary>Mean time between two events of a class; null: the class is absent.</summary>
+    /// <summary>The mean time between two faults of a class, here and below. Null turns the class off.</summary>
     public TimeSpan? MembershipEvery { get; private init; }
 
     public TimeSpan? DiskFullEvery { get; private init; }
@@ -19,7 +19,7 @@ internal sealed record NodeFaults
 
     public TimeSpan? LongAbsenceEvery { get; private init; }
 
-    /// <summary>Of a hundred ends of a process, those in which a bit of a sealed segment of the log turns.</summary>
+    /// <summary>The percentage of process exits after which a bit flips in a sealed segment of the log.</summary>
     public int BitRotPercent { get; private init; }
 
     /// <summary>A lane that takes up to <see cref="SlowLaneDelay"/> for a batch.</summary>
@@ -27,7 +27,7 @@ internal sealed record NodeFaults
 
     public TimeSpan SlowLaneDelay { get; private init; }
 
-    /// <summary>Messages a lane takes at most; null: as many as in production.</summary>
+    /// <summary>The maximum number of messages in a lane. Null means the production capacity.</summary>
     public int? LaneCapacityMax { get; private init; }
 
     public static NodeFaults Of(Prng chance)

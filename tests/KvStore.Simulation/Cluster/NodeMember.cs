@@ -5,7 +5,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>A whole member over all its lives: its disk, its stores, and the node that runs now, if one does.</summary>
+/// <summary>A whole member across restarts: its disk, its stores, and its running node, if any.</summary>
 internal sealed class NodeMember : IReplies<Reply>
 {
     private readonly NodeRun _run;
@@ -41,7 +41,7 @@ internal sealed class NodeMember : IReplies<Reply>
     /// <summary>The latest revision a serializable read of this process has shown.</summary>
     public Revision Shown { get; set; }
 
-    /// <summary>It was removed from the cluster and is switched off for good.</summary>
+    /// <summary>True if the member was removed from the cluster and is shut down permanently.</summary>
     public bool IsRetired { get; private set; }
 
     public int SnapshotsBegun { get; set; }
@@ -82,7 +82,9 @@ internal sealed class NodeMember : IReplies<Reply>
         });
     }
 
-    /// <summary>Ends the process from outside; another one starts after the absence, or within a few seconds.</summary>
+    /// <summary>
+    /// Kills the process. The member restarts after the given absence, by default within a few seconds.
+    /// </summary>
     public void Kill(TimeSpan? absence = null)
     {
         if (Process is not { IsAlive: true } process)
@@ -100,7 +102,7 @@ internal sealed class NodeMember : IReplies<Reply>
         Disk.Kill();
     }
 
-    /// <summary>The process ends at the nth call of its store from now.</summary>
+    /// <summary>Makes the process crash at the nth call to its store from now.</summary>
     public void CrashInStore(int nth) => _storeCallsLeft = nth;
 
     public void Heal()
@@ -114,7 +116,7 @@ internal sealed class NodeMember : IReplies<Reply>
 
     public void Prolong(RequestId request)
     {
-        // No client of a run asks for a physical compaction or a hash.
+        // Only physical compactions and hashes are prolonged, and simulated clients request neither.
     }
 
     public void OnApplied(LogIndex index)
@@ -193,9 +195,9 @@ internal sealed class NodeMember : IReplies<Reply>
     }
 
     /// <summary>
-    /// One bit of a sealed segment turns. The log must refuse to open or not need that bit; after a refusal the
-    /// operator's copy brings it back, so that no majority is lost for good. The last segment is left alone: damage in
-    /// its last record cannot be told from a torn write.
+    /// Flips one bit in a sealed segment. The log must either refuse to open or not need that bit. After a refusal the
+    /// bit is repaired, as from an operator's copy, so that the majority is not lost permanently. The last segment is
+    /// spared, because damage in its last record looks like a torn write.
     /// </summary>
     private void RotBit()
     {

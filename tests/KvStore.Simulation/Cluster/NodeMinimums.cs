@@ -10,7 +10,7 @@ public static class NodeMinimums
 
     private static readonly Dictionary<string, int> _paths = new()
     {
-        // faults
+        // The injected faults.
         ["a process ended: killed"] = 125,
         ["a process ended: crashed in a call of the disk"] = 50,
         ["a process ended: storage failed"] = 70,
@@ -42,7 +42,7 @@ public static class NodeMinimums
         ["fault: all members are slow"] = 3,
         ["fault: all disks hang"] = 2,
         ["fault: a member can be reached only one way"] = 1,
-        // what answers them
+        // The cluster's reactions to the faults.
         ["BecameLeader"] = 130,
         ["SteppedDownWithoutQuorum"] = 30,
         ["LeadershipTransferStarted"] = 12,
@@ -61,7 +61,7 @@ public static class NodeMinimums
         ["a member entered a joint membership"] = 10,
         ["a member was removed"] = 10,
         ["a member was removed itself as leader"] = 3,
-        // what the checkers looked at
+        // The cases that the checkers examined.
         ["the disks of a quorum were asked"] = 300,
         ["a member caught up with one snapshot"] = 3,
         ["a member had to catch up from the log"] = 2,

@@ -13,15 +13,17 @@ public sealed class NodeRun
 {
     private const int WatchClients = 3;
 
-    /// <summary>Of small entries, raft puts so many into one frame.</summary>
+    /// <summary>Raft batches small entries into one frame up to this size.</summary>
     private const int AppendBytesMax = 1 << 20;
 
     private const int AroundEntriesBytesMax = 256;
 
-    /// <summary>After so long without a change the voters are those that every member knows.</summary>
+    /// <summary>This long after the last membership change, all members are assumed to know the same voters.</summary>
     private static readonly TimeSpan MembershipSettled = TimeSpan.FromSeconds(10);
 
-    /// <summary>For so long after everything has healed, late frames arrive, and members count as slow.</summary>
+    /// <summary>
+    /// For this long after the faults end, delayed frames still arrive and members still count as slow.
+    /// </summary>
     private static readonly TimeSpan Aftermath = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan SafetyPhase = TimeSpan.FromSeconds(40);
@@ -31,7 +33,7 @@ public sealed class NodeRun
     private readonly List<NodeMember> _active = [];
     private readonly List<WatchClient> _watchers = [];
 
-    /// <summary>Its own, so that what the checkers look at does not change what happens.</summary>
+    /// <summary>The checkers have their own random generator, so that their sampling does not change the run.</summary>
     private readonly Prng _sampling;
     private readonly MembershipFaults _operator;
     private readonly SickPhase _sick;
@@ -59,7 +61,7 @@ public sealed class NodeRun
         Network = new SimulatedNetwork(World)
         {
             Faults = Plan.Network with { DuplicatesLogFrames = false },
-            // No larger than what the options make necessary: many small entries, or the largest command alone.
+            // Use the tightest limit that the options allow: a full batch of small entries, or the largest command.
             FrameBytesMax = _ => Math.Max(Options.CommandBytesMax, AppendBytesMax) + AroundEntriesBytesMax,
             Priorities = Sites.PriorityOf,
             Distance = Sites.Distance,
@@ -99,7 +101,7 @@ public sealed class NodeRun
 
     internal Sites Sites { get; }
 
-    /// <summary>The members that were not switched off for good.</summary>
+    /// <summary>The members that were not shut down permanently.</summary>
     internal IReadOnlyList<NodeMember> Active => _active;
 
     internal SimulatedNetwork Network { get; }
@@ -119,7 +121,7 @@ public sealed class NodeRun
     internal bool IsHealed { get; private set; }
 
     /// <summary>
-    /// Some member that takes itself for the leader; which one is a matter of chance while there are two.
+    /// A running member that considers itself the leader, or null. If there are two, either may be returned.
     /// </summary>
     internal NodeMember? Leader => _active.Find(static m => m is { IsUp: true, Node.Status.IsLeader: true });
 
@@ -188,8 +190,7 @@ public sealed class NodeRun
     {
         foreach (var other in _members.Values)
             LearnVoters(other);
-        // While the membership changes it depends on the index who is a voter, and the members know that better than we
-        // do.
+        // During a membership change, the voters depend on the entry's index, so the disks are not checked.
         var isSettled = World.Now >= _operator.LastChange + MembershipSettled && World.Now >= _leadersSettled;
         var voters = _voters.Of(index, isSettled).Select(id => _members[id].Disk).ToList();
         _disks.OnApplied(index, voters, _sampling);
@@ -358,8 +359,8 @@ public sealed class NodeRun
         && _active.Select(m => m.Node!.Status.AppliedIndex).Distinct().Count() == 1;
 
     /// <summary>
-    /// True if all members follow one leader, no replacement goes on, the removed ones are switched off, and no earlier
-    /// fault will have an effect any more.
+    /// True if all members follow one leader, no replacement is in progress, the removed members are shut down, and no
+    /// earlier fault can still have an effect.
     /// </summary>
     private bool HasSettled() =>
         World.Now > _faultsEnd
@@ -403,7 +404,9 @@ public sealed class NodeRun
         World.After(World.Between(TimeSpan.FromSeconds(1), Aftermath), () => Network.SpeedUp(to));
     }
 
-    /// <summary>Only while all others run, or few runs would have a majority for long.</summary>
+    /// <summary>
+    /// Kills a member for a long time, but only if all members are up. Otherwise few runs would keep a majority.
+    /// </summary>
     private void SendOneAway()
     {
         if (_active.Count < 3 || !_active.TrueForAll(static member => member.IsUp))
@@ -414,7 +417,7 @@ public sealed class NodeRun
 
     private void HangOne()
     {
-        // A stopped process cannot resume early, and has its own fault.
+        // Only lanes hang here. A paused process cannot be resumed early, and PauseOne covers that fault.
         if (AnyMember().Process is { } process && Hang.Any(World.Chance) is { Lanes.Length: > 0 } hang)
             hang.Begin(process, Hang.AnyDuration(World));
     }
@@ -434,7 +437,9 @@ public sealed class NodeRun
 
     internal NodeMember AnyMember() => _active[World.Chance.Below(_active.Count)];
 
-    /// <summary>Derived from numbers that were drawn, so that known seeds keep their runs.</summary>
+    /// <summary>
+    /// Derives small memory limits from the drawn options. New random draws would change the runs of known seeds.
+    /// </summary>
     private static NodeOptions WithLittleMemory(NodeOptions drawn) =>
         drawn.SweepVersionsMax % 2 == 0
             ? drawn

@@ -5,7 +5,7 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A member's events: lines of the transcript, rare paths reached, and the moments at which the checkers look.
+/// Receives a member's trace events: writes them to the transcript, counts them, and runs the checkers.
 /// </summary>
 internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
 {

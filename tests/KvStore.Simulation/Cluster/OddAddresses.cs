@@ -9,7 +9,9 @@ namespace KvStore.Simulation;
 /// </summary>
 internal static class OddAddresses
 {
-    /// <summary>Chosen by the request's own number, so that it takes nothing from the run's chance.</summary>
+    /// <summary>
+    /// Returns random addresses, seeded by the request ID so that the run's random sequence is unaffected.
+    /// </summary>
     public static IReadOnlyList<string> Of(RequestId request, MemberId member)
     {
         var chance = new Prng(request.Value);

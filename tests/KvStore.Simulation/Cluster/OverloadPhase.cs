@@ -6,9 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A flooder offers a sound cluster two to four times the writes that its Apply lanes can do, through some or all
-/// members, and then half as many as they can. A quiet client writes all the time, through any member. In half of the
-/// runs, the disks are slow. Only the flooder's writes may be refused, and only those of the flood.
+/// A flooding client sends a healthy cluster two to four times the writes that its Apply lanes can handle, through some
+/// or all members, and then drops to half of that capacity. A quiet client writes all the time, through any member. In
+/// half of the runs, the disks are slow. Only the flooding client's writes may be refused, and only during the flood.
 /// </summary>
 internal sealed class OverloadPhase
 {
@@ -55,14 +55,15 @@ internal sealed class OverloadPhase
     private TimeSpan EntryTime { get; }
 
     /// <summary>
-    /// A short log has an entry of each member, and the windows hold three such commits. A quiet write may wait for
-    /// two windows to get room, and for one in the log. One second more covers the time until the rate is known.
+    /// The latency bound for the quiet client is nine commits, each with one entry from every member. The write windows
+    /// hold three such commits. A write may wait two windows for admission, and one window in the log. The extra second
+    /// covers the time until the apply rate is known.
     /// </summary>
     private TimeSpan QuietLatencyMax => TimeSpan.FromSeconds(1) + (9 * ((_run.Active.Count * EntryTime) + SlowSync));
 
     /// <summary>
-    /// The writes done in the measured time are at least this part of what the members can apply. On slow disks, that
-    /// short time can be the one in which the window closes to measure a commit.
+    /// The minimum throughput in the measured stage, as a share of the members' capacity. It is lower on slow disks,
+    /// because the write window may close during that short stage to measure a commit.
     /// </summary>
     private double RateShareMin => SlowSync > TimeSpan.Zero ? 0.5 : 0.75;
 
@@ -83,7 +84,8 @@ internal sealed class OverloadPhase
         );
 
     /// <summary>
-    /// Keeps the batches of the slow entries short. As on a real member, the log has room for the windows of all.
+    /// Adapts the options to slow entries by keeping apply batches short. The log keeps its production limits, so that
+    /// it has room for the write windows of all members.
     /// </summary>
     public static NodeOptions Scale(NodeOptions options)
     {

@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The <see cref="WriteQueue"/> in front of a simulated member, driven as the services drive it. A simulated entry
-/// takes as long as a real one of 200 kB, so each counts as that much.
+/// The <see cref="WriteQueue"/> in front of a simulated member, driven as the services drive it. Each simulated entry
+/// counts as 200 kB, because it takes as long to apply as a real entry of that size.
 /// </summary>
 internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMax)
 {

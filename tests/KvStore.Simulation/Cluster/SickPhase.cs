@@ -4,25 +4,27 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Liveness while a fault lasts (D9). In a cluster that has healed, a minority hangs or can be reached only one way, or
-/// all members are slow or hang. The clients of the sound members must get their answers within a bound, and no lease
-/// that is renewed may end.
+/// Checks liveness during a fault (D9). In a healed cluster, a minority hangs or is reachable only one way, or all
+/// members are slow or hang. The clients of healthy members must get their answers within a bound, and no renewed lease
+/// may expire.
 /// </summary>
 internal sealed class SickPhase(NodeRun run)
 {
-    /// <summary>An election timeout to notice, one for the election, and one for a second attempt.</summary>
+    /// <summary>
+    /// A client may wait three election timeouts: to detect the fault, for the election, and for a second election.
+    /// </summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(3);
 
-    /// <summary>Without pre-votes, the timeouts are up to twice as long, and votes split again and again.</summary>
+    /// <summary>Without pre-vote, election timeouts are up to twice as long, and split votes repeat.</summary>
     private static readonly TimeSpan _waitMaxWithoutPreVote = TimeSpan.FromSeconds(12);
 
     /// <summary>
-    /// A leader that hears nobody needs two timeouts to step down, and the others one to miss it. They give way to it
-    /// in vain, and then wait for up to two more, twice at most.
+    /// A leader that receives nothing steps down after two election timeouts, and its followers miss it after one more.
+    /// They then yield to its hopeless campaign at most twice, and wait up to two timeouts each time.
     /// </summary>
     private static readonly TimeSpan _waitMaxOneWay = TimeSpan.FromSeconds(8);
 
-    /// <summary>Above the IDs of <see cref="NodeClients"/>.</summary>
+    /// <summary>This phase's lease IDs are above those that <see cref="NodeClients"/> uses.</summary>
     private const long FirstLease = 1_000_000;
 
     private readonly List<SteadyClient> _clients = [];
@@ -41,7 +43,7 @@ internal sealed class SickPhase(NodeRun run)
         return false;
     }
 
-    /// <summary>Null if the lane has its usual speed.</summary>
+    /// <summary>Returns the delay for a lane that this phase slows down, or null for any other lane.</summary>
     public TimeSpan? LaneDelay(string lane) =>
         lane == _slowLane ? World.Between(TimeSpan.FromSeconds(1.1), TimeSpan.FromSeconds(2.5)) : null;
 
@@ -141,7 +143,9 @@ internal sealed class SickPhase(NodeRun run)
             World.Fail($"a {what} at a sound member has waited for {time}, while {fault}");
     }
 
-    /// <summary>The services end streams after two election timeouts.</summary>
+    /// <summary>
+    /// Fails if a stalled member sends its clients away. The services end streams after two election timeouts.
+    /// </summary>
     private void MustKeepClients(List<NodeMember> members)
     {
         if (
@@ -161,7 +165,9 @@ internal sealed class SickPhase(NodeRun run)
             World.Fail("a lease that nobody renews does not end while a minority hangs");
     }
 
-    /// <summary>With one or two voters nothing can go on, but the leases must wait, too.</summary>
+    /// <summary>
+    /// With one or two voters, a hang can stop the whole cluster. Renewed leases must still not expire.
+    /// </summary>
     private void HangWithoutMajority(List<NodeMember> voters)
     {
         BeginClients([run.Leader!]);

@@ -4,12 +4,15 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// In a third of the runs, the members are at three sites and have priorities, and some added members are read
-/// replicas. It draws from a generator of its own, so that the other runs stay as they are.
+/// In a third of the runs, the members are at three sites and have leader priorities, and some added members are read
+/// replicas. This class has its own random generator, so that it does not change the other runs.
 /// </summary>
 internal sealed class Sites
 {
-    /// <summary>Shorter than a real member's, so that runs reach the end of a hold.</summary>
+    /// <summary>
+    /// How long a leadership transfer overrides the priorities. It is shorter than in production, so that runs outlast
+    /// it.
+    /// </summary>
     public static readonly TimeSpan TransferHold = TimeSpan.FromSeconds(20);
 
     private const int Zones = 3;
@@ -56,7 +59,7 @@ internal sealed class Sites
     }
 
     /// <summary>
-    /// In a cluster without faults, the leadership must come to the highest priority, and stay there.
+    /// Checks that, without faults, the leadership moves to a member of the highest priority and stays there.
     /// </summary>
     public void MustComeToRest()
     {

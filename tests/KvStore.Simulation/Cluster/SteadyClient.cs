@@ -6,9 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A client of one member that writes, and renews a lease, again and again. A write waits for its answer up to the
-/// request timeout. A renewal goes to the leader that its member knows, and to the next one as soon as that changes, as
-/// the services do it.
+/// A client of one member that keeps writing and renewing a lease. A write waits for its answer up to the request
+/// timeout. As in the services, a renewal goes to the leader that the member knows, and is resent when the leader
+/// changes.
 /// </summary>
 internal sealed class SteadyClient(NodeRun run, NodeMember member)
 {
@@ -33,7 +33,7 @@ internal sealed class SteadyClient(NodeRun run, NodeMember member)
 
     private SimulatedWorld World => run.World;
 
-    /// <summary>Calls <paramref name="then"/> when the lease exists.</summary>
+    /// <summary>Grants the lease, and calls <paramref name="then"/> once the grant has succeeded.</summary>
     public void Grant(LeaseId lease, Action then) =>
         Propose("grant", request => ClientCalls.LeaseGrant(request, lease, TtlSeconds), then);
 
@@ -66,7 +66,7 @@ internal sealed class SteadyClient(NodeRun run, NodeMember member)
         _waitingSince.TryAdd(what, World.Now);
         var request = Expect(reply =>
         {
-            // A call that fails counts as waiting until a later one succeeds.
+            // A failed call is retried, and counts as waiting until a retry succeeds.
             if (reply.Error is not null)
             {
                 World.After(_retry, () => Propose(what, command, then));

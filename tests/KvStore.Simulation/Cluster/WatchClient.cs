@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A client with a few watchers on one stream. When the stream is lost, by the end of the member or by the client's own
-/// whim, it resumes all of them on some member, from where each of them is.
+/// A client with a few watchers on one stream. When the member dies or the client randomly drops the stream, the client
+/// resumes each watcher at its next revision, on a random member.
 /// </summary>
 internal sealed class WatchClient(NodeRun run, int number)
 {
@@ -22,7 +22,7 @@ internal sealed class WatchClient(NodeRun run, int number)
     private long _attempts;
 
     /// <summary>
-    /// How slow the client reads until the faults have healed: the time until it gives the credit of a frame back.
+    /// The client's maximum delay before it returns a frame's credit. It applies until the faults have healed.
     /// </summary>
     private TimeSpan _slowness;
 
@@ -69,7 +69,7 @@ internal sealed class WatchClient(NodeRun run, int number)
         var attempt = ++_attempts;
         if (_run.AnyMember() is not { IsUp: true } member)
             return;
-        // A paused process gets to it later, when the client may have gone elsewhere.
+        // A paused process runs this callback later, when the client may have moved to another member.
         member.Process!.Run(() =>
         {
             if (attempt == _attempts)
@@ -122,7 +122,7 @@ internal sealed class WatchClient(NodeRun run, int number)
 
     private static string KeyName(int key) => System.Text.Encoding.Latin1.GetString(ClientCalls.Key(key));
 
-    /// <summary>One stream on one life of a member.</summary>
+    /// <summary>One watch stream to one process of a member.</summary>
     private sealed class Session : IWatchStreamSink
     {
         private readonly WatchClient _client;
@@ -181,7 +181,7 @@ internal sealed class WatchClient(NodeRun run, int number)
             {
                 _client._run.OnWatched(response);
                 judge.On(response);
-                // The watcher is gone: a client begins again after the compaction.
+                // The compaction has cancelled the watcher, so the client opens a new stream.
                 if (response.CompactRevision != 0)
                     IsOver = true;
             }
@@ -238,7 +238,7 @@ internal sealed class WatchClient(NodeRun run, int number)
             );
 
         /// <summary>
-        /// A member that refuses a message of a stream loses the stream: nothing on it may be missing.
+        /// If the Watch lane refuses a message, the stream ends, because a stream must not skip messages.
         /// </summary>
         private void Post(in WatchMessage message)
         {

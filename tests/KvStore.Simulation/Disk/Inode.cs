@@ -3,12 +3,11 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The content of a file, twice: as the process sees it (page cache) and as it was last synced, with the changes
-/// between the two.
+/// A file's content in two versions, the page cache and the synced data, with the unsynced changes between them.
 /// </summary>
 internal sealed class Inode : DiskNode
 {
-    /// <summary>Written as a whole or not at all.</summary>
+    /// <summary>The disk writes each sector atomically.</summary>
     private const int SectorBytes = 512;
 
     private readonly List<Change> _unsynced = [];
@@ -37,7 +36,8 @@ internal sealed class Inode : DiskNode
     }
 
     /// <summary>
-    /// Makes the changes since the last sync durable: not the cache, which may show what a failed sync lost.
+    /// Makes the changes since the last sync durable. The cache is not copied, because it may hold data that a failed
+    /// sync lost.
     /// </summary>
     public void Sync()
     {
@@ -57,7 +57,7 @@ internal sealed class Inode : DiskNode
         return copy;
     }
 
-    /// <summary>A bit that turns by itself, and is remembered.</summary>
+    /// <summary>Flips a bit, and records the damage so that it can be repaired.</summary>
     public void Rot(long offset, int bit)
     {
         var was = Cached[(int)offset];
@@ -65,7 +65,7 @@ internal sealed class Inode : DiskNode
         _rot.Add((offset, was, Cached[(int)offset]));
     }
 
-    /// <summary>Puts back what turned and was not written over since.</summary>
+    /// <summary>Repairs the flipped bits that have not been overwritten since.</summary>
     public void MendRot()
     {
         foreach (var (offset, was, now) in _rot)
@@ -79,10 +79,10 @@ internal sealed class Inode : DiskNode
         _rot.Clear();
     }
 
-    /// <summary>A sync that failed: the cache goes on showing what will never be written.</summary>
+    /// <summary>Simulates a failed sync: the unsynced changes stay in the cache, but never reach the disk.</summary>
     public void ForgetUnsynced() => _unsynced.Clear();
 
-    /// <summary>Damages what is on disk and in the cache alike.</summary>
+    /// <summary>Flips a bit both on disk and in the cache.</summary>
     public void FlipBit(long offset, int bit)
     {
         Cached[(int)offset] ^= (byte)(1 << bit);

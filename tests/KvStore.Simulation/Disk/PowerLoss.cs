@@ -3,17 +3,17 @@ namespace KvStore.Simulation;
 /// <summary>Which of the un-synced changes a loss of power keeps.</summary>
 public enum PowerLoss
 {
-    /// <summary>None: only what was synced is there (what LazyFS does).</summary>
+    /// <summary>Only synced changes survive, as with LazyFS.</summary>
     LoseAll,
 
-    /// <summary>All: the disk happened to have written everything.</summary>
+    /// <summary>All changes survive, as if the disk had already written them.</summary>
     KeepAll,
 
     /// <summary>
-    /// Each sector and each name on its own, by chance: torn writes, and later ones without earlier ones.
+    /// Each sector and each directory entry survives at random, which gives torn and reordered writes.
     /// </summary>
     KeepSome,
 
-    /// <summary>A prefix of the changes in the order they were made, the last one torn (what a journal does).</summary>
+    /// <summary>A prefix of the changes survives, and the last of them is torn, as with a journal.</summary>
     KeepPrefix,
 }

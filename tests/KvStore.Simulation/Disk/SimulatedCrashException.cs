@@ -1,8 +1,8 @@
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The member's process has ended. Nobody in the product catches it: it is neither a storage failure nor a broken
-/// invariant.
+/// Simulates the crash of a member's process. Product code never catches this exception: it is neither a storage
+/// failure nor a broken invariant.
 /// </summary>
 public sealed class SimulatedCrashException : Exception
 {

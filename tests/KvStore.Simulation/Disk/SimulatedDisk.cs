@@ -4,9 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The disk of one simulated member. It outlives the member's processes: <see cref="Kill"/> ends a process and keeps
-/// the page cache, <see cref="LosePower"/> keeps what was synced and, by its rule and the seed, some of the rest. Any
-/// call can be made the last of a process or made to fail.
+/// The disk of one simulated member, which outlives the member's processes. <see cref="Kill"/> ends a process and keeps
+/// the page cache. <see cref="LosePower"/> keeps the synced data and, depending on its mode and the seed, some unsynced
+/// data. Any call can be made to fail or to crash the process.
 /// </summary>
 public sealed class SimulatedDisk : IFileSystem
 {
@@ -18,13 +18,15 @@ public sealed class SimulatedDisk : IFileSystem
 
     public SimulatedDisk(Prng prng) => _prng = prng;
 
-    /// <summary>Asked before every call that can fail. Replaced by a test or by the fault plan of a seed.</summary>
+    /// <summary>
+    /// Chooses the fault to inject, before every call that can fail. A test or a seed's fault plan sets it.
+    /// </summary>
     public Func<DiskCall, string, DiskFault> Faults { get; set; } = static (_, _) => DiskFault.None;
 
     /// <summary>Bytes that all files together may take.</summary>
     public long CapacityBytes { get; set; } = long.MaxValue;
 
-    /// <summary>Calls that could have failed, since the disk was made.</summary>
+    /// <summary>The number of calls so far into which a fault could have been injected.</summary>
     public long Calls { get; private set; }
 
     /// <summary>Successful syncs of files, since the disk was made.</summary>
@@ -51,8 +53,8 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     /// <summary>
-    /// Something goes wrong at one of the next calls. Renames and syncs of directories are few among writes and syncs:
-    /// they are aimed at, or they would hardly ever be met.
+    /// Injects a random fault into one of the next calls. Renames and directory syncs are rare, so they are sometimes
+    /// targeted explicitly.
     /// </summary>
     public void FaultSoon(Prng chance)
     {
@@ -71,7 +73,7 @@ public sealed class SimulatedDisk : IFileSystem
         }
     }
 
-    /// <summary>Ends the process: its files and locks are gone, the page cache stays.</summary>
+    /// <summary>Ends the process: its file handles and locks are released, and the page cache stays.</summary>
     public void Kill()
     {
         _boot++;
@@ -79,7 +81,7 @@ public sealed class SimulatedDisk : IFileSystem
         _locks.Clear();
     }
 
-    /// <summary>Ends the process and loses un-synced changes by rule.</summary>
+    /// <summary>Ends the process, and loses unsynced changes according to the given mode.</summary>
     public void LosePower(PowerLoss loss)
     {
         PowerLosses++;
@@ -121,12 +123,10 @@ public sealed class SimulatedDisk : IFileSystem
 
     public void FlipBit(string path, long offset, int bit) => Find<Inode>(path).FlipBit(offset, bit);
 
-    /// <summary>
-    /// As <see cref="FlipBit"/>, until <see cref="MendRot"/> puts it back (an operator's copy of the file).
-    /// </summary>
+    /// <summary>Flips a bit like <see cref="FlipBit"/>, but <see cref="MendRot"/> can repair it.</summary>
     public void Rot(string path, long offset, int bit) => Find<Inode>(path).Rot(offset, bit);
 
-    /// <summary>Puts back every bit that turned in a file which is still there.</summary>
+    /// <summary>Repairs the bit rot in all files that still exist, as an operator would from a copy.</summary>
     public void MendRot() => MendRotIn(_root);
 
     public IFile Open(string path)

@@ -6,9 +6,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>
-/// A whole member that does nothing but lead, follow and take puts. It lives once: its disk keeps what it must sync.
-/// </summary>
+/// <summary>A whole member that only leads, follows and accepts puts. It never restarts.</summary>
 internal sealed class ElectionMember : IReplies<Reply>, ITraceSink
 {
     private readonly ElectionRun _run;
@@ -56,7 +54,7 @@ internal sealed class ElectionMember : IReplies<Reply>, ITraceSink
 
     public void Prolong(RequestId request)
     {
-        // Puts are answered at once.
+        // This member gets only puts, which are never prolonged.
     }
 
     public void Emit(in TraceEvent traceEvent) => _run.OnTraced(this, traceEvent);

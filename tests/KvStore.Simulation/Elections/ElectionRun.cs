@@ -4,7 +4,7 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One cluster of sound members that loses its leader, over and over. Shows how long clients wait, and how often a vote
+/// A cluster of healthy members that repeatedly loses its leader. Measures how long clients wait, and how often a vote
 /// is split.
 /// </summary>
 public sealed class ElectionRun
@@ -12,10 +12,12 @@ public sealed class ElectionRun
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    /// <summary>Clients try a survivor again so often, as they do not know who leads.</summary>
+    /// <summary>
+    /// The client retries its put on a surviving member at this interval, because it does not know the leader.
+    /// </summary>
     private static readonly TimeSpan PutInterval = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>Of the transport.</summary>
+    /// <summary>The real transport's maximum backoff between connection attempts.</summary>
     private static readonly TimeSpan ReconnectMax = TimeSpan.FromSeconds(1);
 
     private readonly List<ElectionMember> _members = [];
@@ -36,7 +38,7 @@ public sealed class ElectionRun
             initial.Add(("m" + i, ["http://m" + i + ":2380"]));
         foreach (var (name, _) in initial)
         {
-            // Processes do not tick in step.
+            // Stagger the starts, because real processes do not tick in step.
             World.RunUntil(World.Now + World.Between(TimeSpan.Zero, Tick));
             _members.Add(new ElectionMember(this, BootstrapPlan.Found(initial, "elections", name)));
         }
@@ -51,7 +53,7 @@ public sealed class ElectionRun
             member.Node.Status.IsLeader && _members.TrueForAll(other => other.Node.Status.Leader == member.Id)
         );
 
-    /// <summary>Loses the leader so many times, with all members well in between.</summary>
+    /// <summary>Loses the leader the given number of times, and heals the cluster in between.</summary>
     public static ElectionFigures LoseLeaders(
         ulong seed,
         int members,
@@ -70,7 +72,7 @@ public sealed class ElectionRun
         return figures;
     }
 
-    /// <summary>Leaves the cluster alone; returns the elections that were held although the leader lived.</summary>
+    /// <summary>Runs a cluster without faults, and returns the number of needless elections.</summary>
     public static int Idle(ulong seed, int members, TimeSpan delay, TimeSpan jitter, TimeSpan span)
     {
         var run = new ElectionRun(seed, members, delay, jitter, lines: null);
@@ -107,7 +109,7 @@ public sealed class ElectionRun
         Until(() => Leader is not null);
         World.RunUntil(World.Now + World.Between(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(2)));
         if (Leader is not { } lost)
-            return; // only a needless election explains it, and the next one is measured
+            return; // A needless election is in progress, so skip this measurement.
         var others = _members.Where(member => member != lost).ToList();
         var stoodFor = _stoodFor.Count;
         var led = _led.Count;

@@ -3,16 +3,15 @@ namespace KvStore.Simulation;
 /// <summary>How a leader is lost.</summary>
 public enum LeaderLoss
 {
-    /// <summary>
-    /// Nothing gets through any more, and nobody is told: a cable, a firewall, a machine that stands still.
-    /// </summary>
+    /// <summary>All packets are silently dropped, as with a cut cable, a firewall or a frozen machine.</summary>
     CutOff,
 
-    /// <summary>Its connections are closed: a process that ended.</summary>
+    /// <summary>The leader's process ends, which closes its connections.</summary>
     Ended,
 
     /// <summary>
-    /// The others cannot connect to it, but its own connections to them work: a proxy or a port that is gone.
+    /// Followers cannot connect to the leader, but its connections to them work, as with a failed proxy or a closed
+    /// port.
     /// </summary>
     OutOfReach,
 }

@@ -6,8 +6,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Messages that no client or member would send: fields at random, numbers at their edges, enums without a meaning,
-/// parts missing. Few names and small numbers, so that the messages meet what others before them have made.
+/// Generates messages that no client or member would send: random and missing fields, extreme numbers and undefined
+/// enum values. They use few names and small numbers, so that they often refer to objects that earlier messages
+/// created.
 /// </summary>
 public sealed class OddMessages(Prng prng)
 {
@@ -30,7 +31,9 @@ public sealed class OddMessages(Prng prng)
     public T Make<T>()
         where T : IMessage<T>, new() => (T)Make(new T().Descriptor, 0);
 
-    /// <summary>Encoded; one in four with some bytes changed, left out or added.</summary>
+    /// <summary>
+    /// Returns an encoded message. In one of four messages, some bytes are changed, removed or inserted.
+    /// </summary>
     public byte[] MakeBytes<T>()
         where T : IMessage<T>, new()
     {

@@ -14,6 +14,6 @@ internal sealed record DataDirectory(SimulatedDisk Disk, SimulatedStoreProvider 
         return new DataDirectory(disk, new SimulatedStoreProvider(chance.Fork(), new SimulatedStoreOptions()));
     }
 
-    /// <summary>A copy of one moment, as a snapshot of the machine takes it.</summary>
+    /// <summary>Returns a point-in-time copy, like a snapshot of the machine.</summary>
     public DataDirectory Copy() => new(Disk.Copy(), Stores.Copy());
 }

@@ -26,8 +26,8 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
     private SimulatedWorld World => run.World;
 
     /// <summary>
-    /// Until its first refusal, a wrong directory reaches only peers that know better. Nothing can protect a cluster
-    /// from one that finds a majority first (ADR 0077).
+    /// Until its first refusal, a wrong directory may reach only peers that can detect it. Nothing can protect a
+    /// cluster from a wrong directory that finds a majority first (ADR 0077).
     /// </summary>
     public static bool MayMeet(InstalledMember? member, InstalledMember? peer)
     {

@@ -13,11 +13,13 @@ namespace KvStore.Simulation;
 internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func<ulong, ArchiveReader> openReader)
 {
     /// <summary>
-    /// Within so many ticks after a member has learned its history ID, its queue has recorded that ID.
+    /// A member's queue records the history ID within this many ticks after the member has learned it.
     /// </summary>
     private const int TicksUntilRecorded = 5;
 
-    /// <summary>Each look reads the archive, which takes more processor time than a second of the simulation.</summary>
+    /// <summary>
+    /// Polls are rare: each reads the archive, which takes more processor time than a simulated second.
+    /// </summary>
     private static readonly TimeSpan _lookInterval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<InstalledMember, GapJudge> _judges = [];
@@ -42,7 +44,7 @@ internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func
     /// </summary>
     public void OnReplaced(InstalledMember old, InstalledMember heir, bool continuesData)
     {
-        // A queue that does not name its history cannot be uploaded.
+        // A queue cannot be uploaded unless it has recorded its history ID.
         if (_ticksWithHistory.GetValueOrDefault(old) < TicksUntilRecorded)
             return;
         _heirs[old] = heir;
@@ -103,7 +105,9 @@ internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func
 
     private string DescribeMissing() => string.Join("; ", run.Clusters.Select(WhatIsMissing).OfType<string>());
 
-    /// <summary>Null if the archive has all that it can get of this cluster.</summary>
+    /// <summary>
+    /// Describes what the archive lacks of this cluster. Null if it has every change that it can still get.
+    /// </summary>
     private string? WhatIsMissing(TrueCluster cluster)
     {
         if (cluster.HasMajority && LatestOffered(cluster)?.Revision != cluster.Leader?.Reached)

@@ -7,8 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A member's data directory on a machine, and the processes that run on it. A supervisor starts a process again after
-/// a crash, and after a refusal of a wrong directory, but not after the member has exited with its own.
+/// A member's data directory on a machine, and the processes that run on it. A supervisor restarts the process after a
+/// crash or the refusal of a wrong directory, but not after the member has exited on its own directory.
 /// </summary>
 internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 {
@@ -20,7 +20,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
     private SimulatedStart? _waiting;
     private bool _isSwitchedOff;
 
-    /// <summary>Destroys the data that the machine had before.</summary>
+    /// <summary>Installs the member, and destroys the machine's previous data.</summary>
     public InstalledMember(
         ProcedureRun run,
         TrueCluster cluster,
@@ -101,7 +101,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         process.Run(() => StartIn(process));
     }
 
-    /// <summary>Ends the process. Another one starts within a few seconds.</summary>
+    /// <summary>Kills the process. The member restarts within a few seconds.</summary>
     public void Kill()
     {
         if (Process is not { IsAlive: true } process)
@@ -110,7 +110,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         OnEnded("killed");
     }
 
-    /// <summary>Ends the process. No other starts before <see cref="SwitchOn"/>.</summary>
+    /// <summary>Kills the process. The member stays down until <see cref="SwitchOn"/>.</summary>
     public void SwitchOff()
     {
         _isSwitchedOff = true;
@@ -138,7 +138,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         SwitchOn();
     }
 
-    /// <summary>Does nothing unless the member is up.</summary>
+    /// <summary>Sends a request to the node, or does nothing if the member is down.</summary>
     public void Ask(NodeRequest request, Action<Reply> onReply)
     {
         if (IsUp && Node is { } node)
@@ -164,7 +164,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     public void Prolong(RequestId request)
     {
-        // No client of a run asks for a physical compaction or a hash.
+        // Only physical compactions and hashes are prolonged, and simulated clients request neither.
     }
 
     public void Emit(in TraceEvent traceEvent)
@@ -189,7 +189,7 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     public override string ToString() => $"{Role} {Id} on {Machine.Name} of {Cluster.Name}";
 
-    /// <summary>Takes the same steps as the server, in the same order.</summary>
+    /// <summary>Starts the node with the same steps as the real server, in the same order.</summary>
     private void StartIn(SimulatedProcess process)
     {
         if (MemberData.HasLog(Data.Disk, _run.Options))

@@ -9,7 +9,9 @@ namespace KvStore.Simulation;
 /// </summary>
 internal sealed class LeaderClaim(SimulatedWorld world, InstalledMember member, NodeOptions options)
 {
-    /// <summary>The longest election timeout is two, and a slow member waits longer.</summary>
+    /// <summary>
+    /// A randomized election timeout is up to twice the configured value, and a slow member waits even longer.
+    /// </summary>
     private const int ElectionTimeoutsMax = 4;
 
     private (Term Term, MemberId Leader) _claim;

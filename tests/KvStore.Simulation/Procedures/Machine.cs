@@ -8,7 +8,7 @@ namespace KvStore.Simulation;
 /// </summary>
 internal sealed class Machine(int number)
 {
-    /// <summary>Enough for five voters and three members without a vote.</summary>
+    /// <summary>The machines suffice for five voters and three non-voters.</summary>
     public const int Count = 8;
 
     /// <summary>The machine's key in the <see cref="SimulatedNetwork"/>. It is not the ID of any member.</summary>

@@ -103,7 +103,7 @@ internal sealed class NewClusters(ProcedureRun run, MemberAdditions additions)
         using var data = TryOpenCopy(member, changes: null);
         if (data is null)
             return;
-        // The flag changes nothing for a member that is alone, and it acts only once on a directory.
+        // --force-new-cluster has no effect on a single-member cluster, and acts only once on a directory.
         if (data.Members.Count == 1 || new ForceMarker(member.Data.Disk, run.Options).IsSpent)
         {
             member.SwitchOn();
@@ -168,8 +168,8 @@ internal sealed class NewClusters(ProcedureRun run, MemberAdditions additions)
     }
 
     /// <summary>
-    /// Restores one machine after the other, while the old members may still run. With the first token, the new
-    /// members get the IDs of the old ones. The operator may forget machines.
+    /// Restores one machine after another, while the old members may still run. With the original cluster token, the
+    /// new members get the old members' IDs. The operator may forget some machines.
     /// </summary>
     private void RestoreAll(InstalledMember first, Revision saved, Func<IOrderedStore, Revision> fill)
     {
@@ -217,7 +217,7 @@ internal sealed class NewClusters(ProcedureRun run, MemberAdditions additions)
     }
 
     /// <summary>
-    /// Only the first procedure may keep the revision, because two restores to one revision look alike.
+    /// Only the first procedure may skip the revision bump: two restores to the same revision are indistinguishable.
     /// </summary>
     private long NextBump() => _bumps++ == 0 && World.Chance.Chance(1, 3) ? 0 : 1_000_000L << (2 * _bumps);
 }

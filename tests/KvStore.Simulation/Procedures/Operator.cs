@@ -103,7 +103,7 @@ internal sealed class Operator
     }
 
     /// <summary>
-    /// Causes what makes an operator begin a new cluster. Returns how long the operator takes to react.
+    /// Stages the reason for a new cluster: a drill, a partition or a disaster. Returns the operator's reaction time.
     /// </summary>
     private TimeSpan MakeOccasion(InstalledMember survivor)
     {

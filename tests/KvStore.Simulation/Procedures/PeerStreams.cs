@@ -16,7 +16,7 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
     /// <summary>Each frame begins with the ID of its stream, and a byte that is 1 if its sender leads.</summary>
     private const int HeadBytes = sizeof(ulong) + 1;
 
-    // These two intervals are those of the real transport.
+    // The redial and probe intervals match the real transport's.
     private static readonly TimeSpan _redialMax = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _probeInterval = TimeSpan.FromSeconds(4);
 

@@ -64,7 +64,7 @@ internal sealed class ProcedureArchive
         _isDown = false;
         _store.CapacityBytes = long.MaxValue;
         SetFaults();
-        // Members notice the store's return at different times, so that one which lacks changes is sometimes first.
+        // Members notice the store's return at different times, so a member that lacks changes is sometimes first.
         foreach (var (archiver, _) in _members.Values)
             archiver.HangsUntil = World.Now + TimeSpan.FromSeconds(World.Chance.Chance(2, 3) ? 3 : 0);
     }
@@ -117,7 +117,7 @@ internal sealed class ProcedureArchive
         return _held.LatestOffered(cluster) is { } end ? new ArchivedState(end.Revision, Fill) : null;
     }
 
-    /// <summary>Call this when all clusters with a majority have converged.</summary>
+    /// <summary>Checks the final archive. Call this when all clusters with a majority have converged.</summary>
     public void JudgeEnd() => _held.JudgeEnd();
 
     private SimulatedArchiver? FindPeer(SimulatedArchiver asker, MemberId asked)

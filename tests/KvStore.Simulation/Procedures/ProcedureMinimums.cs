@@ -10,7 +10,7 @@ public static class ProcedureMinimums
 
     private static readonly Dictionary<string, int> _always = new()
     {
-        // procedures
+        // The operator's procedures.
         ["occasion: a drill"] = 12,
         ["occasion: a site is cut off"] = 10,
         ["occasion: a disaster"] = 12,
@@ -24,7 +24,7 @@ public static class ProcedureMinimums
         ["procedure: a member is added as Voter"] = 12,
         ["procedure: a member is added as Learner"] = 20,
         ["procedure: a member is added as Replica"] = 30,
-        // faults
+        // The injected faults.
         ["a process ended: crashed in a call of the disk"] = 5,
         ["a process ended: storage failed"] = 4,
         ["fault: power lost"] = 60,
@@ -33,7 +33,7 @@ public static class ProcedureMinimums
         ["fault: frame dropped"] = 600,
         ["fault: process paused"] = 18,
         ["SnapshotInstalled"] = 35,
-        // what the checks looked at
+        // The cases that the checkers examined.
         ["a majority worked beside members of another cluster"] = 30,
         ["acknowledged writes were found"] = 30,
         ["inherited writes were found"] = 60,

@@ -76,7 +76,7 @@ public sealed class ProcedureRun
     /// <summary>Null unless the members have an archive.</summary>
     internal ProcedureArchive? Archive { get; }
 
-    /// <summary>True between the set-up and the healing.</summary>
+    /// <summary>True while faults are injected: after the cluster's setup, and before everything heals.</summary>
     internal bool HasFaults { get; private set; }
 
     internal DirectoryFaults? Directories { get; }
@@ -113,7 +113,7 @@ public sealed class ProcedureRun
         return cluster;
     }
 
-    /// <summary>Null if no member is left.</summary>
+    /// <summary>Returns a random member, or null if no member is left.</summary>
     internal InstalledMember? AnyMember() => AnyOf([.. Members]);
 
     internal T? AnyOf<T>(List<T> items)
@@ -244,7 +244,7 @@ public sealed class ProcedureRun
 
     private void HangOne()
     {
-        // The Consensus lane never hangs here: it publishes the member's status, which could then not say anything.
+        // The Consensus lane never hangs here, because it publishes the member's status, which the checks rely on.
         if (AnyMember()?.Process is { } process && Hang.Any(World.Chance) is { Lanes: [not "consensus", ..] } hang)
             hang.Begin(process, World.Between(TimeSpan.FromSeconds(1), FaultTime));
     }

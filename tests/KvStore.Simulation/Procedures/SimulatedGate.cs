@@ -14,7 +14,7 @@ namespace KvStore.Simulation;
 /// </summary>
 internal sealed class SimulatedGate
 {
-    // These three values are those of the server.
+    // The timeout and the two intervals below match the real server's.
     private const int ElectionTimeoutsMax = 3;
     private static readonly TimeSpan _saveInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _proposeInterval = TimeSpan.FromSeconds(1);
@@ -41,7 +41,7 @@ internal sealed class SimulatedGate
 
     public ulong History => _known.History;
 
-    /// <summary>Null unless the server would end its process now.</summary>
+    /// <summary>The reason why the real server would exit now, or null if it would keep running.</summary>
     public string? ReasonToExit =>
         _node.Status.IsRemoved || _known.RemovalOf(_node.Status) != Removal.None
             ? "it was removed"
@@ -104,7 +104,7 @@ internal sealed class SimulatedGate
     }
 
     /// <summary>
-    /// If the fence cannot be stored, the exception ends the process, and the refusal does not count.
+    /// Halts a fenced node. If the fence cannot be stored, the process crashes, which does not count as a refusal.
     /// </summary>
     private void HaltIfFenced()
     {

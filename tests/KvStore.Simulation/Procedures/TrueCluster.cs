@@ -62,7 +62,8 @@ internal sealed class TrueCluster(SimulatedWorld world, string name, IEnumerable
         && Remaining.All(member => member.Status is not { IsVoter: true } own || IsMajorityOf(own.Members));
 
     /// <summary>
-    /// True if all listed members follow one leader and have applied all its entries, and all others have exited.
+    /// True if all listed members follow one leader and have applied all its entries, and all removed members have
+    /// exited.
     /// </summary>
     public bool HasConverged =>
         Leader?.Status is { } leader
@@ -77,7 +78,9 @@ internal sealed class TrueCluster(SimulatedWorld world, string name, IEnumerable
 
     public void Add(InstalledMember member) => _members.Add(member);
 
-    /// <summary>Records that a member has left this cluster at a revision, and gone on alone.</summary>
+    /// <summary>
+    /// Records that a member has left this cluster at a revision, and started a new cluster from its data.
+    /// </summary>
     public void AddSuccessor(InstalledMember successor, Revision branch)
     {
         _successors.Add(successor);
@@ -105,7 +108,7 @@ internal sealed class TrueCluster(SimulatedWorld world, string name, IEnumerable
     public IEnumerable<AcknowledgedWrite> WritesUpTo(Revision revision) =>
         _inherited.Concat(Writes).Where(write => write.Revision <= revision);
 
-    /// <summary>Call this when all clusters with a majority have converged.</summary>
+    /// <summary>Checks each member's final state. Call this when all clusters with a majority have converged.</summary>
     public void JudgeEnd(bool hasRivals)
     {
         foreach (var member in Remaining.Where(static member => member.IsUp))

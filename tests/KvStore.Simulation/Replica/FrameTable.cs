@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Frames of replicas: the object stays in a table and its number, with a checksum, travels. The codec of real members
-/// has tests of its own; here a damaged frame only has to be noticed.
+/// Replaces the peer codec for replicas: each message stays in a table, and a frame carries only its index and a
+/// checksum. The real codec has its own tests; here a damaged frame only has to be detected.
 /// </summary>
 internal sealed class FrameTable
 {

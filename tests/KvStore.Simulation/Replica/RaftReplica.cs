@@ -6,9 +6,8 @@ using KvStore.Wal;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One life of a member made of nothing but consensus, log and disk, on two lanes: the level between scripts for the
-/// core and whole members. Small enough to run thousands of seeds, real enough to find what the core and the log get
-/// wrong together.
+/// One process of a minimal member: only consensus, log and disk, on two lanes. It is cheap enough for thousands of
+/// seeds, and finds bugs between raft and the log that raft's scripted tests cannot.
 /// </summary>
 internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
 {
@@ -133,7 +132,7 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
                 _raft.PeerUnreachable(peer.Member);
                 break;
             case ReplicaMessage.Put put:
-                // Not leader-only: forwarding is part of what is tested.
+                // Followers propose too, so that forwarding is tested.
                 if (
                     _raft.Propose(RegisterState.Put(put.Request, put.Key, put.Value, put.Ballast))
                     is not (ProposeResult.Accepted or ProposeResult.Forwarded)
@@ -243,7 +242,7 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
             return;
         _snapshots.Save(_state.Save());
         _snapshotIndex = _state.Applied;
-        // The mark may run behind entries that are still on their way to the log: it goes the same way.
+        // The snapshot mark goes through the Log lane, so that it follows the entries that are still queued there.
         _log.TryPost(new LogWork.Start(_state.Mark(_raft.Membership), RemovePrefix: true));
         if (_snapshotIndex.Value > _options.KeptEntries)
             _raft.CompactLog(new LogIndex(_snapshotIndex.Value - _options.KeptEntries));
@@ -257,7 +256,7 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
             PeerChannel.Snapshot,
             _frames.Add(new ReplicaMessage.Snapshot(_process.Member, _raft.Term, snapshot, _state.Save()))
         );
-        // Whether it arrives is not known; the probe that follows tells.
+        // The sender cannot know whether the snapshot arrives. Raft's next probe finds out.
         _process.After(TimeSpan.FromMilliseconds(200), () =>
             MustPost(new ReplicaMessage.SnapshotSent(peer, snapshot.Index, Delivered: true))
         );

@@ -4,9 +4,7 @@ using KvStore.Raft;
 
 namespace KvStore.Simulation;
 
-/// <summary>
-/// The smallest state machine that can be wrong: registers, and a hash over everything that was ever applied.
-/// </summary>
+/// <summary>A minimal state machine: a few registers, and a hash of all applied entries.</summary>
 internal sealed class RegisterState
 {
     public const int KeysMax = 8;
@@ -23,7 +21,7 @@ internal sealed class RegisterState
     /// </summary>
     public static RegisterState Founding() => new() { Applied = new LogIndex(1), AppliedTerm = new Term(1) };
 
-    /// <summary>Depends on every entry up to <see cref="Applied"/> and on nothing else.</summary>
+    /// <summary>The hash of all entries up to <see cref="Applied"/>.</summary>
     public uint Hash { get; private set; }
 
     public static byte[] Put(RequestId request, int key, ulong value, int ballast)
@@ -38,7 +36,7 @@ internal sealed class RegisterState
 
     public ulong Get(int key) => _values[key];
 
-    /// <summary>Applies the next entry; the request it belongs to, or none.</summary>
+    /// <summary>Applies the next entry, and returns its request ID, or None if the entry is not a put.</summary>
     public RequestId Apply(in LogEntry entry)
     {
         Check.That(entry.Index == Applied.Next, "entries are applied one after the other");
@@ -68,7 +66,7 @@ internal sealed class RegisterState
         return writer.ToArray();
     }
 
-    /// <summary>Null when the bytes are not what <see cref="Save"/> made.</summary>
+    /// <summary>Decodes the output of <see cref="Save"/>. Returns null if the bytes are damaged.</summary>
     public static RegisterState? Load(ReadOnlySpan<byte> saved)
     {
         if (

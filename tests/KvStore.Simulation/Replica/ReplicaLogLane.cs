@@ -3,7 +3,9 @@ using KvStore.Wal;
 
 namespace KvStore.Simulation;
 
-/// <summary>Writes what waits, syncs once, then lets go of what the sync allows.</summary>
+/// <summary>
+/// A replica's Log lane: writes a batch, syncs once, and then sends the messages that waited for the sync.
+/// </summary>
 internal sealed class ReplicaLogLane(RaftReplica replica, WriteAheadLog log, DurableLog durable) : ILaneHandler<LogWork>
 {
     public void Handle(ReadOnlySpan<LogWork> batch)

@@ -2,9 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>
-/// A member over all its lives: its disk, what it has durably, and the process that runs now, if one does.
-/// </summary>
+/// <summary>A member across restarts: its disk, its durable entries, and its running process, if any.</summary>
 internal sealed class ReplicaMember
 {
     private readonly ReplicaRun _run;
@@ -39,7 +37,7 @@ internal sealed class ReplicaMember
         process.Run(() => Replica = new RaftReplica(process, Disk, _run, _durable));
     }
 
-    /// <summary>Ends the process from outside and starts another one later.</summary>
+    /// <summary>Kills the process, and restarts the member later.</summary>
     public void Crash()
     {
         if (!IsUp)

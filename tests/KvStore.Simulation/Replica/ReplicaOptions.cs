@@ -1,6 +1,6 @@
 namespace KvStore.Simulation;
 
-/// <summary>Limits of a replica, drawn small by the seed so that their ends are met often.</summary>
+/// <summary>A replica's limits. Each seed draws small values, so that runs often reach them.</summary>
 internal sealed record ReplicaOptions
 {
     public long SegmentBytes { get; init; } = 8192;

@@ -4,8 +4,8 @@ using KvStore.Raft;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One run: members, clients and faults by a seed. First the safety phase, in which anything may fail; then everything
-/// heals and the liveness phase asks that the cluster elects, answers and converges.
+/// One seeded run of replicas, clients and faults. In the safety phase, anything may fail. In the liveness phase,
+/// everything has healed, and the cluster must elect a leader, answer and converge.
 /// </summary>
 public sealed class ReplicaRun
 {

@@ -3,7 +3,7 @@ using KvStore.Platform;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The saved state of a replica: written beside the old one, synced, renamed over it, directory synced (C10, D11).
+/// A replica's saved state. Saving writes and syncs a temporary file, renames it, and syncs the directory (C10, D11).
 /// </summary>
 internal sealed class SnapshotFile(IFileSystem files, string directory)
 {
@@ -11,15 +11,15 @@ internal sealed class SnapshotFile(IFileSystem files, string directory)
 
     public RegisterState Load()
     {
-        // D11: what a crash left half-written is never looked at.
+        // D11: discard a temporary file that a crash left half-written.
         files.Delete(_path + ".tmp");
         if (!files.Exists(_path))
             return RegisterState.Founding();
         using var file = files.Open(_path);
         var bytes = new byte[file.Length];
         file.ReadAt(0, bytes);
-        // The process before this one may have died between its rename and the sync: nothing may rely on the name until
-        // it is durable.
+        // The previous process may have died between the rename and the directory sync. Make the name durable before
+        // anything relies on it.
         files.SyncDirectory(directory);
         return RegisterState.Load(bytes) ?? throw new StorageException(StorageFailure.Corrupt, $"{_path} is damaged");
     }

@@ -35,7 +35,7 @@ internal sealed class SimulatedScan : IStoreScan
 
     public void Dispose() => _disposed = true;
 
-    // The real cursor's memory is gone here, so the simulated one refuses instead of answering.
+    // Throws when the scan has no current pair, because a real cursor's memory would be invalid then.
     private SortedBytes Pair()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);

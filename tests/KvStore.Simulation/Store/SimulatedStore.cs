@@ -4,7 +4,8 @@ using KvStore.Platform;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A sorted map with a flush line. Reads from any thread see the last written picture; a crash of its provider ends it.
+/// An ordered store in memory that tracks which batches are flushed. Reads on any thread see the last written state. A
+/// crash of the provider closes the store.
 /// </summary>
 public sealed class SimulatedStore : IOrderedStore
 {

@@ -15,7 +15,7 @@ internal sealed class SimulatedStoreFiles
 
     public SortedBytes? Newest => _atRisk.Count == 0 ? _durable : _atRisk[^1];
 
-    /// <summary>The one that has the store open.</summary>
+    /// <summary>The store that has this directory open, or null.</summary>
     public SimulatedStore? OpenedBy { get; set; }
 
     public void Append(SortedBytes? picture, int atRiskMax)
@@ -33,10 +33,7 @@ internal sealed class SimulatedStoreFiles
         _atRisk.Clear();
     }
 
-    /// <summary>
-    /// Keeps the durable picture and a chosen number of the batches at risk, the oldest: a suffix is lost, never a
-    /// middle.
-    /// </summary>
+    /// <summary>Keeps the durable state and a random prefix of the unflushed batches.</summary>
     public void Crash(Prng prng, bool losesAll)
     {
         var surviving = losesAll ? 0 : prng.Below(_atRisk.Count + 1);

@@ -3,17 +3,16 @@ namespace KvStore.Simulation;
 public sealed record SimulatedStoreOptions
 {
     /// <summary>
-    /// Batches that may be at risk; beyond it the oldest becomes durable, as when RocksDB flushes a full memory table
-    /// by itself. Each holds a picture of the map, so this also bounds the memory of a long run.
+    /// The maximum number of unflushed batches. Beyond it the oldest batch becomes durable, as when RocksDB flushes a
+    /// full memtable. Each batch holds a version of the map, so this also bounds the memory of a long run.
     /// </summary>
     public int UnflushedBatchesMax { get; init; } = 256;
 
-    /// <summary>False: a crash keeps a random number of the batches at risk.</summary>
+    /// <summary>If true, a crash loses all unflushed batches. Otherwise it keeps a random prefix of them.</summary>
     public bool LosesAllAtRisk { get; set; }
 
     /// <summary>
-    /// Called before the call does anything. Its exception reaches the caller: a crash, or a storage failure that
-    /// changed nothing.
+    /// Runs before each store call has any effect. It may throw to simulate a crash or a storage failure.
     /// </summary>
     public Action<StoreCall>? BeforeCall { get; set; }
 

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// An immutable sorted map of bytes: a treap whose priorities are hashes of the keys, so that its shape depends on its
-/// content alone and a run is the same every time. Keeping an old root keeps an old picture.
+/// An immutable sorted map of bytes. It is a treap whose priorities are hashes of the keys, so its shape depends only
+/// on its content, and runs are deterministic. An old root is a snapshot of the map.
 /// </summary>
 internal sealed class SortedBytes
 {
@@ -26,7 +26,7 @@ internal sealed class SortedBytes
 
     public byte[] Value { get; }
 
-    /// <summary>Keys and values of the whole subtree.</summary>
+    /// <summary>The total size of the keys and values in this subtree.</summary>
     public long Bytes { get; }
 
     public static long BytesOf(SortedBytes? root) => root?.Bytes ?? 0;
@@ -58,7 +58,7 @@ internal sealed class SortedBytes
     }
 
     /// <summary>
-    /// Pushes the way to the first pair at or above a key; <see cref="Pop"/> then walks in ascending order.
+    /// Pushes the path to the first pair at or above a key. <see cref="Pop"/> then iterates in ascending order.
     /// </summary>
     public static void Seek(SortedBytes? root, ReadOnlySpan<byte> fromInclusive, Stack<SortedBytes> path)
     {
@@ -84,7 +84,6 @@ internal sealed class SortedBytes
         return next;
     }
 
-    /// <summary>Keys below, and keys at or above.</summary>
     private static (SortedBytes? Below, SortedBytes? AtOrAbove) Split(SortedBytes? root, ReadOnlySpan<byte> at)
     {
         if (root is null)

@@ -1,13 +1,13 @@
 namespace KvStore.Simulation;
 
-/// <summary>The points of a simulated store at which its member may die or be refused.</summary>
+/// <summary>The points in a simulated store at which a crash or a failure can be injected.</summary>
 public enum StoreCall
 {
     Open,
     Write,
     Flush,
 
-    /// <summary>Everything is durable, but the caller has not heard of it.</summary>
+    /// <summary>The flush has made all writes durable, but has not yet returned.</summary>
     FlushReturning,
 
     Checkpoint,

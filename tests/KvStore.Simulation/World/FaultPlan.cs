@@ -3,19 +3,19 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Which faults a run has and how often: drawn from the seed, each class present or absent on its own (swarm testing),
-/// so that rare combinations are met and no fault always hides another.
+/// Which faults a run has, and how often. The seed turns each class on or off independently (swarm testing), so that
+/// rare combinations occur and no fault always hides another.
 /// </summary>
 public sealed record FaultPlan
 {
-    /// <summary>Time a sync of a sound disk takes at most.</summary>
+    /// <summary>The maximum duration of a sync on a healthy disk.</summary>
     public static readonly TimeSpan UsualSync = TimeSpan.FromMilliseconds(2);
 
     public int Members { get; private init; }
 
     public NetworkFaults Network { get; private init; } = NetworkFaults.None;
 
-    /// <summary>Mean time between two events of a class; null: the class is absent.</summary>
+    /// <summary>The mean time between two faults of a class, here and below. Null turns the class off.</summary>
     public TimeSpan? CrashEvery { get; private init; }
 
     public TimeSpan? DiskFaultEvery { get; private init; }
@@ -26,7 +26,7 @@ public sealed record FaultPlan
 
     public TimeSpan? TransferEvery { get; private init; }
 
-    /// <summary>Loss of power instead of an end of the process, in crashes of a hundred.</summary>
+    /// <summary>The percentage of crashes that are power losses.</summary>
     public int PowerLossPercent { get; private init; }
 
     public TimeSpan SlowSync { get; private init; }

@@ -10,23 +10,23 @@ public sealed record NetworkFaults
     public int DuplicatedPerMille { get; init; }
 
     /// <summary>
-    /// Frames of the Log channel are repeated too. Off for whole members: a forwarded proposal that arrives twice is
-    /// proposed twice, which nobody above can tell from two calls; the real transport's streams never repeat a frame.
+    /// If true, frames of the Log channel are duplicated too. Runs of whole members turn this off, because a duplicated
+    /// forwarded proposal would be applied twice. The real transport never duplicates a frame.
     /// </summary>
     public bool DuplicatesLogFrames { get; init; } = true;
 
-    /// <summary>One bit is wrong in what arrives.</summary>
+    /// <summary>The rate of frames that arrive with one bit flipped.</summary>
     public int CorruptedPerMille { get; init; }
 
-    /// <summary>Frames that may overtake others of their channel.</summary>
+    /// <summary>The rate of frames that may overtake other frames of their channel.</summary>
     public int ReorderedPerMille { get; init; }
 
-    /// <summary>Frames that take up to <see cref="LateMax"/>.</summary>
+    /// <summary>The rate of frames that are delayed by up to <see cref="LateMax"/>.</summary>
     public int LatePerMille { get; init; }
 
     /// <summary>
-    /// Frames to a member that is cut off whose sender learns that they are lost: a connection ends in the end, most
-    /// often much later.
+    /// The rate of frames on a cut link whose sender is told that the peer is unreachable. A real connection also fails
+    /// eventually, but usually much later.
     /// </summary>
     public int CutsNoticedPerMille { get; init; } = 50;
 

@@ -4,11 +4,11 @@ namespace KvStore.Simulation;
 /// The combined coverage of many seeds, and whether it is enough (C18). Without this check, seeds that never break a
 /// disk or answer a call would pass.
 /// </summary>
-/// <param name="minimums">By path: the least number of times it is taken in a hundred seeds.</param>
-/// <param name="answeredPerSeed">The least number of calls answered, in the mean of the seeds.</param>
+/// <param name="minimums">For each counted case, the minimum number of occurrences in a hundred seeds.</param>
+/// <param name="answeredPerSeed">The minimum average number of answered calls in a seed.</param>
 public sealed class SeedReport(IReadOnlyDictionary<string, int> minimums, int answeredPerSeed)
 {
-    /// <summary>Fewer seeds than this prove nothing about what seeds do.</summary>
+    /// <summary>Coverage is not checked for fewer seeds, because their counts vary too much.</summary>
     private const int SeedsMin = 100;
 
     private readonly SortedDictionary<string, long> _reached = new(StringComparer.Ordinal);

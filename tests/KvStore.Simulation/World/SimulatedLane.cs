@@ -3,7 +3,7 @@ using KvStore.Platform;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A lane as a queue of the world: each batch is one action, some time after the message that caused it.
+/// A simulated lane. Each batch runs as one action of the world, some time after its first message was posted.
 /// </summary>
 internal sealed class SimulatedLane<TMessage> : ILane<TMessage>, ISimulatedLane
 {
@@ -64,7 +64,7 @@ internal sealed class SimulatedLane<TMessage> : ILane<TMessage>, ISimulatedLane
     {
         if (_process.TryPutOff(_name, Drain))
             return;
-        // A thread may wake for the first message or for many: both happen.
+        // Vary the batch size, because a real thread may wake after one message or after many.
         var most = Math.Min(_batchMax, _inbox.Count);
         var batch = new TMessage[_process.World.Chance.Chance(1, 4) ? 1 + _process.World.Chance.Below(most) : most];
         for (var i = 0; i < batch.Length; i++)

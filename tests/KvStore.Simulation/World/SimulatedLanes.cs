@@ -32,8 +32,7 @@ public sealed class SimulatedLanes : ILaneFactory
     public void After(TimeSpan delay, Action act) => _process.After(delay, act);
 
     /// <summary>
-    /// Done when somebody waits for it, the latest moment there is; a factory that does it at once would be the
-    /// earliest.
+    /// Defers concurrent work until the caller waits for it, which is the latest time at which it could run.
     /// </summary>
     public Action Beside(string name, Action work)
     {

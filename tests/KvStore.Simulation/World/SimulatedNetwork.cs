@@ -9,7 +9,7 @@ namespace KvStore.Simulation;
 /// </summary>
 public sealed class SimulatedNetwork
 {
-    /// <summary>How often a full inbox is tried again before the connection is given up.</summary>
+    /// <summary>How many times delivery to a full inbox is retried before the frame is dropped.</summary>
     private const int DeliveriesMax = 20;
 
     private readonly SimulatedWorld _world;
@@ -28,22 +28,22 @@ public sealed class SimulatedNetwork
     /// <summary>The largest frame that each member takes.</summary>
     public Func<MemberId, int> FrameBytesMax { get; set; } = static _ => RequestSizes.FrameBytesMax;
 
-    /// <summary>What each member says that it understands.</summary>
+    /// <summary>The protocol features that each member announces.</summary>
     public Func<MemberId, PeerFeatures> Features { get; set; } = static _ => PeerFeatures.All;
 
-    /// <summary>The priority that each member tells.</summary>
+    /// <summary>The leader priority that each member announces.</summary>
     public Func<MemberId, int> Priorities { get; set; } = static _ => LeaderPriority.Default;
 
-    /// <summary>What the way between two members adds to the delay of each frame.</summary>
+    /// <summary>The extra latency of each frame between two members.</summary>
     public Func<MemberId, MemberId, TimeSpan> Distance { get; set; } = static (_, _) => TimeSpan.Zero;
 
-    /// <summary>The way out of one process.</summary>
+    /// <summary>Creates the interface through which a process sends frames.</summary>
     public IPeerNetwork LinkOf(SimulatedProcess process) => _links[process] = new Link(this, process);
 
-    /// <summary>From now on frames to this member arrive here.</summary>
+    /// <summary>Delivers all further frames for the process's member to this inbox.</summary>
     public void Connect(SimulatedProcess process, IPeerInbox inbox) => _members[process.Member] = (process, inbox);
 
-    /// <summary>Nothing gets through in this direction.</summary>
+    /// <summary>Drops all frames from one member to another, in that direction only.</summary>
     public void Cut(MemberId from, MemberId to) => _cuts.Add((from, to));
 
     public bool IsCut(MemberId from, MemberId to) => _cuts.Contains((from, to));
@@ -137,7 +137,7 @@ public sealed class SimulatedNetwork
             _world.Sometimes("fault: frame reordered");
         }
 
-        // Copied: the receiver owns what arrives.
+        // Copy the frame, because the receiver owns the bytes that it gets.
         var copy = frame.ToArray();
         if (copy.Length > 0 && chance.Chance(Faults.CorruptedPerMille, 1000))
         {

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One life of a member's process: its clock, its pauses, its end. Work scheduled for a process that has ended does not
-/// run. A storage failure or a simulated crash ends the process, as in production; a broken invariant fails the run.
+/// One process of a member, with its own clock. Work scheduled for a process that has ended does not run. A storage
+/// failure or a simulated crash ends the process, as in production; a broken invariant fails the run.
 /// </summary>
 public sealed class SimulatedProcess
 {
@@ -16,15 +16,15 @@ public sealed class SimulatedProcess
     private int _hangs;
     private Instant _pausedUntil;
 
-    /// <param name="world">The world it lives in.</param>
-    /// <param name="member">Whose process it is.</param>
-    /// <param name="onEnded">Told once why it ended by itself.</param>
+    /// <param name="world">The simulation.</param>
+    /// <param name="member">The member that the process belongs to.</param>
+    /// <param name="onEnded">Called once with the reason if the process crashes or its storage fails.</param>
     public SimulatedProcess(SimulatedWorld world, MemberId member, Action<SimulatedProcess, string> onEnded)
     {
         World = world;
         Member = member;
         _onEnded = onEnded;
-        // Clocks of members are not comparable: each starts anywhere and runs up to 2 % wrong (D9, R18).
+        // Members' clocks are not comparable: each starts at a random value and drifts by up to 2 % (D9, R18).
         _clockRate = 1 + ((world.Chance.Below(40) - 20) / 1000.0);
         _clockStart = world.Chance.Between(0, TimeSpan.TicksPerDay);
     }
@@ -41,16 +41,14 @@ public sealed class SimulatedProcess
     public Func<string, TimeSpan> LaneDelay { get; set; } = static _ => TimeSpan.FromMicroseconds(50);
 
     /// <summary>
-    /// Messages a lane takes at most, by its name and the capacity it was made with; small ones make refusals common.
+    /// Overrides a lane's capacity, given its name and its requested capacity. Small values make refusals common.
     /// </summary>
     public Func<string, int, int> LaneCapacity { get; set; } = static (_, capacity) => capacity;
 
-    /// <summary>Nothing of this process happens before (SIGSTOP, a stalled machine).</summary>
+    /// <summary>Suspends the whole process for the given time, like SIGSTOP or a stalled machine.</summary>
     public void Pause(TimeSpan span) => _pausedUntil = World.Now + span;
 
-    /// <summary>
-    /// These lanes handle no batch for so long, as when a file does not answer. It replaces an earlier hang.
-    /// </summary>
+    /// <summary>Stalls the lanes for the given time, like hanging file I/O. Replaces any earlier hang.</summary>
     public void Hang(TimeSpan span, params ReadOnlySpan<string> lanes)
     {
         Resume();
@@ -74,7 +72,7 @@ public sealed class SimulatedProcess
         _hanging.Clear();
     }
 
-    /// <summary>False if the lane works. Otherwise the batch runs when the lane resumes.</summary>
+    /// <summary>If the lane hangs, defers the batch until the lane resumes, and returns true.</summary>
     public bool TryPutOff(string lane, Action batch)
     {
         if (!_hanging.TryGetValue(lane, out var waiting))
@@ -87,7 +85,9 @@ public sealed class SimulatedProcess
 
     public void After(TimeSpan delay, Action act) => World.After(delay, () => Run(act));
 
-    /// <summary>Does something as this process, now.</summary>
+    /// <summary>
+    /// Runs an action in this process: at once, after the current pause, or never if the process has ended.
+    /// </summary>
     public void Run(Action act)
     {
         if (!IsAlive)

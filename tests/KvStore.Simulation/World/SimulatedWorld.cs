@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Time and chance of a run: a queue of (time, sequence, action) that one thread works off. Everything that would be
-/// concurrent in production is an action here, and its order comes from the seed.
+/// A run's clock, random generator and event queue, on one thread. Everything that would be concurrent in production is
+/// an action in this queue, and the seed decides the order.
 /// </summary>
 public sealed class SimulatedWorld : IVerdict
 {
@@ -20,15 +20,15 @@ public sealed class SimulatedWorld : IVerdict
 
     public ulong Seed { get; }
 
-    /// <summary>The generator everybody in the world draws from or forks.</summary>
+    /// <summary>The random generator that all parts of the simulation draw from or fork.</summary>
     public Prng Chance { get; }
 
     public Transcript Transcript { get; }
 
-    /// <summary>True time; members see it through clocks of their own.</summary>
+    /// <summary>The true simulated time. Each member has its own skewed clock.</summary>
     public Instant Now { get; private set; }
 
-    /// <summary>Broken invariants and failed checks. The first one ends the run.</summary>
+    /// <summary>The first broken invariant or failed check, which ends the run; null if there is none.</summary>
     public string? Failure { get; private set; }
 
     public void Fail(string what)
@@ -38,7 +38,7 @@ public sealed class SimulatedWorld : IVerdict
     }
 
     /// <summary>
-    /// How often rare paths were taken. A set of seeds that never takes one tests it not at all, and has to say so.
+    /// How often each rare case occurred, so that a set of seeds can report the cases that it never tested.
     /// </summary>
     public SortedDictionary<string, long> Reached { get; } = new(StringComparer.Ordinal);
 
@@ -48,7 +48,7 @@ public sealed class SimulatedWorld : IVerdict
 
     public void After(TimeSpan delay, Action act) => _queue.Enqueue(act, ((Now + delay).Ticks, _sequence++));
 
-    /// <summary>Works until a moment, an empty queue or a failure.</summary>
+    /// <summary>Runs the queued actions up to the given time, or until a check fails.</summary>
     public void RunUntil(Instant end)
     {
         while (Failure is null && _queue.TryPeek(out _, out var key) && key.Time <= end.Ticks)
@@ -57,7 +57,9 @@ public sealed class SimulatedWorld : IVerdict
             Now = end;
     }
 
-    /// <summary>Works until a condition holds; false when it did not within the given time.</summary>
+    /// <summary>
+    /// Runs the queued actions until the condition holds. Returns false after the time limit or a failed check.
+    /// </summary>
     public bool RunUntil(Func<bool> condition, TimeSpan limit)
     {
         var end = Now + limit;

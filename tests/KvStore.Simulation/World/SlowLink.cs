@@ -1,8 +1,7 @@
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The way to one member for entries and snapshots, while it has a limited speed. Frames take their turns, and wait in
-/// a limited queue.
+/// A rate-limited link that carries entries and snapshots to one member. Frames wait in a bounded FIFO queue.
 /// </summary>
 internal sealed class SlowLink(SimulatedWorld world, long bytesPerSecond)
 {
@@ -25,7 +24,7 @@ internal sealed class SlowLink(SimulatedWorld world, long bytesPerSecond)
         return true;
     }
 
-    /// <summary>All that waits passes at once. The link is not used afterwards.</summary>
+    /// <summary>Delivers all queued frames at once. The link must not be used afterwards.</summary>
     public void End()
     {
         while (_waiting.TryDequeue(out var frame))
