@@ -4,12 +4,16 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Faults;
 
-/// <summary>One run inside the room: it starts members and clients, makes faults, and has the history judged.</summary>
+/// <summary>
+/// One run inside the network namespaces: starts members and clients, injects faults, and checks the history.
+/// </summary>
 internal sealed class FaultRun : IAsyncDisposable
 {
     public const string HistoryName = "history.log";
 
-    /// <summary>A twentieth of what the clients try. A run with fewer answers has tested too little.</summary>
+    /// <summary>
+    /// A run with fewer answers has tested too little. The clients attempt about twenty times this rate.
+    /// </summary>
     private const int AnswersPerSecondMin = 5;
 
     private readonly RunOptions _options;
@@ -22,7 +26,7 @@ internal sealed class FaultRun : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly CancellationTokenSource _closing = new();
 
-    /// <summary>The task that has ended the run: the first that failed, or else the one that drives it.</summary>
+    /// <summary>Completes with the task that ends the run: the first task that fails, or else the main task.</summary>
     private readonly TaskCompletionSource<Task> _end = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public FaultRun(RunOptions options)
@@ -96,7 +100,7 @@ internal sealed class FaultRun : IAsyncDisposable
         await witness.CatchUpAsync();
     }
 
-    /// <summary>Starts each library on each route, and our own also behind a single address.</summary>
+    /// <summary>Starts each client library on each route, and the .NET client also behind the load balancer.</summary>
     private async Task<List<Task>> StartApplicationsAsync(WitnessClient witness, Prng chance)
     {
         (string Name, string[] Endpoints)[] routes =
@@ -129,7 +133,7 @@ internal sealed class FaultRun : IAsyncDisposable
         {
             var application = new Application(new Caller(client, _history), witness);
             _applications.Add(application);
-            // Most programs use etcd's Go client, and it retries the most.
+            // etcd's Go client gets more load, because most programs use it and it retries the most.
             loops.AddRange(application.Start(keyLoops: client is GoClient ? 4 : 2, chance, _stopping.Token));
         }
 
@@ -139,7 +143,7 @@ internal sealed class FaultRun : IAsyncDisposable
         return loops;
     }
 
-    /// <summary>Takes the kinds in shuffled rounds, so that all occur equally often.</summary>
+    /// <summary>Injects the kinds of fault in shuffled rounds, so that all occur equally often.</summary>
     private async Task InjectFaultsAsync(FaultInjector injector, Prng chance)
     {
         var clock = Stopwatch.StartNew();
@@ -156,7 +160,8 @@ internal sealed class FaultRun : IAsyncDisposable
             _faults[kind]++;
             if (clock.Elapsed < nextCheck)
                 continue;
-            // A failed run ends early. The intervals double, so that all these checks cost about as much as the last.
+            // Check the history so far, so that a failing run ends early. The intervals double, so that all these
+            // checks together cost about as much as the final check.
             nextCheck = clock.Elapsed * 2;
             var judgment = await Task.Run(() => HistoryChecker.Judge(_history.SoFar(), isComplete: false));
             if (judgment.Contradiction is { } contradiction)
@@ -185,7 +190,7 @@ internal sealed class FaultRun : IAsyncDisposable
                 is not null
         );
 
-    /// <summary>Ends the run when a task fails, or when one ends that may not end before the run.</summary>
+    /// <summary>Ends the run when the task fails or, unless mayEnd is set, when it completes.</summary>
     private void Guard(Task task, bool mayEnd) =>
         task.ContinueWith(
             ended => (ended.IsCompletedSuccessfully && mayEnd) || _end.TrySetResult(ended),

@@ -3,9 +3,9 @@ using KvStore.Faults;
 
 switch (args)
 {
-    // RealFaultTests starts this in the room, as the first process of a PID namespace: its end ends all others.
+    // RealFaultTests starts the run as the first process of a PID namespace, so its exit kills all its children.
     case ["run", var folder, var seed] when Environment.ProcessId == 1:
-        // The test holds the standard input open. If it is killed, the run must not go on.
+        // The test holds standard input open. End the run if the test is killed.
         new Thread(static () =>
         {
             Console.In.ReadToEnd();

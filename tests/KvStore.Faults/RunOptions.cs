@@ -4,9 +4,11 @@ namespace KvStore.Faults;
 
 /// <summary>The settings of a run.</summary>
 /// <param name="Folder">Where the history and the servers' logs go.</param>
-/// <param name="Seed">It chooses the faults and the calls. The machine's timing is not repeated.</param>
-/// <param name="Length">How long new faults begin.</param>
-/// <param name="IsLong">The members' disks are images, and the run lasts until each kind of fault has occurred.</param>
+/// <param name="Seed">Chooses the faults and the calls. It cannot reproduce the machine's timing.</param>
+/// <param name="Length">For how long the run injects faults.</param>
+/// <param name="IsLong">
+/// If true, the members' disks are images, and the run lasts until each kind of fault has occurred.
+/// </param>
 /// <param name="Kinds">The kinds of fault.</param>
 /// <param name="Server">The program under test.</param>
 /// <param name="ServerFlags">Further flags of each member.</param>

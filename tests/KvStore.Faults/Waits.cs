@@ -3,16 +3,18 @@ using KvStore.Testing;
 
 namespace KvStore.Faults;
 
-/// <summary>The run judges safety, not speed. So its waits are long, and only a hang ends one.</summary>
+/// <summary>
+/// Waiting and polling. The run checks safety, not speed, so the timeouts are so long that only a hang exceeds them.
+/// </summary>
 internal static class Waits
 {
-    /// <summary>For the run's own calls, which it repeats.</summary>
+    /// <summary>The timeout for one attempt of the calls that the run itself makes and retries.</summary>
     public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>Longer than any fault with its recovery, also on a machine that others keep busy.</summary>
+    /// <summary>This timeout is longer than any fault and its recovery, even on a busy machine.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
 
-    /// <summary>Lets time pass, for a fault or between calls. Returns false if it was stopped.</summary>
+    /// <summary>Sleeps during a fault or between calls. Returns false if the sleep was cancelled.</summary>
     public static async Task<bool> PassAsync(TimeSpan time, CancellationToken stop = default)
     {
         await Task.Delay(time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -5,8 +5,8 @@ using KvStore.Simulation;
 namespace KvStore.Faults;
 
 /// <summary>
-/// Each deletion of a shared key has a call of its own. A delete carries no value, so a deletion that no answer claims
-/// is matched with the oldest unanswered delete of its key.
+/// Checks that each deletion of a shared key belongs to a distinct call. A delete carries no value, so a deletion that
+/// no answer claims is matched with the oldest unanswered delete of its key.
 /// </summary>
 internal sealed class DeleteRules(EventHistory events, ReadRules reads, Evidence evidence)
 {

@@ -5,8 +5,7 @@ using KvStore.Simulation;
 namespace KvStore.Faults;
 
 /// <summary>
-/// Collects what the current check rests on. If the check fails, these few calls are the ones that contradict each
-/// other.
+/// Collects the history entries that the current check uses, so that a failure shows only the conflicting calls.
 /// </summary>
 internal sealed class Evidence : IVerdict
 {
@@ -14,7 +13,7 @@ internal sealed class Evidence : IVerdict
     private readonly HashSet<Revision> _revisions = [];
     private readonly List<Entry> _entries = [];
 
-    /// <summary>How often the history had the cases that make a run worth its time.</summary>
+    /// <summary>How often each counted case occurred in the history.</summary>
     public SortedDictionary<string, long> Reached { get; } = new(StringComparer.Ordinal);
 
     public void Clear()
@@ -24,7 +23,9 @@ internal sealed class Evidence : IVerdict
         _entries.Clear();
     }
 
-    /// <summary>Adds an entry with the rest of its call. Of a watch, only the request is added with it.</summary>
+    /// <summary>
+    /// Adds an entry and the other entries of its call. For a watch, adds only the entry and the request.
+    /// </summary>
     public void Add(Entry? entry)
     {
         if (entry is null)

@@ -27,7 +27,7 @@ internal sealed class ExpiryRules(EventHistory events, Evidence evidence)
 
     private void MustHaveLivedLongEnough(EventHistory.Change deletion, long endMicros)
     {
-        // PutRules reports a value that nobody has asked for.
+        // Skip a value that no call wrote: PutRules reports it.
         if (!_puts.Remove(Keys.WriterOf(deletion.Previous!.KeyValue.Value), out var put))
             return;
         evidence.Add(put);

@@ -6,7 +6,7 @@ using KvStore.Simulation;
 namespace KvStore.Faults;
 
 /// <summary>What the checker says about a history.</summary>
-/// <param name="Contradiction">The first one; null if there is none.</param>
+/// <param name="Contradiction">The first contradiction, or null if there is none.</param>
 /// <param name="Evidence">The entries that contradict each other.</param>
 /// <param name="Reached">How often the history had each of the cases that the checker counts.</param>
 internal sealed record Judgment(
@@ -20,13 +20,15 @@ internal sealed record Judgment(
 }
 
 /// <summary>
-/// Judges what real clients have recorded, with the simulator's checks. Revisions order the writes, so it needs no
-/// search. The first pass takes the changes from the witness's watch. The second holds each call against them, in the
-/// order of real time. Only the changes stay in memory.
+/// Checks the history of real clients with the simulator's checkers. Revisions order the writes, so no search is
+/// needed. The first pass reads the changes from the witness, a client that watches all keys. The second pass checks
+/// each call against those changes, in real-time order. Only the changes stay in memory.
 /// </summary>
 internal sealed class HistoryChecker
 {
-    /// <summary>After any other code, a write may or may not take effect.</summary>
+    /// <summary>
+    /// These status codes guarantee that a write had no effect. After any other code, the outcome is unknown.
+    /// </summary>
     private static readonly StatusCode[] _refusals =
     [
         StatusCode.InvalidArgument,
@@ -65,7 +67,7 @@ internal sealed class HistoryChecker
         _tryLocks = new TryLockRules(_events, _evidence);
     }
 
-    /// <param name="history">It is enumerated up to three times.</param>
+    /// <param name="history">The recorded entries, which are enumerated up to three times.</param>
     /// <param name="isComplete">
     /// Whether the witness has seen the last revision. If not, answers from later revisions are checked only for their
     /// order.
@@ -231,7 +233,7 @@ internal sealed class HistoryChecker
 
     private void OnWatchResponse(Entry entry, WatchResponse response)
     {
-        // Each watch names its first revision, so its creation says nothing. A member may refuse a watch.
+        // Skip creations and refusals: each watch request names its start revision, and a member may refuse a watch.
         if (response.CompactRevision == 0 && (response.Created || response.Canceled))
             return;
         var at = response.Events.Count > 0 ? new Revision(response.Events[^1].Kv.ModRevision) : RevisionOf(entry);
@@ -261,7 +263,10 @@ internal sealed class HistoryChecker
         return at <= _events.Known;
     }
 
-    /// <summary>Zero for a grant, a renewal or a compaction, whose header promises nothing.</summary>
+    /// <summary>
+    /// Returns the revision in a response's header. Returns zero for a grant, a renewal or a compaction, whose header
+    /// guarantees nothing.
+    /// </summary>
     private static Revision RevisionOf(Entry entry)
     {
         var header = entry.Message switch

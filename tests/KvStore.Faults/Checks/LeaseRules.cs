@@ -5,9 +5,9 @@ using KvStore.Simulation;
 namespace KvStore.Faults;
 
 /// <summary>
-/// A lease's keys end together and for good. Unless somebody revokes it, they end no earlier than a grant or a renewal
-/// has promised. The promise counts from the start of its call, and the end from when the witness saw it, so a slow
-/// machine cannot break the rule.
+/// Checks that a lease's keys are deleted together and permanently and, unless the lease is revoked, not before its TTL
+/// has passed. The time counts from the start of the grant or renewal until the witness's watch sees the deletion, so a
+/// slow machine cannot break the rule.
 /// </summary>
 internal sealed class LeaseRules(EventHistory events, Evidence evidence)
 {
@@ -83,7 +83,7 @@ internal sealed class LeaseRules(EventHistory events, Evidence evidence)
 
         public Entry? PromisedTo { get; set; }
 
-        /// <summary>The deletion of its first key.</summary>
+        /// <summary>The first deletion of one of the lease's keys, which marks the lease's end.</summary>
         public EventHistory.Change? End { get; set; }
 
         public long EndMicros { get; set; }

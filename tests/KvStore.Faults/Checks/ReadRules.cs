@@ -7,8 +7,8 @@ using KvStore.Simulation;
 namespace KvStore.Faults;
 
 /// <summary>
-/// A read shows exactly the state of its revision, and is refused for its revision only with a reason. The same
-/// holds for each state of a local copy, and the states of one client's copies never go back.
+/// Checks that a read shows exactly the state of its revision, and that errors about compacted or future revisions are
+/// true. Each state of a local copy is checked like a read, and one client's copies must never go back in time.
 /// </summary>
 internal sealed class ReadRules(EventHistory events, Evidence evidence)
 {
@@ -49,7 +49,9 @@ internal sealed class ReadRules(EventHistory events, Evidence evidence)
             evidence.Fail($"revision {at} was called a future one, but somebody had heard of {call.HeardBefore}");
     }
 
-    /// <summary>Checks keys that an answer shows as of a revision, also those before a write.</summary>
+    /// <summary>
+    /// Checks that the pairs in a response, or a write's previous pairs, equal the range's state at a revision.
+    /// </summary>
     public void MustShow(string key, string end, Revision at, IEnumerable<KeyValue> shown)
     {
         using var expected = events.StateAt(key, end, at).GetEnumerator();

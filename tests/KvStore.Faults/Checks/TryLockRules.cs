@@ -10,9 +10,9 @@ namespace KvStore.Faults;
 /// </summary>
 internal sealed class TryLockRules(EventHistory events, Evidence evidence)
 {
-    /// <param name="call">Its request is a read of the lock's queue.</param>
+    /// <param name="call">The call, whose request is recorded as a read of the lock's queue.</param>
     /// <param name="at">A revision after the end of the call.</param>
-    /// <param name="response">It has the key that holds the lock, or no key if the call gave up.</param>
+    /// <param name="response">Contains the key that holds the lock, or no key if the call gave up.</param>
     public void OnAnswered(OpenCall call, Revision at, RangeResponse response)
     {
         var queue = ((RangeRequest)call.Asked.Message!).Key.ToStringUtf8();

@@ -8,8 +8,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Faults;
 
 /// <summary>
-/// A library of another language, in a program that makes the calls that it is given. So the workload and its record
-/// exist once. Messages are protobuf in base64, and the program prints "ready" first.
+/// Drives a client library in another language through a child program, so that the workload and its recording are
+/// written only once. Messages are protobuf in base64, and the program prints "ready" first.
 /// <code>
 /// to the program:    ID METHOD MILLISECONDS REQUEST  |  ID Cancel
 /// from the program:  ID answer RESPONSE  |  ID event WATCH_RESPONSE  |  ID error CODE TEXT
@@ -17,7 +17,7 @@ namespace KvStore.Faults;
 /// </summary>
 internal abstract class ProgramClient : RealClient
 {
-    /// <summary>The protocol has no call without a deadline. No watch of the workload lasts this long.</summary>
+    /// <summary>The child program needs a timeout for every call. No watch of the workload lasts this long.</summary>
     private static readonly TimeSpan WatchTimeout = TimeSpan.FromHours(1);
 
     private readonly Process _process;
@@ -38,7 +38,7 @@ internal abstract class ProgramClient : RealClient
 
     public Task Ready => _ready.Task;
 
-    /// <summary>Fails when the program ends, which it never does by itself.</summary>
+    /// <summary>A task that fails when the child program exits, which it must never do by itself.</summary>
     public Task Ended => _ended.Task;
 
     public override async Task<IMessage> CallAsync(Method method, IMessage request, TimeSpan timeout) =>

@@ -11,7 +11,7 @@ namespace KvStore.Faults;
 internal sealed class PythonClient(string name, IEnumerable<string> endpoints)
     : ProgramClient(
         name,
-        // The distribution's own interpreter is the one that finds its package of grpcio.
+        // Only the distribution's own interpreter finds the distribution's grpcio package.
         "/usr/bin/python3",
         [
             Path.Combine(Checkout.Root, "tests/KvStore.Faults/Clients/python/client.py"),

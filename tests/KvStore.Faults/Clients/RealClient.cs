@@ -13,12 +13,14 @@ internal abstract class RealClient(string name) : IDisposable
     /// </summary>
     public const int LockSeconds = 3;
 
-    /// <summary>The library and its route, as one word.</summary>
+    /// <summary>Names the library and its route to the cluster, such as "go-proxy".</summary>
     public string Name => name;
 
     public abstract Task<IMessage> CallAsync(Method method, IMessage request, TimeSpan timeout);
 
-    /// <summary>Ends with an exception, or without one after the server has cancelled the watch.</summary>
+    /// <summary>
+    /// Runs a watch. Returns normally only if the server cancels the watch, and otherwise ends with an exception.
+    /// </summary>
     public abstract Task WatchAsync(
         WatchCreateRequest request,
         Action<WatchResponse> onResponse,

@@ -6,7 +6,9 @@ internal static class Certificates
 {
     public const string Folder = "certificates";
 
-    /// <summary>All servers share the certificate "member". The proxy shows "proxy" to members.</summary>
+    /// <summary>
+    /// Creates the run's certificates. All servers share "member", and the proxy presents "proxy" to the members.
+    /// </summary>
     public static async Task MakeAsync()
     {
         var hosts = Network.Machines.SelectMany(static machine =>

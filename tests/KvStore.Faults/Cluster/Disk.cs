@@ -12,8 +12,8 @@ internal sealed class Disk(int machine, bool isImage)
     public string DataDirectory => $"{_folder}/data";
 
     /// <summary>
-    /// With "discard", deleted files leave the image, so that it stays quick to copy. The kernel detaches the loop
-    /// device when the last process of the room has ended.
+    /// With "discard", deleted files free their space in the image, so that it stays quick to copy. The kernel detaches
+    /// the loop device when the last process in the mount namespace has exited.
     /// </summary>
     private string Mount => $"mount -o loop,discard,noinit_itable {_image} {_folder}";
 
@@ -33,8 +33,8 @@ internal sealed class Disk(int machine, bool isImage)
         );
 
     /// <summary>
-    /// Copies the image, which has only what the file system has handed to its device. The member must be frozen. The
-    /// kernel may still write, and then the copy is of no single moment and is made again.
+    /// Copies the disk image, which lacks the data that is only in the page cache. The member must be frozen. If the
+    /// kernel writes to the image meanwhile, the copy is inconsistent and is retried.
     /// </summary>
     public Task CopyDeviceAsync() =>
         Shell.RunAsync(
@@ -43,13 +43,13 @@ internal sealed class Disk(int machine, bool isImage)
             """
         );
 
-    /// <summary>Goes on with the copy, as after a cut of power. The member must have ended.</summary>
+    /// <summary>Replaces the disk image with its copy, to simulate a power cut. The member must have exited.</summary>
     public Task RestoreDeviceAsync() => Shell.RunAsync($"umount {_folder}; mv {_copy} {_image}; {Mount}");
 
     /// <summary>Flips a few bits in one of the member's files, and says where.</summary>
     public string FlipBits(Prng chance)
     {
-        // Each type of file has the same chance, however many there are of it. RocksDB's LOG is only for people.
+        // Pick a file type first, so that types with many files do not dominate. Skip RocksDB's diagnostic LOG.
         var types = Directory
             .EnumerateFiles(DataDirectory, "*", SearchOption.AllDirectories)
             .Where(static path =>
@@ -77,6 +77,6 @@ internal sealed class Disk(int machine, bool isImage)
     private static string TypeOf(string path) =>
         Path.HasExtension(path) ? Path.GetExtension(path) : Path.GetFileName(path).Split('-')[0];
 
-    /// <summary>A file of the log ends with zeros, which nobody reads.</summary>
+    /// <summary>Ignores trailing zeros, because a log segment ends with preallocated space.</summary>
     private static int UsedBytesOf(string path) => File.ReadAllBytes(path).AsSpan().LastIndexOfAnyExcept((byte)0) + 1;
 }

@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Faults;
 
-/// <summary>Makes one fault at a time in a healthy cluster, and ends it.</summary>
+/// <summary>Injects one fault at a time into a healthy cluster, and then heals it.</summary>
 internal sealed class FaultInjector(
     RealCluster cluster,
     Network network,
@@ -16,7 +16,8 @@ internal sealed class FaultInjector(
     private const string Peers = "ip saddr 10.0.0.1-10.0.0.4";
 
     /// <summary>
-    /// Each fault forks its own generator, so that its choices do not depend on how earlier ones went.
+    /// Injects a fault, and waits for the recovery. Pass a forked generator, so that the fault's random choices do not
+    /// depend on earlier faults.
     /// </summary>
     public async Task InjectAsync(FaultKind kind, Prng chance)
     {
@@ -54,7 +55,9 @@ internal sealed class FaultInjector(
         await cluster.UntilHealthyAsync();
     }
 
-    /// <summary>From less than an election timeout to more than a lease.</summary>
+    /// <summary>
+    /// Waits for a fault's random duration: from less than an election timeout to more than a lease's TTL.
+    /// </summary>
     private static Task<bool> LastAsync(Prng chance) => Waits.PassAsync(chance.Milliseconds(500, 5000));
 
     private static async Task KillAsync(IReadOnlyList<ServerProgram> servers, Prng chance)
@@ -78,7 +81,9 @@ internal sealed class FaultInjector(
 
     private List<Member> OthersThan(Member member) => [.. cluster.Members.Where(other => other != member)];
 
-    /// <summary>Freezes the victim, or all others, so that its writes stay uncommitted for a while.</summary>
+    /// <summary>
+    /// Freezes the victim, or all other members so that the victim's writes stay uncommitted for a while.
+    /// </summary>
     private async Task FreezeAsync(Member victim, Prng chance)
     {
         var frozen = chance.Chance(1, 2) ? [victim] : OthersThan(victim);
@@ -107,7 +112,9 @@ internal sealed class FaultInjector(
         await LastAsync(chance);
     }
 
-    /// <summary>The victim hears nobody, nobody hears it, or nobody can dial it while it dials the others.</summary>
+    /// <summary>
+    /// Drops the victim's incoming peer packets, its outgoing peer packets, or only the connections to its peer port.
+    /// </summary>
     private async Task PartitionOneWayAsync(Member victim, Prng chance)
     {
         await (
@@ -162,7 +169,9 @@ internal sealed class FaultInjector(
         await Waits.PassAsync(chance.Milliseconds(6000, 9000));
     }
 
-    /// <summary>The old member may be dead, and the new one may crash while it catches up.</summary>
+    /// <summary>
+    /// Replaces a member. The old member may be dead, and the new member may crash while it catches up.
+    /// </summary>
     private async Task ReplaceAsync(Member old, Prng chance)
     {
         var isDead = chance.Chance(1, 3);
@@ -194,8 +203,8 @@ internal sealed class FaultInjector(
     }
 
     /// <summary>
-    /// Damages a file under the running member, and restarts it. It may end or refuse at any time. Whatever it answers
-    /// goes into the history.
+    /// Damages a file of a running member, and restarts the member. It may exit or refuse calls at any time, but every
+    /// answer that it gives is recorded and checked.
     /// </summary>
     private async Task FlipBitsAsync(Member victim, Prng chance)
     {

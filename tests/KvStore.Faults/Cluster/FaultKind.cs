@@ -1,6 +1,6 @@
 namespace KvStore.Faults;
 
-/// <summary>docs/internals/testing/faults.md describes each.</summary>
+/// <summary>The faults that a run can inject. See docs/internals/testing/faults.md.</summary>
 internal enum FaultKind
 {
     Kill,

@@ -1,6 +1,6 @@
 namespace KvStore.Faults;
 
-/// <summary>A member, with a client that calls only it.</summary>
+/// <summary>A member, with a client that connects to no other member.</summary>
 internal sealed record Member(string Name, int Machine, Disk Disk, ServerProgram Server, DotNetClient Client)
     : IDisposable
 {

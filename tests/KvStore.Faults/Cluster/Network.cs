@@ -4,17 +4,20 @@ using KvStore.Testing;
 namespace KvStore.Faults;
 
 /// <summary>
-/// The network of the room. Members run on three of the machines 1 to 4, and find each other by names. This program,
-/// the clients, the proxy and two name servers run on machine 9. Machine N has the address 10.0.0.N.
+/// A run's isolated network. Members run on three of the machines 1 to 4, and find each other by DNS. This program, the
+/// clients, the proxy and two name servers run on machine 9. Machine N has the address 10.0.0.N.
 /// </summary>
 internal sealed class Network : IAsyncDisposable
 {
     public const int Clients = 9;
 
-    /// <summary>A second address of machine 9.</summary>
+    /// <summary>The first name server listens on a second address of the clients' machine.</summary>
     public const string FirstNameServer = "10.0.0.8";
 
-    /// <summary>Makes the room. The file resolv.conf may be a link into /run, which the room hides.</summary>
+    /// <summary>
+    /// The script that creates the network namespaces. /etc/resolv.conf may be a link into /run, which the script
+    /// hides.
+    /// </summary>
     public const string Setup = $"""
         set -e
         mount -t tmpfs none /run
@@ -58,7 +61,7 @@ internal sealed class Network : IAsyncDisposable
     public IReadOnlyList<FaultyLink> Links { get; } =
     [.. Machines.Select(static machine => new FaultyLink(2379) { MemberAddress = AddressOf(machine) })];
 
-    /// <summary>One address for all machines. It takes them in turn, and does not check their health.</summary>
+    /// <summary>A round-robin load balancer for all machines, without health checks.</summary>
     public FaultyLink Balancer { get; } =
         new(2379) { Balance = static number => new IPEndPoint(AddressOf(Machines[number % Machines.Count]), 2379) };
 

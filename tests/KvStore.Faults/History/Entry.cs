@@ -6,14 +6,14 @@ namespace KvStore.Faults;
 
 internal enum Step
 {
-    /// <summary>Recorded before the client gets the call.</summary>
+    /// <summary>A request, recorded before it is passed to the client library.</summary>
     Asked,
 
-    /// <summary>Recorded after the client has returned the response. A watch has many.</summary>
+    /// <summary>A response, recorded after the client library has returned it. A watch has many responses.</summary>
     Answered,
     Failed,
 
-    /// <summary>What the run did to the cluster. The checker only shows it.</summary>
+    /// <summary>A note on what the run did to the cluster. The checker shows notes, but does not check them.</summary>
     Note,
 }
 

@@ -4,7 +4,7 @@ using Google.Protobuf.Reflection;
 
 namespace KvStore.Faults;
 
-/// <summary>Shows entries to people. Protobuf's own text has keys and values in base64.</summary>
+/// <summary>Formats history entries readably. Protobuf's own format would show keys and values in base64.</summary>
 internal static class EntryText
 {
     private const int ValueCharactersMax = 32;

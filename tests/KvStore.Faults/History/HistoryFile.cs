@@ -26,7 +26,7 @@ internal sealed class HistoryFile(string path) : IDisposable
     public void AddFailure(long call, RealClient client, Method method, GrpcException failure) =>
         Write(new Entry(0, call, client.Name, Step.Failed, method) { Code = failure.Code, Text = failure.Message });
 
-    /// <summary>Also prints the note.</summary>
+    /// <summary>Records a note in the history, and prints it.</summary>
     public void Note(string text) =>
         Console.WriteLine(EntryText.Of(Write(new Entry(0, 0, "run", Step.Note, Method.None) { Text = text })));
 

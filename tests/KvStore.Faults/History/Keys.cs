@@ -9,7 +9,7 @@ internal static class Keys
     /// <summary>All clients put, swap and delete these keys.</summary>
     public const string Shared = "shared/";
 
-    /// <summary>These keys have a lease, and only its end deletes them.</summary>
+    /// <summary>Keys with this prefix have a lease, and are deleted only when the lease ends.</summary>
     public const string Leased = "leased/";
 
     /// <summary>
@@ -31,7 +31,7 @@ internal static class Keys
 
     public static bool Has(string key, string prefix) => key.StartsWith(prefix, StringComparison.Ordinal);
 
-    /// <summary>A value begins with the number of the call that writes it, so no other write has the same.</summary>
+    /// <summary>Builds a unique value, which begins with the number of the call that writes it.</summary>
     public static ByteString ValueOf(long call, int paddingBytes) =>
         ByteString.CopyFromUtf8(call + new string('.', paddingBytes));
 

@@ -11,10 +11,10 @@ namespace KvStore.Faults;
 /// </summary>
 internal sealed class Application(Caller caller, WitnessClient witness)
 {
-    /// <summary>So few that the clients meet at each of them.</summary>
+    /// <summary>There are few shared keys, so that the clients contend for each key.</summary>
     private const int SharedKeys = 8;
 
-    /// <summary>Most are so short that many calls end at their deadline during a fault.</summary>
+    /// <summary>Most timeouts are so short that many calls exceed their deadline during a fault.</summary>
     private static readonly int[] _timeoutsMilliseconds = [30, 50, 100, 100, 200, 200, 500, 2000];
 
     private static readonly Method[] _methods =
@@ -59,7 +59,9 @@ internal sealed class Application(Caller caller, WitnessClient witness)
 
     private static TimeSpan AnyTimeout(Prng chance) => TimeSpan.FromMilliseconds(chance.Pick(_timeoutsMilliseconds));
 
-    /// <summary>The names change with time, so that the checker has few old keys to skip in each queue.</summary>
+    /// <summary>
+    /// Lock names change over time, so that the checker has few old keys to skip in each lock's queue.
+    /// </summary>
     private string AnyLock(Prng chance) => $"{Keys.Locks}{witness.Revision / 2000}-{chance.Below(3)}";
 
     private async Task UseKeysAsync(Prng chance, CancellationToken stop)
@@ -147,7 +149,7 @@ internal sealed class Application(Caller caller, WitnessClient witness)
                     call => Requests.Put(call, key, lease),
                     AnyTimeout(chance)
                 );
-                // Some renewals come too late.
+                // The delay can exceed the TTL, so that some renewals come too late.
                 await Waits.PassAsync(chance.Milliseconds(100, 2500), stop);
                 await caller.CallAsync<LeaseKeepAliveResponse>(
                     Method.LeaseKeepAlive,

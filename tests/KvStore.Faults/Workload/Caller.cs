@@ -12,14 +12,16 @@ internal sealed class Caller(RealClient client, HistoryFile history)
 
     public RealClient Client => client;
 
-    /// <summary>For a watch, the responses with events.</summary>
+    /// <summary>The number of answers to calls of this method. For watches, counts the responses with events.</summary>
     public long AnswersOf(Method method) => _answers.GetValueOrDefault(method);
 
-    /// <summary>Returns null if the call has failed.</summary>
+    /// <summary>Makes and records a call. Returns null if the call fails.</summary>
     public Task<T?> CallAsync<T>(Method method, IMessage request, TimeSpan timeout)
         where T : class, IMessage => WriteAsync<T>(method, _ => request, timeout);
 
-    /// <summary>The same for a request that contains the number of its call.</summary>
+    /// <summary>
+    /// Makes and records a call whose request contains the call's number. Returns null if the call fails.
+    /// </summary>
     public async Task<T?> WriteAsync<T>(Method method, Func<long, IMessage> requestOf, TimeSpan timeout)
         where T : class, IMessage
     {
@@ -56,7 +58,7 @@ internal sealed class Caller(RealClient client, HistoryFile history)
         history.AddFailure(call, client, method, failure);
 
     /// <summary>Watches until the watch fails or is stopped.</summary>
-    /// <param name="request">It must name its first revision.</param>
+    /// <param name="request">The watch request, which must have a start revision.</param>
     /// <param name="onReached">Gets the revision up to which the watch has delivered everything.</param>
     /// <param name="stop">Ends the watch without an exception.</param>
     public async Task WatchAsync(WatchCreateRequest request, Action<long> onReached, CancellationToken stop)
@@ -84,7 +86,7 @@ internal sealed class Caller(RealClient client, HistoryFile history)
             history.Add(call, client, Step.Answered, Method.Watch, response);
             if (response.Canceled)
             {
-                // A bare stream stays open after the end of its watch.
+                // A raw gRPC stream stays open after the server has cancelled its watch, so close it.
                 ending.CancelAfter(TimeSpan.Zero);
             }
             else if (response.Events.Count > 0)

@@ -6,16 +6,15 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Faults;
 
 /// <summary>
-/// Makes the calls that only KvStore's own client has, and records each as the messages of etcd's API that say the
-/// same.
+/// Makes the calls that only KvStore's own client has, and records each as the equivalent messages of etcd's API.
 /// </summary>
 internal sealed class DotNetCalls(Caller caller, DotNetClient client)
 {
     private readonly KvClient _library = client.Library;
 
     /// <summary>
-    /// Records each attempt of the update as a swap of the entry that the change got. A further attempt claims that the
-    /// attempt before it has written nothing, so that attempt is recorded as refused.
+    /// Records each attempt of the update as a compare-and-swap on the entry that the callback got. A retry implies
+    /// that the previous attempt wrote nothing, so that attempt is recorded as refused.
     /// </summary>
     public async Task UpdateAsync(string key, TimeSpan timeout)
     {
@@ -93,7 +92,7 @@ internal sealed class DotNetCalls(Caller caller, DotNetClient client)
     }
 
     /// <summary>
-    /// Returns null if the first read has failed. The first state is recorded as a linearizable read.
+    /// Opens a local copy, and records its first state as a linearizable read. Returns null if that read fails.
     /// </summary>
     public async Task<LocalCopy?> OpenCopyAsync()
     {

@@ -6,7 +6,7 @@ namespace KvStore.Faults;
 /// <summary>The shapes of request that all clients can send and that the checker understands.</summary>
 internal static class Requests
 {
-    /// <summary>As a key and as an end, it means all keys.</summary>
+    /// <summary>Selects all keys when used as both the key and the range end.</summary>
     public const string All = "\0";
 
     public static PutRequest Put(long call, string key, long lease = 0, int paddingBytes = 0) =>
@@ -56,7 +56,7 @@ internal static class Requests
             key
         );
 
-    /// <summary>The key is as for <see cref="Range"/>.</summary>
+    /// <summary>Builds a watch request. The key may be a prefix or all keys, as for <see cref="Range"/>.</summary>
     public static WatchCreateRequest Watch(string key, long from, bool withPrevious) =>
         new()
         {

@@ -8,7 +8,7 @@ namespace KvStore.Faults;
 /// </summary>
 internal sealed class WitnessClient(Caller caller)
 {
-    /// <summary>Few enough that watchers and reads in the past meet the compaction.</summary>
+    /// <summary>Compactions keep so few revisions that watchers and historical reads run into them.</summary>
     private const int KeptRevisions = 300;
 
     private static readonly TimeSpan _compactionInterval = TimeSpan.FromSeconds(7);
@@ -42,7 +42,7 @@ internal sealed class WitnessClient(Caller caller)
     }
 
     /// <summary>
-    /// Makes a write, and waits until the watch has it, and so every revision that a client has heard of.
+    /// Writes a key, and waits for its event. The watch has then seen every revision that any client knows.
     /// </summary>
     public async Task CatchUpAsync()
     {
@@ -62,7 +62,7 @@ internal sealed class WitnessClient(Caller caller)
         );
     }
 
-    /// <summary>Waits until all leases have expired, which nobody renews any more.</summary>
+    /// <summary>Waits until all leases have expired. The clients must have stopped renewing them.</summary>
     public Task UntilLeasesHaveEndedAsync() =>
         Task.WhenAll(
             new[] { Keys.Leased, Keys.Expiring, Keys.Locks }.Select(prefix =>
