@@ -7,7 +7,7 @@ using static KvStore.Faults.Tests.SmallHistory;
 namespace KvStore.Faults.Tests;
 
 /// <summary>
-/// Each rule, on a small history. Where a case has null as its finding, it is the nearest right history.
+/// Tests each rule on a small history. A case whose finding is null is the most similar valid history.
 /// </summary>
 public sealed class HistoryCheckerTests
 {

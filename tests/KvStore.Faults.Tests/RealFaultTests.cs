@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Faults.Tests;
 
 /// <summary>
-/// Real members and real clients under real faults (docs/internals/testing/faults.md). It takes half a minute and has
-/// no cuts of power, unless a variable makes it long.
+/// Runs real members and clients under real faults (docs/internals/testing/faults.md). The run takes half a minute and
+/// has no power cuts, unless KVSTORE_FAULT_MINUTES is set.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RealFaultTests(ITestOutputHelper output)
@@ -26,7 +26,7 @@ public sealed class RealFaultTests(ITestOutputHelper output)
             Network.Clients,
             "unshare",
             ["--pid", "--fork", "--kill-child", "--mount-proc", program, "run", folder, seed],
-            // The room has another working directory.
+            // The path must be absolute, because the run has another working directory.
             new Dictionary<string, string> { ["KVSTORE_FAULT_SERVER"] = Path.GetFullPath(options.Server) }
         ).Process;
         await ShowOutputAsync(run);
@@ -44,7 +44,9 @@ public sealed class RealFaultTests(ITestOutputHelper output)
             printed.Split('\n').SkipWhile(static line => line.Split(':')[0] is not ("FAILURE" or "CONTRADICTION"))
         );
 
-    /// <summary>Passes on the program's output until it ends. Each of its waits has a limit.</summary>
+    /// <summary>
+    /// Forwards the program's output until it exits. No timeout is needed here, because the program has its own.
+    /// </summary>
     private async Task ShowOutputAsync(ChildProcess run)
     {
         var ending = run.WaitForExitAsync(Timeout.InfiniteTimeSpan);

@@ -43,7 +43,7 @@ internal sealed class SmallHistory
     public void Fail(long call, StatusCode code, string text = "") =>
         _entries.Add(new Entry(++_micros, call, "client", Step.Failed, MethodOf(call)) { Code = code, Text = text });
 
-    /// <summary>The store puts the value of a call.</summary>
+    /// <summary>Simulates the store applying a call's put.</summary>
     public KeyValue Apply(long call, string key = Key, long lease = 0)
     {
         var before = _state.GetValueOrDefault(key);
@@ -61,7 +61,7 @@ internal sealed class SmallHistory
         return _state[key];
     }
 
-    /// <summary>The store deletes a key.</summary>
+    /// <summary>Simulates the store deleting a key.</summary>
     public void ApplyDelete(string key = Key)
     {
         _state.Remove(key);
@@ -112,7 +112,7 @@ internal sealed class SmallHistory
             }
         );
 
-    /// <summary>The witness gets the changes that it has not seen yet.</summary>
+    /// <summary>Delivers the pending changes to the witness, the client that watches all keys.</summary>
     public void Witness()
     {
         _unseen.ForEach(response => Answer(WitnessCall, response));

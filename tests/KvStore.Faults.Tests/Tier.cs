@@ -1,2 +1,2 @@
-// These tests check the tool that injects faults, which takes long to compile.
+// The whole project is in the e2e tier, because the fault injector that it tests takes long to compile.
 [assembly: Trait("Tier", "e2e")]
