@@ -36,7 +36,9 @@ public sealed class TestCluster
         return cluster;
     }
 
-    /// <summary>The same, not started yet. A long domain spreads the founding over several sectors.</summary>
+    /// <summary>
+    /// Creates a cluster without starting its members. A long domain spreads the founding entries over several sectors.
+    /// </summary>
     public static TestCluster Founded(
         int members,
         ulong seed,
@@ -57,7 +59,7 @@ public sealed class TestCluster
         return cluster;
     }
 
-    /// <summary>A member that the cluster has added and that has no data.</summary>
+    /// <summary>Starts a member without data. The cluster must have added it already.</summary>
     public TestMember Join(MemberId id, string name)
     {
         var known = Leader().Status;
@@ -67,7 +69,7 @@ public sealed class TestCluster
         return member;
     }
 
-    /// <summary>Waits until one member leads and all that are alive and connected follow it.</summary>
+    /// <summary>Waits for a leader that a majority of the running members follow, and returns it.</summary>
     public TestMember Leader()
     {
         Until(() => Alive.Any(IsSettledLeader), "a leader");
@@ -112,7 +114,7 @@ public sealed class TestCluster
         }
     }
 
-    /// <summary>Everybody alive has applied the same.</summary>
+    /// <summary>Waits until all running members know a leader and have applied the same committed entries.</summary>
     public void UntilConverged() =>
         Until(
             () =>

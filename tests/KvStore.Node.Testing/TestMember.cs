@@ -10,7 +10,7 @@ namespace KvStore.Node.Testing;
 /// <summary>One member with its disk and its stores, which outlive its processes.</summary>
 public sealed class TestMember
 {
-    /// <summary>Of the simulated clock, as the nodes have it unless told otherwise.</summary>
+    /// <summary>The nodes' default tick interval, in simulated time.</summary>
     public static readonly TimeSpan TickInterval = new NodeOptions { DataDirectory = "any" }.TickInterval;
 
     private readonly TestCluster _cluster;
@@ -57,7 +57,7 @@ public sealed class TestMember
     /// <summary>When the next process ticks for the first time.</summary>
     public TimeSpan FirstTickAfter { get; set; } = TickInterval;
 
-    /// <summary>What the server does with the directory before it starts the node.</summary>
+    /// <summary>A hook that runs before the node starts, where the real server prepares the data directory.</summary>
     public Func<NodePlatform, NodeOptions, (NodePlatform, NodeOptions)> BeforeStart { get; set; } =
         static (platform, options) => (platform, options);
 
@@ -70,7 +70,7 @@ public sealed class TestMember
         Process = new SimulatedProcess(_cluster.World, Id, OnEnded);
         EndedBecause = null;
         Answers = new Answers();
-        // Ids of one life never meet those of another: what an earlier life proposed may still be applied.
+        // Request IDs are unique across restarts, because a proposal of an earlier process may still be applied.
         _requests = (Id.Value << 48) | ((ulong)++_lives << 40);
         Process.Run(() =>
         {
@@ -91,7 +91,7 @@ public sealed class TestMember
                     DataDirectory = "data",
                     Name = Name,
                     ClientUrls = ["http://" + Name + ":2379"],
-                    // Small ones, so that runs meet their ends.
+                    // Segments are small, so that tests cross their boundaries.
                     Wal = new WalOptions { SegmentBytes = 16 << 10 },
                 }
             );
@@ -105,7 +105,7 @@ public sealed class TestMember
             TickAfter(FirstTickAfter);
     }
 
-    /// <summary>kill -9: the page cache stays.</summary>
+    /// <summary>Kills the process, like kill -9. The page cache survives.</summary>
     public void Kill()
     {
         Process.End();
@@ -120,7 +120,7 @@ public sealed class TestMember
         Disk.LosePower(loss);
     }
 
-    /// <summary>Another process on the same data, while the first one runs (D12).</summary>
+    /// <summary>Starts a second process on the same data while the first process still runs (D12).</summary>
     public void StartBeside() => Start();
 
     public RequestId NextRequest() => new(++_requests);
