@@ -10,7 +10,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace KvStore.Grpc.Testing;
 
-/// <summary>A Kestrel with one gRPC middleware on a port of its own choosing.</summary>
+/// <summary>A Kestrel server with one gRPC middleware, by default on a free port.</summary>
 public sealed class GrpcHost : IAsyncDisposable
 {
     private readonly WebApplication _app;
