@@ -2,9 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>
-/// The ids are etcd's: the well-known ones of a default single member, and their independence of order and name.
-/// </summary>
+/// <summary>Member and cluster IDs must equal etcd's, and must not depend on the members' order or names.</summary>
 public sealed class MemberIdentityTests
 {
     private const ulong DefaultMember = 0x8e9e05c52164694d;

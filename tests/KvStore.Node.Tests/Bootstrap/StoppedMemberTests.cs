@@ -5,7 +5,7 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The store of a member that does not run, read and rewritten by a tool.</summary>
+/// <summary>Tests how offline tools read and rewrite the store of a stopped member.</summary>
 public sealed class StoppedMemberTests
 {
     private const int Keys = 40;
@@ -13,7 +13,7 @@ public sealed class StoppedMemberTests
     private static readonly NodeOptions Options = new() { DataDirectory = "data" };
 
     /// <summary>
-    /// C10, D11: whatever call is the last one, the member starts with all that it had, and nothing else remains.
+    /// C10, D11: after a crash at any disk call, the member starts with all its data, and no leftover files remain.
     /// </summary>
     [Fact]
     public void Rewrite_CrashAtAnyCall_LeavesTheMemberWithAllItHad()
@@ -84,7 +84,7 @@ public sealed class StoppedMemberTests
         }
     }
 
-    /// <summary>D12: the member has the log's lock, wherever the tool begins.</summary>
+    /// <summary>D12: the running member holds the log's lock, which both operations need.</summary>
     [Fact]
     public void MemberThatRuns_IsNeitherReadNorRewritten()
     {

@@ -7,7 +7,7 @@ namespace KvStore.Node.Tests;
 /// <summary>Tests whether a returning member is sent the missing entries or the whole store.</summary>
 public sealed class CatchingUpTests
 {
-    /// <summary>So many that a rule in entries would not keep them, and few bytes.</summary>
+    /// <summary>The entries are small, but so many that a limit on their count would drop them from the log.</summary>
     [Fact]
     public void ManySmallEntries_AreKeptForIt()
     {
@@ -19,7 +19,7 @@ public sealed class CatchingUpTests
         late.Traced.Should().NotContain(static traced => traced.Kind == TraceKind.SnapshotInstalled);
     }
 
-    /// <summary>The member loses its power in the middle, so appends are lost, too.</summary>
+    /// <summary>The member loses power while it catches up, so some appends are lost, too.</summary>
     [Theory]
     [InlineData(1, 4096)]
     [InlineData(7, 4096)]
@@ -69,7 +69,7 @@ public sealed class CatchingUpTests
         );
         var (leader, _) = LeaveOneBehind(cluster, puts: 300, valueBytes: 1_000);
         var revision = leader.CurrentRevision;
-        // The second start shows that the first has not given up entries that only a memory table had.
+        // The second start shows that the first start has not deleted log entries whose changes were unflushed.
         for (var start = 0; start < 2; start++)
         {
             leader.LosePower();
@@ -124,7 +124,7 @@ public sealed class CatchingUpTests
         small.Kill();
         var puts = Enumerable.Range(0, 8).Select(key => leader.Put("k" + key, new string('v', 600_000))).ToList();
         cluster.Run(TestMember.TickInterval);
-        // A new term: the leader commits nothing before the follower has all of them.
+        // Force a new term, in which the leader commits nothing until the follower has all the puts.
         leader.Kill();
         leader.Start();
         small.Start();
@@ -133,8 +133,7 @@ public sealed class CatchingUpTests
     }
 
     /// <summary>
-    /// A lane that has not ticked yet knows the time all the same: a snapshot that comes so early is not taken for one
-    /// that stalls.
+    /// A lane must know the time before its first tick. Otherwise an early snapshot would look stalled.
     /// </summary>
     [Fact]
     public void SnapshotBeforeTheFirstTick_IsTakenTheFirstTime()

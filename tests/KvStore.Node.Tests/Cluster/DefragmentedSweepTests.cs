@@ -5,7 +5,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A defragmentation waits for the removal of what was compacted, and not for the pauses in it.</summary>
+/// <summary>
+/// A defragmentation waits for the sweep of compacted versions, but skips the pauses between the sweep's steps.
+/// </summary>
 public sealed class DefragmentedSweepTests
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(20);
@@ -33,7 +35,7 @@ public sealed class DefragmentedSweepTests
     public void Defragmentation_CutsThePauseShort_AndTheNextCompactionHasItsOwn()
     {
         _cluster.AwaitOk(_member, Compact(11, physical: false));
-        // The pause has begun.
+        // Run into the sweep's first pause.
         _cluster.Run(TimeSpan.FromSeconds(1));
         var begun = _cluster.World.Now;
         _cluster.AwaitOk(_member, AwaitSweep());
@@ -42,7 +44,7 @@ public sealed class DefragmentedSweepTests
             .BeGreaterThanOrEqualTo(TimeSpan.Zero)
             .And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(1));
 
-        // One step for its only version, and one that finds no more.
+        // The next sweep pauses twice: one step removes its only version, and a second step finds no more.
         _cluster.AwaitOk(_member, _member.Put("a", "2"));
         var next = Compact(12, physical: true);
         _cluster.Run(1.9 * Pause);
@@ -58,7 +60,7 @@ public sealed class DefragmentedSweepTests
         _gone.Add(AwaitSweep());
         _cluster.Run(1.9 * Pause);
         _member.Answers.TryGet(compaction, out _).Should().BeFalse();
-        // The next caller is served at once, and the compaction with him.
+        // A new defragmentation skips the pauses, which also completes the compaction.
         _cluster.AwaitOk(_member, AwaitSweep());
         _cluster.AwaitOk(_member, compaction);
     }

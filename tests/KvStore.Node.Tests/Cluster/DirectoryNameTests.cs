@@ -3,8 +3,7 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// D5: the names of everything that a member made at its start are there after a loss of power, also when the start
-/// that made them failed.
+/// D5: the directory entries that a member creates at startup survive a power loss, even if that startup failed.
 /// </summary>
 public sealed class DirectoryNameTests
 {
@@ -30,7 +29,7 @@ public sealed class DirectoryNameTests
                     }
             );
             var member = cluster.Members[0];
-            // The first sync is of the test's own directory.
+            // Skip the first directory sync, which TestMember makes itself.
             member.Disk.FaultOnce(DiskCall.SyncDirectory, 1 + nth, DiskFault.FailIo);
             member.Start();
             if (!member.IsAlive)
@@ -52,7 +51,10 @@ public sealed class DirectoryNameTests
         failures.Should().BeGreaterThan(3);
     }
 
-    /// <summary>The log is cut for what the store holds, so the store's name lasts as long as the log's.</summary>
+    /// <summary>
+    /// The log is truncated once the store has its entries, so the store's directory entry must be as durable as the
+    /// log's.
+    /// </summary>
     [Fact]
     public void NewStore_AfterLossOfPower_HasItsName()
     {

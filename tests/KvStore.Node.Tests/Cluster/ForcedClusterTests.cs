@@ -4,7 +4,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>C4: a member whose others are lost begins again alone, with everything that was acknowledged.</summary>
+/// <summary>
+/// C4: with --force-new-cluster, a member whose peers are lost continues alone, with all acknowledged writes.
+/// </summary>
 public sealed class ForcedClusterTests
 {
     [Theory]
@@ -21,7 +23,7 @@ public sealed class ForcedClusterTests
         var others = cluster.Members.Where(member => member != survivor).ToList();
         foreach (var other in others)
             other.LosePower();
-        // Nobody but this member ever has it, and nobody is told what became of it: it may be there or not.
+        // This put reaches no other member and is never answered, so it may or may not survive.
         var unknown = survivor.Put("unknown", "x");
         cluster.Run(TimeSpan.FromSeconds(1));
         survivor.Answers.TryGet(unknown, out _).Should().BeFalse();
@@ -36,7 +38,7 @@ public sealed class ForcedClusterTests
         survivor.Status.RemovedMembers.Order().Should().Equal(others.Select(other => other.Id).Order());
         AssertData(survivor);
 
-        // Started once more with the flag, and then without: nothing more happens.
+        // Further restarts, with and without the flag, change nothing.
         foreach (var forced in new[] { true, false })
         {
             isForced = forced;
@@ -98,8 +100,7 @@ public sealed class ForcedClusterTests
     }
 
     /// <summary>
-    /// The flag is still there when the member that begins again alone was told new addresses and loses its power at
-    /// once.
+    /// With --force-new-cluster still set, a single member changes its peer URLs and loses power right afterwards.
     /// </summary>
     [Fact]
     public void MembershipChangeOfAMemberThatVotesAlone_IsCarriedOut()
@@ -128,7 +129,9 @@ public sealed class ForcedClusterTests
         member.Status.Members.Should().ContainSingle().Which.PeerUrls.Should().Equal("http://elsewhere:2380");
     }
 
-    /// <summary>C15: with that alarm, the member would send its data to no new member.</summary>
+    /// <summary>
+    /// C15: while this CORRUPT alarm is active, the member could not send a snapshot to any new member.
+    /// </summary>
     [Fact]
     public void AlarmCorrupt_ThatNamesNoMember_IsCleared()
     {
@@ -149,7 +152,7 @@ public sealed class ForcedClusterTests
         }
     }
 
-    /// <summary>The first start with the flag dies before it has stored the new ID.</summary>
+    /// <summary>The first start with --force-new-cluster crashes before it has stored the new history ID.</summary>
     [Fact]
     public void HistoryId_IsNewAfterARetry_AndStaysWhileTheFlagIsLeftSet()
     {
@@ -176,7 +179,9 @@ public sealed class ForcedClusterTests
         new Acquaintances(retried.ToStore(), survivor.Node.Opened, prng).History.Should().Be(retried.History);
     }
 
-    /// <summary>It dies at any store call of the beginning: the next start with the flag ends the same.</summary>
+    /// <summary>
+    /// The forced start crashes at each disk call in turn. Another forced start must always give the same result.
+    /// </summary>
     [Fact]
     public void Forced_CrashAtAnyCall_EndsTheSame()
     {
@@ -209,9 +214,9 @@ public sealed class ForcedClusterTests
     }
 
     /// <summary>
-    /// A leader that was cut off comes back with a long end of its log that nobody knows, is sent a store that stands
-    /// before that end, and dies at the nth call of its disk: forced to begin alone it has the store it had, with that
-    /// end, or the store it was sent, without.
+    /// A deposed leader returns with a long uncommitted tail in its log, receives a snapshot whose index is before the
+    /// tail's end, and crashes at the nth disk call. After --force-new-cluster, the member must have either its old
+    /// store with the tail, or the snapshot without the tail.
     /// </summary>
     [Fact]
     public void LogThatDoesNotBelongToTheStore_IsNotAppliedToIt()

@@ -8,8 +8,8 @@ namespace KvStore.Node.Tests;
 public sealed class FoundingTests
 {
     /// <summary>
-    /// C10, D7: a founder dies at the nth call of its very first start, for every n, and loses power by each rule. It
-    /// comes back as one of three: never alone, never without the others.
+    /// C10, D7: a founding member crashes at each disk call of its first start in turn, and loses power. It must always
+    /// come back as one of three members, never as a single-member cluster.
     /// </summary>
     [Theory]
     [InlineData(PowerLoss.LoseAll)]
@@ -20,7 +20,8 @@ public sealed class FoundingTests
         for (var nth = 1; nth <= 40; nth++)
         {
             var cluster = TestCluster.Founded(3, (ulong)nth, domain: "." + new string('x', 600));
-            // The first in the log: with its own entry alone it would be a cluster of one.
+            // This member's entry is the first in the log. If only that entry survived, the member would be a cluster
+            // of one.
             var unlucky = cluster.Members.MinBy(member => member.Id)!;
             unlucky.Disk.FaultOnce(nth, nth % 2 == 0 ? DiskFault.CrashBefore : DiskFault.CrashAfter);
             unlucky.Start();
@@ -28,7 +29,7 @@ public sealed class FoundingTests
             unlucky.LosePower(loss);
             unlucky.Start();
             unlucky.IsAlive.Should().BeTrue($"call {nth}: {unlucky.EndedBecause}");
-            // Alone it must not lead, whatever the crash left.
+            // The member must not lead without its peers, whatever the crash left on disk.
             cluster.Run(TimeSpan.FromSeconds(5));
             unlucky.Status.IsLeader.Should().BeFalse($"call {nth}: a cluster of one");
             foreach (var other in cluster.Members.Where(member => member != unlucky))
@@ -42,8 +43,8 @@ public sealed class FoundingTests
     }
 
     /// <summary>
-    /// Part of the founding on disk and no hard state: nobody was told of it. The founder begins again, or waits, but
-    /// never leads alone.
+    /// The log has founding entries but no hard state, so no peer has heard of them. The member must bootstrap again or
+    /// wait, and never lead alone.
     /// </summary>
     [Theory]
     [InlineData(1, true)]
@@ -66,7 +67,7 @@ public sealed class FoundingTests
         cluster.Leader();
         cluster.Run(TimeSpan.FromSeconds(5));
         (founder.Status.IsLeader && !knowsItsPlan).Should().BeFalse();
-        // Without its plan it knows nobody's address: it needs to be started with the flags it was founded with.
+        // Without its bootstrap flags, the member knows no peer's address, so it cannot converge.
         if (knowsItsPlan)
         {
             cluster.UntilConverged();

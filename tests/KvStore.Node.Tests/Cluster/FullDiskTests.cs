@@ -60,7 +60,7 @@ public sealed class FullDiskTests
         cluster.Until(() => (failed = Failures(leader)) > 1, "a second attempt");
         var until = cluster.World.Now + TimeSpan.FromSeconds(10);
         cluster.Until(() => cluster.World.Now >= until, "ten seconds");
-        // It is not tried with every heartbeat.
+        // The leader backs off, instead of retrying the snapshot with every heartbeat.
         (Failures(leader) - failed).Should().BeInRange(3, 6);
         leader.Status.IsLeader.Should().BeTrue();
         MakeSpace(leader);
@@ -76,7 +76,7 @@ public sealed class FullDiskTests
             var cluster = TestCluster.Found(3, seed: 72, ShortLog);
             var (leader, late) = LeaveOneBehind(cluster);
             late.Start();
-            // Its own store is opened by then, and nothing is written to it meanwhile.
+            // Wait for the transfer to start, so that the fault hits the snapshot's store and not the member's own.
             if (call != StoreCall.Open)
                 cluster.Until(
                     () => late.Traced.Exists(traced => traced.Kind == Primitives.TraceKind.SnapshotReceiveStarted),

@@ -7,8 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A transaction rewrites values that entries just before it make large. No member's store has them when it is
-/// proposed.
+/// A transaction rewrites values that the entries just before it make large. When the transaction is proposed, no
+/// member has applied those entries yet.
 /// </summary>
 public sealed class GrowingValuesTests
 {

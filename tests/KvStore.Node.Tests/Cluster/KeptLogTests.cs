@@ -7,9 +7,9 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A busy cluster in small: a store of 400 KB that does not compress, writes of 40 KB a second, and a usual log of 32
-/// KB. The link to the member that is behind carries 80 KB a second, so the writes during one snapshot are six times
-/// the usual log.
+/// A scaled-down busy cluster: an incompressible store of 400 KB, writes of 40 KB a second, and a log that usually
+/// keeps 32 KB. The link to the lagging member carries 80 KB a second, so the writes during one snapshot are six times
+/// the log's usual size.
 /// </summary>
 public sealed class KeptLogTests
 {
@@ -19,7 +19,9 @@ public sealed class KeptLogTests
     private const int SegmentBytes = 16 << 10;
     private const int LinkBytesPerSecond = 80_000;
 
-    /// <summary>The usual log, what is not flushed yet, and the parts of segments at both ends.</summary>
+    /// <summary>
+    /// The log's size without a lagging member: its usual bytes, unflushed entries, and partial segments at both ends.
+    /// </summary>
     private const int ShortLogBytesMax = UsualBytes + (4 * SegmentBytes);
 
     private static readonly TimeSpan _shorterThanASnapshot = TimeSpan.FromSeconds(8);
@@ -80,7 +82,7 @@ public sealed class KeptLogTests
             );
         if (leaderThen == "hands over to a busy member")
         {
-            // The votes and the next tick reach it in one batch.
+            // Stall the candidate, so that it handles the votes and its next tick in one batch.
             var campaigns = Count(other, TraceKind.BecameCandidate);
             leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id)));
             _cluster.Until(() => Count(other, TraceKind.BecameCandidate) > campaigns, "the campaign");
@@ -144,8 +146,8 @@ public sealed class KeptLogTests
     }
 
     /// <summary>
-    /// The simulated store takes no room on the disk, so this one has just the room for a merge and a snapshot, and 300
-    /// KB more.
+    /// The simulated store uses no disk space. The disks have room for the usual log, a merge of the store's files and
+    /// a snapshot, plus 300 KB.
     /// </summary>
     [Fact]
     public void MemberDownForGood_TakesHalfOfASmallDisksSpareRoom()
@@ -222,7 +224,7 @@ public sealed class KeptLogTests
             );
     }
 
-    /// <summary>The received store is empty, so it needs the whole log.</summary>
+    /// <summary>The repair installs an empty store, so the member has to replay its whole log.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -273,7 +275,9 @@ public sealed class KeptLogTests
         return (leader, followers[0], followers[1]);
     }
 
-    /// <summary>Overwrites ten keys a second, and compacts once, until <see cref="_writes"/> is set to -1.</summary>
+    /// <summary>
+    /// Overwrites ten keys and compacts once in each second, until <see cref="_writes"/> is set to -1.
+    /// </summary>
     private void WriteOn() => _cluster.World.After(TimeSpan.FromMilliseconds(100), () =>
         {
             if (_writes < 0)

@@ -44,12 +44,13 @@ public sealed class LargeRequestTests
     }
 
     /// <summary>
-    /// A rolling upgrade: an entry that one member can never be sent would keep it from all that follow.
+    /// In a rolling upgrade, an entry that is too large for an older member would block all later entries to that
+    /// member.
     /// </summary>
     [Fact]
     public void MemberThatTakesSmallerFrames_LargeRequestIsRefused_WritesGoOn()
     {
-        // Never read when it is refused, so it costs no memory.
+        // The array costs no physical memory, because a refused command is never read.
         var large = new byte[RequestSizes.FormerFrameBytesMax];
         var cluster = TestCluster.Found(3, seed: 2, options => options with { CommandBytesMax = large.Length });
         var former = cluster.Members.First(member => member != cluster.Leader()).Id;

@@ -24,7 +24,7 @@ public sealed class LeaseEndTests
             );
             cluster.AwaitOk(leader, leader.Put("key", "value", lease));
             cluster.Until(() => leader.Get("key") is null, "the end");
-            // The clock of a member runs up to 2 % wrong.
+            // A simulated member's clock drifts by up to 2 %.
             (cluster.World.Now - asked)
                 .Should()
                 .BeGreaterThanOrEqualTo(time * 0.98)

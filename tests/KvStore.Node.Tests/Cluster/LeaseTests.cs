@@ -60,8 +60,8 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L1, L2, L5: the leader is stopped past its lease's end and deposed. The new one starts the time again; the
-    /// revokes of the old one go nowhere.
+    /// L1, L2, L5: the leader is paused beyond the lease's expiry, and deposed. The new leader restarts the TTL, and
+    /// the old leader's revocations are dropped.
     /// </summary>
     [Fact]
     public void DeposedLeader_RevokesNothing()
@@ -101,7 +101,7 @@ public sealed class LeaseTests
         reply.Error.Should().BeOneOf(EtcdErrors.LeaderChanged, EtcdErrors.Timeout, EtcdErrors.NotLeader);
     }
 
-    /// <summary>L3 for renewals that came together.</summary>
+    /// <summary>L3: a leader that is cut off acknowledges no batch of keep-alives either.</summary>
     [Fact]
     public void KeepAlives_KeepEachLease_AndFailOnACutOffLeader()
     {
@@ -127,7 +127,7 @@ public sealed class LeaseTests
         var cluster = TestCluster.Found(3, seed: 6);
         var leader = cluster.Leader();
         Grant(cluster, leader, ttl: 60);
-        // They end together and are revoked in several groups, the last one last.
+        // These leases expire together and are revoked in several groups, so the last leases have to wait.
         var grants = Enumerable
             .Range(1000, 5000)
             .Select(id =>
@@ -184,7 +184,8 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L5: the time was last saved after ten minutes. The minute since then is given again, and an election timeout.
+    /// L5: the remaining TTL was last checkpointed after ten minutes. The lease gets back the minute since then, plus
+    /// an election timeout.
     /// </summary>
     [Fact]
     public void RemainingTime_AfterAllLosePower_IsThatOfTheLastFiveMinutes()
@@ -248,7 +249,7 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L5: leader after leader, restart after restart: the lease lives while it is kept, and ends when it is not.
+    /// L5: across leader changes and restarts, a lease lives while it is renewed, and expires afterwards.
     /// </summary>
     [Fact]
     public void Lease_SurvivesLeadersAndRestarts()
@@ -271,8 +272,8 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L10 in small: many leases end in one second; all go as fast as they are applied, not a slice a tick, and the
-    /// leader keeps leading.
+    /// L10 on a small scale: many leases expire within a second. They are revoked as fast as revocations are applied,
+    /// not just one group for each tick.
     /// </summary>
     [Fact]
     public void ManyLeasesAtOnce_AllGo_UnderTheSameLeader()
@@ -295,7 +296,8 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L5: a keep-alive that is handled after a stall, before the tick that tells of it, counts from when it came.
+    /// L5: a keep-alive is handled after a stall, before the next tick has updated the lane's time. The new TTL must
+    /// count from the keep-alive's arrival.
     /// </summary>
     [Fact]
     public void KeepAlive_BeforeTheTickAfterAStall_CountsInFull()
@@ -307,8 +309,7 @@ public sealed class LeaseTests
             Grant(cluster, member, ttl: 10);
             cluster.AwaitOk(member, member.Put("a", "1", Lease));
             cluster.Run(TimeSpan.FromSeconds(1));
-            // Two in a row: the tick that waits for the end of the first goes behind the call that waits for that of
-            // the second.
+            // Two overlapping pauses queue the pending tick behind the keep-alive.
             member.Process.Pause(TimeSpan.FromSeconds(3));
             cluster.Run(TimeSpan.FromSeconds(2.9));
             member.Process.Pause(TimeSpan.FromSeconds(3));

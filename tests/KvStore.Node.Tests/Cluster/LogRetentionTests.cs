@@ -5,9 +5,9 @@ namespace KvStore.Node.Tests;
 public sealed class LogRetentionTests
 {
     /// <summary>
-    /// N-1's other side: what the store holds durably does leave the disk, also on a member that is never idle. The
-    /// entries kept for catching up are fewer here than those that come in between a flush and the news of it, as on a
-    /// busy member with large values.
+    /// The converse of N-1: entries that the store has flushed are deleted from the log, even if the member is never
+    /// idle. The log keeps fewer entries for catching up than arrive while a flush is reported, as on a busy member
+    /// with large values.
     /// </summary>
     [Fact]
     public void Log_UnderSteadyLoad_IsCutOnDisk()
@@ -36,7 +36,9 @@ public sealed class LogRetentionTests
         member.Get("k4").Should().Be("999");
     }
 
-    /// <summary>Only a cut in memory leads to one on disk, and the trace shows that one.</summary>
+    /// <summary>
+    /// The trace shows only truncations of the log on disk, each of which implies a truncation in memory.
+    /// </summary>
     [Theory]
     [InlineData(1, null, true)]
     [InlineData(1, 1_000UL, false)]
@@ -59,7 +61,9 @@ public sealed class LogRetentionTests
         leader.Traced.Exists(traced => traced.Kind == TraceKind.WalPrefixRemoved).Should().Be(isCut);
     }
 
-    /// <summary>A restart reads what was not flushed into memory: few entries are enough when they are large.</summary>
+    /// <summary>
+    /// A restart loads the unflushed entries into memory, so even a few large entries must trigger a flush.
+    /// </summary>
     [Fact]
     public void Store_AfterSoManyBytes_IsFlushed()
     {

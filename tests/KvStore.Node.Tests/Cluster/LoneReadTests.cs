@@ -6,7 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// N-9: a member says that it answers alone only while its views show everything that any client was told.
+/// N-9: a member may serve linearizable reads without a read index (AnswersAlone) only while its views include
+/// everything that any client was told.
 /// </summary>
 public sealed class LoneReadTests
 {
@@ -55,8 +56,8 @@ public sealed class LoneReadTests
     }
 
     /// <summary>
-    /// The leader applies slowly, so the other member answers puts that follow its own removal in the log before the
-    /// leader has them.
+    /// The leader applies slowly. So the other member answers a put that follows its own removal in the log, before the
+    /// leader has applied that put.
     /// </summary>
     [Fact]
     public void AnswersAlone_AfterTheOtherMemberIsRemoved_WaitsForWhatThatMemberAnswered()

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// C8, D5: a store whose log is gone (a disk not mounted, a directory removed) is half a member. Begun anew it would
-/// forget votes and acknowledged writes; it is refused, as often as it is tried, until somebody decides.
+/// C8, D5: a member has its store but lost its log, for example because a disk is not mounted. With a new log it would
+/// forget votes and acknowledged writes, so every start is refused until an operator intervenes.
 /// </summary>
 public sealed class LostLogTests
 {
@@ -37,8 +37,8 @@ public sealed class LostLogTests
     }
 
     /// <summary>
-    /// A snapshot was adopted, and no start has seen since that the log fits it: where the log is damaged then, the
-    /// store of before may be the last sound one, and the refused start leaves it there.
+    /// A snapshot was adopted, but no start has checked it against the log yet. If the log is damaged now, the previous
+    /// store may be the last valid data, so the refused start must keep that store.
     /// </summary>
     [Fact]
     public void LogDamaged_AfterASnapshotWasAdopted_LeavesTheStoreOfBefore()
@@ -72,9 +72,8 @@ public sealed class LostLogTests
     }
 
     /// <summary>
-    /// A file of the log that was cut short (an interrupted copy, a repaired file system) looks like one that a crash
-    /// tore; the store knows better: nothing is applied that was not on disk. Only who forces a new cluster gets what
-    /// is left.
+    /// A log file truncated by an interrupted copy or a file system repair looks like a torn write. The store reveals
+    /// the loss, because only synced entries are applied. Only --force-new-cluster starts on the remaining data.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -138,7 +137,7 @@ public sealed class LostLogTests
         member.EndedBecause.Should().Contain("the log is missing");
     }
 
-    /// <summary>Whatever the flags plan for a member without data, this one has some.</summary>
+    /// <summary>The flags tell the member to join as a new member, but its store shows that it is not new.</summary>
     [Fact]
     public void LogGone_MemberOfThree_IsRefused()
     {

@@ -53,7 +53,7 @@ public sealed class MembershipTests
     }
 
     /// <summary>
-    /// A cluster grows from one to three to one again, with a log too short for the newcomers: each begins with a
+    /// A cluster grows from one member to three and shrinks again. The log is so short that each new member needs a
     /// snapshot.
     /// </summary>
     [Fact]
@@ -91,7 +91,9 @@ public sealed class MembershipTests
         cluster.AwaitOk(first, first.Put("end", "1"));
     }
 
-    /// <summary>C5: a learner gets everything, votes nothing, and is promoted when it has caught up.</summary>
+    /// <summary>
+    /// C5: a learner receives all entries, does not vote, and can be promoted only when it has caught up.
+    /// </summary>
     [Fact]
     public void Learner_IsPromotedWhenCaughtUp()
     {
@@ -112,7 +114,7 @@ public sealed class MembershipTests
         Promote(cluster, leader, id).Should().Be(EtcdErrors.MemberNotLearner);
     }
 
-    /// <summary>R20: the leader removes itself; the others go on.</summary>
+    /// <summary>R20: the remaining members keep serving after the leader has removed itself.</summary>
     [Fact]
     public void LeaderRemovesItself_OthersElectAnother()
     {
@@ -126,9 +128,7 @@ public sealed class MembershipTests
         next.Status.Members.Should().HaveCount(2);
     }
 
-    /// <summary>
-    /// RAFT-16: it hears that the others' disks know of its removal, hands over, and is needed no more.
-    /// </summary>
+    /// <summary>RAFT-16: a removed leader hands over once the other members have its removal on disk.</summary>
     [Theory]
     [InlineData(2)]
     [InlineData(3)]
@@ -192,8 +192,8 @@ public sealed class MembershipTests
     }
 
     /// <summary>
-    /// C1: a member whose own store says that it was removed knows it when it starts. It cannot campaign any more, so
-    /// nobody would answer it, and those it served with may take their time to send it away.
+    /// C1: a member must find its removal in its own store at startup. It no longer campaigns, so it gets no answer
+    /// that would tell it, and its former peers may be slow to reject it.
     /// </summary>
     [Fact]
     public void RemovedAndFlushed_KnowsItAtItsStart()
@@ -251,7 +251,7 @@ public sealed class MembershipTests
     }
 
     /// <summary>
-    /// R14: a leader that has a change under way keeps what a follower forwards until it can take it.
+    /// R14: while a membership change is in progress, the leader queues the changes that a follower forwards.
     /// </summary>
     [Fact]
     public void ChangesAtOnceAtAFollower_AreMadeInTurn()
@@ -299,7 +299,7 @@ public sealed class MembershipTests
         cluster.Until(() => !learner.Status.IsLearner, "the promotion");
     }
 
-    /// <summary>C6: a promotion survives the loss of power of everybody.</summary>
+    /// <summary>C6: a promotion survives when all members lose power.</summary>
     [Fact]
     public void Membership_SurvivesLossOfPower()
     {
@@ -389,7 +389,7 @@ public sealed class MembershipTests
         RequestId add = default,
             read = default;
         var shown = 0;
-        // As the fastest of all clients: it goes on at the very moment of the answer.
+        // Act as the fastest possible client, which sends its read from within the callback of the reply.
         member.Answers.Completed = request =>
         {
             if (request == add)

@@ -98,7 +98,9 @@ public sealed class PriorityTests
         cluster.Leader().Should().BeSameAs(preferred);
     }
 
-    /// <summary>It alone has the last committed entry, so no other can win.</summary>
+    /// <summary>
+    /// Only the member with priority 0 has the last committed entry, so no other survivor can win the election.
+    /// </summary>
     [Fact]
     public void LastResort_LeadsIfNoOtherCan_AndThenHandsOver()
     {
@@ -169,7 +171,9 @@ public sealed class PriorityTests
             member.Traced.Count(static traced => traced.Kind == TraceKind.LeadershipTransferStarted)
         );
 
-    /// <summary>After so long that no member remembers a transfer.</summary>
+    /// <summary>
+    /// Returns a cluster that m0 has led for so long that earlier leadership transfers no longer count.
+    /// </summary>
     private static TestCluster LedByTheFirst(params int[] priorities)
     {
         var cluster = Found(seed: 4, priorities);

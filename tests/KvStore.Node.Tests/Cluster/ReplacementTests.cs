@@ -5,8 +5,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A learner that the leader promotes by itself, alone or in a voter's place. Nobody asks a second time here: what a
-/// command began goes on without it.
+/// The leader promotes a learner automatically, as an additional voter or in place of a voter. After the first request,
+/// the change must complete without a client.
 /// </summary>
 public sealed class ReplacementTests
 {
@@ -27,7 +27,7 @@ public sealed class ReplacementTests
     }
 
     /// <summary>
-    /// As a learner that is started again unchanged, and finds out a few ticks later that it is still full.
+    /// Simulates a learner that is restarted without more room, and suspends itself again a few ticks later.
     /// </summary>
     [Fact]
     public void AutoPromoted_Learner_ThatIsSoundOnlyForMoments_GetsNoVote()
@@ -60,7 +60,7 @@ public sealed class ReplacementTests
         UntilMembers(cluster, [.. cluster.Members.Select(member => member.Id)]);
     }
 
-    /// <summary>The one that is replaced leads, follows, or is dead.</summary>
+    /// <summary>The replaced member is the leader, a follower, or dead.</summary>
     [Theory]
     [InlineData("leader", 2)]
     [InlineData("follower", 3)]
@@ -124,7 +124,7 @@ public sealed class ReplacementTests
     }
 
     /// <summary>
-    /// All lose their power in the middle of the joint change, whatever of it was flushed: it goes on from there.
+    /// All members lose power during the joint change. It must complete, however much of it the stores had flushed.
     /// </summary>
     [Theory]
     [InlineData(6, 1)]
@@ -157,9 +157,9 @@ public sealed class ReplacementTests
     }
 
     /// <summary>
-    /// The new member is the only incoming voter, and the old one has an entry more, so only that one can win an
-    /// election. A new one that took itself for alone would begin an election at every tick, and its terms would keep
-    /// the other from ever beginning one.
+    /// The new member is the only incoming voter, but the old member has a longer log, so only the old member can win
+    /// an election. If the new member considered itself alone, it would campaign at every tick, and its rising terms
+    /// would keep the old member from campaigning.
     /// </summary>
     [Fact]
     public void OnlyMember_CutOffInTheMiddle_IsReplacedWhenItIsBack()
@@ -181,7 +181,10 @@ public sealed class ReplacementTests
         cluster.AwaitOk(joined, joined.Put("b", "1"));
     }
 
-    /// <summary>A member that was away for the joint change gets a snapshot of its middle, and then its end.</summary>
+    /// <summary>
+    /// A member that missed the start of a joint change gets a snapshot with the joint membership, and then the entry
+    /// that ends the change.
+    /// </summary>
     [Fact]
     public void SnapshotInTheMiddle_CarriesBothSetsOfVoters()
     {
@@ -204,8 +207,8 @@ public sealed class ReplacementTests
             () => leader.Status.Members.Any(static info => info.Stage != MemberStage.Settled),
             "the joint membership"
         );
-        // The incoming voters are without a majority until the one that was away is back: the change waits for it in
-        // its middle.
+        // With the new member cut off, the incoming voters need the returning member for a majority. So the membership
+        // stays joint until that member has its snapshot.
         cluster.Network.Heal();
         cluster.Isolate(joined);
         cluster.Until(
@@ -249,7 +252,7 @@ public sealed class ReplacementTests
     }
 
     /// <summary>
-    /// The voter is removed by hand before its successor has caught up: then that one is only promoted.
+    /// An operator removes the voter before its successor has caught up, so the successor is just promoted.
     /// </summary>
     [Fact]
     public void ReplacedRemovedByHand_LearnerIsPromotedAlone()
@@ -269,7 +272,7 @@ public sealed class ReplacementTests
         UntilMembers(cluster, [.. cluster.Members.Where(member => member != old).Select(member => member.Id)]);
     }
 
-    /// <summary>A learner that an operator added before is taken for it.</summary>
+    /// <summary>An existing learner is made the successor of a voter.</summary>
     [Fact]
     public void AdoptedLearner_Replaces()
     {

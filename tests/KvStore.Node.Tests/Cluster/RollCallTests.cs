@@ -3,8 +3,8 @@ using KvStore.Protocol;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// C7: changes of the membership are checked against the members that answer now. A member that died a moment ago was
-/// heard a moment ago.
+/// C7: membership changes are checked against the members that answer now. Recent heartbeats are not enough, because
+/// they include a member that has just died.
 /// </summary>
 public sealed class RollCallTests
 {
@@ -31,7 +31,9 @@ public sealed class RollCallTests
         cluster.AwaitOk(leader, leader.Put("a", "1"));
     }
 
-    /// <summary>A new leader has heard nobody but its voters, and believes the best of the others.</summary>
+    /// <summary>
+    /// A new leader has heard only from the members that voted for it, and assumes that the other members are alive.
+    /// </summary>
     [Fact]
     public void OneOfThreeIsNotStartedAgain_ALiveOneIsRefused()
     {
@@ -68,7 +70,7 @@ public sealed class RollCallTests
             .Be(EtcdErrors.NotLeader);
     }
 
-    /// <summary>As the API does it: the roll call first, then the change.</summary>
+    /// <summary>Changes the membership as the API does, after a roll call.</summary>
     private static EtcdError? Change(TestCluster cluster, TestMember leader, MembershipRequest change)
     {
         var call = new RollCall();

@@ -50,7 +50,7 @@ public sealed class SingleMemberTests
             CommandKind.Compaction,
             new CompactionRequest { Revision = 11, Physical = true }.ToByteArray()
         );
-        // Others are served meanwhile.
+        // Other requests are served during the compaction.
         cluster.AwaitOk(member, member.Put("a", "2"));
         member.Answers.TryGet(compaction, out _).Should().BeFalse();
         member.Answers.Prolonged.Should().Contain(compaction);
@@ -96,7 +96,7 @@ public sealed class SingleMemberTests
             CommandKind.Compaction,
             new CompactionRequest { Revision = 18, Physical = true }.ToByteArray()
         );
-        // Begun, so that the next one waits for it.
+        // Let the first sweep start, so that the next compaction has to wait for it.
         cluster.Run(1.5 * pause);
         if (!isFull)
             cluster.AwaitOk(
@@ -119,7 +119,9 @@ public sealed class SingleMemberTests
         (self.Name, self.ClientUrls[0], self.PeerUrls[0]).Should().Be(("m0", "http://m0:2379", "http://m0:2380"));
     }
 
-    /// <summary>Clients are let in when it is published.</summary>
+    /// <summary>
+    /// A member serves clients only after it has published itself, so this time adds to every first start.
+    /// </summary>
     [Fact]
     public void NewMember_IsPublishedBeforeItsSecondTick()
     {
@@ -155,8 +157,7 @@ public sealed class SingleMemberTests
     }
 
     /// <summary>
-    /// R11, M8, D7: the process ends at the nth call of the disk, for every n of a run; nothing answered is lost,
-    /// nothing applied twice.
+    /// R11, M8, D7: the process crashes at each disk call in turn. No acknowledged put is lost or applied twice.
     /// </summary>
     [Fact]
     public void Kill_AtAnyCallOfTheDisk_LosesNothingAnswered()
@@ -185,9 +186,7 @@ public sealed class SingleMemberTests
         }
     }
 
-    /// <summary>
-    /// D3: an error of the sync ends the process; what it should have made durable was never answered.
-    /// </summary>
+    /// <summary>D3: a failed sync ends the process, and the unsynced write is never acknowledged.</summary>
     [Fact]
     public void FailedSync_EndsTheProcess_AndAnswersNothing()
     {
@@ -207,8 +206,8 @@ public sealed class SingleMemberTests
     }
 
     /// <summary>
-    /// A lane that could not post tries again at the latest with the next tick. Here the Consensus lane is full of
-    /// reads at the moment when the log has synced, and nothing else would call the Log lane again.
+    /// A lane retries a failed post by the next tick. Here the Consensus lane is full of reads when the log has synced,
+    /// and nothing but a tick would wake the Log lane again.
     /// </summary>
     [Fact]
     public void FullConsensusLane_WhenTheLogHasSynced_DelaysTheCommitOnly()
@@ -231,8 +230,7 @@ public sealed class SingleMemberTests
     }
 
     /// <summary>
-    /// The clock ticks while its vote is on the way to a slow disk: the election goes on, and no other begins in a
-    /// higher term.
+    /// Ticks arrive while the member's own vote is being synced. They must not start another election in a higher term.
     /// </summary>
     [Fact]
     public void SlowDisk_IsElectedInTheFirstElection()
@@ -251,7 +249,7 @@ public sealed class SingleMemberTests
     }
 
     /// <summary>
-    /// D5, D7: the log's own directory (--wal-dir) is new too; what is acknowledged must not vanish with its name.
+    /// D5, D7: the member creates the directory for --wal-dir, and must make its directory entry durable too.
     /// </summary>
     [Fact]
     public void LogOnADirectoryOfItsOwn_AfterLossOfPower_KeepsWhatWasAnswered()

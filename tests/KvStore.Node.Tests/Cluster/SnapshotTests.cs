@@ -6,7 +6,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A member that needs what the log no longer has gets the store itself (C9, C10, R19, M8).</summary>
+/// <summary>
+/// A member gets a snapshot of the store if it needs entries that the log no longer has (C9, C10, R19, M8).
+/// </summary>
 public sealed class SnapshotTests
 {
     private static NodeOptions ShortLog(NodeOptions options) =>
@@ -81,7 +83,9 @@ public sealed class SnapshotTests
                 .Contain("it would have 24 bytes, the limit is 20");
     }
 
-    /// <summary>C15. Member 0 stands for an alarm that names no member.</summary>
+    /// <summary>
+    /// C15: a leader with a CORRUPT alarm sends no snapshot. Member ID 0 means that the alarm names no member.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -145,7 +149,10 @@ public sealed class SnapshotTests
         (before, late.Node.Applied.Counts.Writes.Puts).Should().Be((30, 31));
     }
 
-    /// <summary>Lost, doubled and damaged chunks: the window goes back, nothing wrong is adopted.</summary>
+    /// <summary>
+    /// Snapshot chunks are lost, duplicated, damaged and reordered. The sender retransmits, and no wrong data is
+    /// adopted.
+    /// </summary>
     [Fact]
     public void FaultyNetwork_DelaysItOnly()
     {
@@ -283,7 +290,6 @@ public sealed class SnapshotTests
         (late.Node.Auth.IsEnabled, late.Get("k19")).Should().Be((true, leader.Get("k19")));
     }
 
-    /// <summary>The same for the calls of the store: checkpoint, write, flush, open.</summary>
     [Fact]
     public void Sender_StoppingMidway_IsFollowedByTheNextLeader()
     {

@@ -4,7 +4,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>`--compaction-sleep-interval=1h`: people hold a compaction with it.</summary>
+/// <summary>
+/// Operators pause a compaction with `--compaction-sleep-interval=1h`, so long intervals must be honored.
+/// </summary>
 public sealed class SweepPauseTests
 {
     [Fact]

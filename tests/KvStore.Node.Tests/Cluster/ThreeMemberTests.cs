@@ -32,7 +32,7 @@ public sealed class ThreeMemberTests
     }
 
     /// <summary>
-    /// As in etcd, a proposal without a leader waits; one that finds none ends with the caller's deadline, not with "no
+    /// As in etcd, a proposal waits for a leader. If none is elected, it fails with the caller's deadline, not with "no
     /// leader".
     /// </summary>
     [Fact]
@@ -71,7 +71,7 @@ public sealed class ThreeMemberTests
             var leader = cluster.Leader();
             var follower = cluster.Members.First(member => member != leader);
             leader.Kill();
-            // Nothing of the leader is under way any more, and the election timeout is not over.
+            // Wait until the leader's last messages have arrived, but less than an election timeout.
             cluster.Run(TimeSpan.FromMilliseconds(300));
             follower.Node!.OnUnreachable(leader.Id);
             var put = follower.Put("a", "1");
@@ -131,8 +131,7 @@ public sealed class ThreeMemberTests
     }
 
     /// <summary>
-    /// R11 with everybody: the whole cluster loses power again and again, with stores flushed ahead of the recorded
-    /// commit index.
+    /// R11: the whole cluster repeatedly loses power, with stores that are flushed ahead of the commit index on disk.
     /// </summary>
     [Fact]
     public void AllLosePower_NothingAnsweredIsLost()
@@ -182,7 +181,7 @@ public sealed class ThreeMemberTests
     }
 
     /// <summary>
-    /// As when all members are told to stop together: the last one must not wait for a successor that is gone.
+    /// When all members are stopped together, the leader must not wait for a successor that has already exited.
     /// </summary>
     [Fact]
     public void StoppingLeader_WhoseSuccessorIsGone_DoesNotWaitForIt()
@@ -235,8 +234,8 @@ public sealed class ThreeMemberTests
     }
 
     /// <summary>
-    /// The strict check of a follower asks the leader who answers: a leader of this moment must not call the others
-    /// dead.
+    /// A follower's strict reconfiguration check asks the leader for the active members. A leader that was just elected
+    /// must not report its peers as dead.
     /// </summary>
     [Fact]
     public void NewLeader_BeforeItTicks_KnowsWhoAnswers()
@@ -267,7 +266,7 @@ public sealed class ThreeMemberTests
         cluster.Leader().Should().Be(target);
     }
 
-    /// <summary>R13: the target is gone; the caller is told, and the leader goes on.</summary>
+    /// <summary>R13: a transfer to a dead member times out, and the cluster keeps serving.</summary>
     [Fact]
     public void MoveLeader_ToADeadMember_EndsWithItsError()
     {
@@ -285,7 +284,7 @@ public sealed class ThreeMemberTests
     }
 
     /// <summary>
-    /// N-4: a transfer that a client asked for is answered too when the member stops, and not with what did not happen.
+    /// N-4: a leadership transfer that is pending when the member stops must be answered with an error.
     /// </summary>
     [Fact]
     public void MoveLeader_OnAMemberThatStops_IsNotSaidToBeDone()
@@ -304,7 +303,8 @@ public sealed class ThreeMemberTests
     }
 
     /// <summary>
-    /// Frames lost, doubled, damaged and late, members killed at random: answered puts stay, all agree at the end.
+    /// Frames are lost, duplicated, damaged and delayed, and members are killed at random. Acknowledged puts must
+    /// survive, and all members must agree at the end.
     /// </summary>
     [Theory]
     [InlineData(100)]

@@ -6,8 +6,8 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Files and stores that keep their changes in memory behave like a twin that is really changed, and leave the original
-/// as it was.
+/// An overlay that keeps changes to files or a store in memory must behave like a copy that is really changed, and must
+/// leave the original untouched.
 /// </summary>
 public sealed class UnwrittenDataTests
 {

@@ -15,18 +15,18 @@ public sealed class MembershipRulesTests
     private static readonly MemberId _new = new(9);
 
     [Theory]
-    [InlineData(1, 1, 1, null)] // one grows to two
+    [InlineData(1, 1, 1, null)] // A single member may add a second voter.
     [InlineData(2, 2, 2, null)]
-    [InlineData(2, 1, 2, "started")] // quorum of three is two
+    [InlineData(2, 1, 2, "started")] // Three voters need two started members.
     [InlineData(3, 3, 3, null)]
-    [InlineData(3, 3, 2, "unhealthy")] // quorum of four is three
-    [InlineData(4, 4, 3, null)] // one down, quorum of five is three
+    [InlineData(3, 3, 2, "unhealthy")] // Four voters need three active members.
+    [InlineData(4, 4, 3, null)] // Five voters need three active members, so one may be down.
     [InlineData(3, 2, 3, "started")]
     public void AddVoter(int voters, int started, int active, string? refusal) =>
         Judge(MembershipRequestKind.AddVoter, _new, voters, started, active).Should().Be(Expected(refusal));
 
     [Theory]
-    [InlineData(3, 3, 2, null)] // a learner needs the quorum that is
+    [InlineData(3, 3, 2, null)] // Adding a learner needs only the current quorum.
     [InlineData(3, 1, 2, null)]
     [InlineData(3, 3, 1, "unhealthy")]
     public void AddLearner(int voters, int started, int active, string? refusal) =>
@@ -34,9 +34,9 @@ public sealed class MembershipRulesTests
 
     [Theory]
     [InlineData(3, 3, 3, 1, null)]
-    [InlineData(3, 3, 2, 1, "unhealthy")] // an answering one goes while another is down
-    [InlineData(3, 3, 2, 3, null)] // the one that is down may go
-    // not while the leader is alone: the one that stays may be dead, and this one only slow
+    [InlineData(3, 3, 2, 1, "unhealthy")] // An active member is removed while another member is down.
+    [InlineData(3, 3, 2, 3, null)] // The member that is down may be removed.
+    // Only the leader answers: the follower that stays may be dead, and the removed follower only slow.
     [InlineData(3, 3, 1, 3, "unhealthy")]
     [InlineData(2, 2, 2, 2, "unhealthy-not")]
     [InlineData(1, 1, 1, 1, "started")]
@@ -47,7 +47,8 @@ public sealed class MembershipRulesTests
             .Be(Expected(refusal == "unhealthy-not" ? null : refusal));
 
     /// <summary>
-    /// C7 of a follower: it makes the leader's checks with the leader's data, and none if it did not ask.
+    /// C7: a follower makes the leader's checks with the result of the leader's roll call. Without that result, it
+    /// refuses the change.
     /// </summary>
     [Theory]
     [InlineData(MembershipRequestKind.AddVoter, 9, 2, "unhealthy")]
@@ -87,7 +88,7 @@ public sealed class MembershipRulesTests
     }
 
     /// <summary>
-    /// C5: a learner is promoted only when it has come nine tenths of the way, answers, and the leader is asked.
+    /// C5: only the leader promotes a learner, and only if the learner answers and has 90 % of the log.
     /// </summary>
     [Theory]
     [InlineData(90, true, null)]
@@ -131,18 +132,18 @@ public sealed class MembershipRulesTests
     }
 
     /// <summary>
-    /// C7: both majorities of the joint membership have to be there, without the one that goes and with the learner
-    /// that comes.
+    /// C7: a replacement needs both majorities of the joint membership: of the old voters, and of the new voters with
+    /// the learner in place of the replaced member.
     /// </summary>
     [Theory]
     [InlineData(3, 3, 3, 3, null)]
-    [InlineData(3, 3, 2, 3, null)] // the dead one is replaced
-    [InlineData(3, 3, 2, 2, null)] // one is dead, another one is replaced: the leader and the learner
+    [InlineData(3, 3, 2, 3, null)] // The dead member is replaced.
+    [InlineData(3, 3, 2, 2, null)] // A live member is replaced while another member is dead.
     [InlineData(3, 3, 1, 3, "unhealthy")]
-    [InlineData(1, 1, 1, 1, null)] // a cluster of one
+    [InlineData(1, 1, 1, 1, null)] // A cluster's only member is replaced.
     [InlineData(5, 5, 3, 2, null)]
     [InlineData(5, 5, 2, 5, "unhealthy")]
-    [InlineData(3, 2, 3, 3, null)] // it never started
+    [InlineData(3, 2, 3, 3, null)] // The replaced member never started.
     [InlineData(3, 1, 3, 1, "started")]
     public void Replace(int voters, int started, int active, int replaced, string? refusal)
     {
@@ -178,7 +179,7 @@ public sealed class MembershipRulesTests
     private static MembershipRequest Request(MembershipRequestKind kind, MemberId member) =>
         new() { Kind = kind, Member = member };
 
-    /// <summary>Voters 1..n; the first ones are started.</summary>
+    /// <summary>Returns voters with IDs from 1, of which the first `started` have started.</summary>
     private static MemberTable Members(int voters, int started)
     {
         var members = new List<Member>();
@@ -194,7 +195,9 @@ public sealed class MembershipRulesTests
         return new MemberTable(members, []);
     }
 
-    /// <summary>Member 1 leads; the first ones answer.</summary>
+    /// <summary>
+    /// Returns the health of a cluster in which member 1 leads, and the first `active` members answer.
+    /// </summary>
     private static ClusterHealth Health(int voters, int active)
     {
         var peers = new List<PeerStatus>();

@@ -13,8 +13,8 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class EtcdLogTarget : FuzzTarget
 {
-    // Parts that are no records: the next file, the file of the v2 store, bytes after the last record, and a later
-    // etcd.
+    // These part types are not records. They start the next file, write the v2 store's file, add bytes after the last
+    // record, and select a later etcd version.
     private const byte Cut = 4;
     private const byte V2Store = 6;
     private const byte Tail = 7;

@@ -7,7 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A frame between members, without its IDs and its checksum. What is read must be written and read again as the same.
+/// Fuzzes the peer codec. The input is a frame without its IDs and checksum. A decoded frame must survive a round trip
+/// unchanged.
 /// </summary>
 public sealed class PeerMessagesTarget : FuzzTarget
 {

@@ -28,7 +28,7 @@ public sealed class AcquaintancesTests
             .Known.Judge(emptied.Id, emptied.Known.IntroduceBriefly(), restarted.Status)
             .Should()
             .Be(DirectoryIsNew);
-        // Its disk was only not mounted.
+        // The member is admitted again with its real directory, as if its disk had just not been mounted.
         Both(restarted, members[2].Restart()).Should().Be((Admitted, Admitted));
     }
 
@@ -100,7 +100,9 @@ public sealed class AcquaintancesTests
         known.IsOutvoted(status).Should().BeFalse();
     }
 
-    /// <summary>If the file cannot be written, members that it already has must still connect.</summary>
+    /// <summary>
+    /// If the identity file cannot be written, the peers that it already lists must still be able to connect.
+    /// </summary>
     [Fact]
     public void Peer_WaitsOnlyForItsOwnIdAndTheHistory()
     {
@@ -124,7 +126,10 @@ public sealed class AcquaintancesTests
         Both(members[0], Join(4, _prng)).Should().Be((DirectoryIsNew, OwnDirectoryIsNew));
     }
 
-    /// <summary>Its flags still describe a cluster of one, so it needs no vote to serve an empty one.</summary>
+    /// <summary>
+    /// The wiped founder's flags still describe a single-member cluster, so it could serve an empty store without a
+    /// vote.
+    /// </summary>
     [Fact]
     public void EmptiedFounder_OfAClusterThatHasGrown_MustStop()
     {
@@ -266,7 +271,7 @@ public sealed class AcquaintancesTests
         restored[0].MeetOlderRelease(old[2]).Should().Be(OtherHistory);
         Run(Second, restored);
         Both(restored[0], old[2]).Should().Be((OtherHistory, OtherHistory));
-        // It has gone back to the older release.
+        // A known member of the restored cluster is still admitted after a downgrade to the older release.
         restored[0].MeetOlderRelease(restored[2]).Should().Be(Admitted);
     }
 
@@ -366,7 +371,8 @@ public sealed class AcquaintancesTests
     }
 
     /// <summary>
-    /// The leader ran an older release when the ID was applied, and the member that knows it is down or behind.
+    /// The leader ran an older release when the history ID was applied, and the member that knows the ID is down or
+    /// behind.
     /// </summary>
     [Fact]
     public void HistoryId_AfterAnUpgrade_IsProposedOnlyIfNoMemberCanKnowOne()
@@ -427,7 +433,7 @@ public sealed class AcquaintancesTests
         members[0].Meet(Found(3, _prng)[2]).Should().Be(DirectoryIsNew);
     }
 
-    /// <summary>What the left one says of the right one, and the reverse.</summary>
+    /// <summary>Returns each member's verdict on the other.</summary>
     private static (PeerVerdict, PeerVerdict) Both(KnowingMember left, KnowingMember right) =>
         (left.Meet(right), right.Meet(left));
 }

@@ -6,7 +6,7 @@ using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The starts of m1, whose peers are m2 and m3.</summary>
+/// <summary>Tests when a start of member m1, whose peers are m2 and m3, is fenced.</summary>
 public sealed class FenceRulesTests
 {
     private static readonly BootstrapPlan Founding = FoundingWith("token");

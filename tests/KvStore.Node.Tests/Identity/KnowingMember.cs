@@ -42,7 +42,7 @@ internal sealed class KnowingMember
             RestoredMembers = [.. Ids(count)],
         });
 
-    /// <summary>Members with the data of a release without the file.</summary>
+    /// <summary>Creates members whose data is from a release that had no identity file.</summary>
     public static KnowingMember[] Upgrade(int count, Prng prng) => Begin(count, prng, self => new OpenedData
         {
             Self = self,
@@ -50,7 +50,10 @@ internal sealed class KnowingMember
             HasHadLeader = true,
         });
 
-    /// <summary>Members with etcd's directories. etcd had started the first ones.</summary>
+    /// <summary>
+    /// Creates members on directories taken over from etcd. The first <paramref name="started"/> of them had run under
+    /// etcd.
+    /// </summary>
     public static KnowingMember[] Convert(int count, int started, Prng prng) =>
         Begin(count, prng, self => new OpenedData
         {
@@ -60,7 +63,7 @@ internal sealed class KnowingMember
             MembersOfEtcd = [.. Ids(started)],
         });
 
-    /// <summary>A new member, which the given ones list from now on.</summary>
+    /// <summary>Creates a joining member, and adds it to the member lists of the given members.</summary>
     public static KnowingMember Join(ulong id, Prng prng, params KnowingMember[] listing)
     {
         var self = new MemberId(id);
@@ -74,7 +77,7 @@ internal sealed class KnowingMember
         );
     }
 
-    /// <summary>The members apply the ID of their history, and all meet.</summary>
+    /// <summary>Gives the members a history ID, and checks that they all admit each other.</summary>
     public static void Run(ulong history, params KnowingMember[] members)
     {
         foreach (var member in members)
@@ -149,7 +152,7 @@ internal sealed class KnowingMember
         );
     }
 
-    /// <summary>The other member connects to this one.</summary>
+    /// <summary>Returns this member's verdict when the other member connects.</summary>
     public PeerVerdict Meet(KnowingMember other) => Known.Meet(other.Id, other.Known.Introduce(other.Status), Status);
 
     public PeerVerdict MeetOlderRelease(KnowingMember other) => Known.Meet(other.Id, peer: null, Status);

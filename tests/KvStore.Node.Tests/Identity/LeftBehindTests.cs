@@ -5,7 +5,9 @@ using static KvStore.Node.Tests.KnowingMember;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A member that goes on alone never stops the members that it has left.</summary>
+/// <summary>
+/// A member that starts a new cluster from its data, by recovery or by force, never stops its former peers.
+/// </summary>
 public sealed class LeftBehindTests
 {
     private const ulong History = 0x1111;

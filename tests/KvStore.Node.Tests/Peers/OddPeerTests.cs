@@ -9,8 +9,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Whatever another member sends, no lane ends, and the member starts again with what it took. The tests speak for the
-/// two other members of a cluster; a lane that throws fails the simulated world.
+/// No message from a peer may crash a lane or keep the member from restarting. The tests play the two other members of
+/// a cluster. A lane that throws fails the simulation.
 /// </summary>
 public sealed class OddPeerTests
 {
@@ -18,7 +18,7 @@ public sealed class OddPeerTests
 
     public static TheoryData<ulong> Seeds => [.. Enumerable.Range(1, 25).Select(static seed => (ulong)seed)];
 
-    /// <summary>A leader whose protocol is right and whose entries are not.</summary>
+    /// <summary>The leader follows the protocol, but its entries have random content.</summary>
     [Theory]
     [MemberData(nameof(Seeds))]
     public void OddEntriesOfALeader_AreAppliedOrPassedOver(ulong seed)
@@ -33,7 +33,7 @@ public sealed class OddPeerTests
         {
             var data = prng.Chance(1, 3) ? odd.MakeBytes<MembershipCommand>() : odd.MakeBytes<Command>();
             var isChange = prng.Chance(1, 3);
-            // A command of a later version ends the member: it cannot know what the others make of it.
+            // Skip unknown commands: they stop the member by design, because it cannot apply them as its peers do.
             if (
                 !isChange
                 && CommandFields.TryRead(data, out var command)
@@ -68,7 +68,7 @@ public sealed class OddPeerTests
         last.Value.Should().BeGreaterThan(10);
     }
 
-    /// <summary>Frames of every kind, near what is true and far from it, whole and damaged.</summary>
+    /// <summary>Sends frames of every kind, with plausible and absurd values, both intact and damaged.</summary>
     [Theory]
     [MemberData(nameof(Seeds))]
     public void OddFrames_AreAnsweredOrRefused(ulong seed)
@@ -99,7 +99,7 @@ public sealed class OddPeerTests
     }
 
     /// <summary>
-    /// A snapshot in which some records are missing, changed or too many: what is adopted is what a start can read.
+    /// The snapshot has missing, changed or extra records. If the member adopts it, the member must be able to restart.
     /// </summary>
     [Theory]
     [MemberData(nameof(Seeds))]
@@ -121,7 +121,7 @@ public sealed class OddPeerTests
             view.CopyKeyValue(cursor.Version, new ByteWriter());
     }
 
-    /// <summary>One member of three that runs; the test speaks for the others.</summary>
+    /// <summary>Returns a cluster of three in which only one member runs. The test plays the other members.</summary>
     private static (TestCluster Cluster, TestMember Member, TestMember Other) Alone(ulong seed, bool leftBehind = false)
     {
         var cluster = TestCluster.Found(3, seed, static options =>

@@ -25,8 +25,8 @@ public sealed class PeerCodecTests
     }
 
     /// <summary>
-    /// Releases up to 0.2 refuse a message with flags above 3. They would ignore the term, and might append the command
-    /// in another one.
+    /// Releases up to 0.2 refuse a message with flags above 3. Without the flag they would ignore the proposal's term,
+    /// and might append the command in another term.
     /// </summary>
     [Fact]
     public void Proposal_ForOneTerm_HasAFlagThatOlderReleasesRefuse()
@@ -187,7 +187,9 @@ public sealed class PeerCodecTests
             );
     }
 
-    /// <summary>R9: wrong cluster, wrong addressee, another sender than the connection's.</summary>
+    /// <summary>
+    /// R9: a frame is refused if its cluster or recipient is wrong, or its sender differs from the connection's.
+    /// </summary>
     [Fact]
     public void Frame_ForSomebodyElse_IsRefused()
     {
@@ -208,7 +210,7 @@ public sealed class PeerCodecTests
     }
 
     /// <summary>
-    /// Fuzz: any byte changed, any length cut, any bytes at all: refused, or a well-formed message; never an exception.
+    /// Changes one random byte of a frame, or truncates the frame. The codec must refuse it without an exception.
     /// </summary>
     [Fact]
     public void DamagedFrames_NeverThrow_AndTheChecksumSeesThem()
@@ -225,7 +227,8 @@ public sealed class PeerCodecTests
     }
 
     /// <summary>
-    /// The same with a checksum that fits, as a peer with a defect would send it: what is accepted can be stepped.
+    /// Damaged frames get a valid checksum, as from a buggy peer. The entries of an accepted append must be
+    /// consecutive.
     /// </summary>
     [Fact]
     public void WrongFramesWithRightChecksum_NeverThrow()

@@ -41,7 +41,9 @@ internal sealed class ModelledLog
         return client;
     }
 
-    /// <summary>Forgets the clients' figures, and runs on. No call times out; its latency shows instead.</summary>
+    /// <summary>
+    /// Clears the clients' latencies, and runs the model. Calls never time out, so a slow call shows as high latency.
+    /// </summary>
     public void Run(double seconds)
     {
         _clients.ForEach(static client => client.LatencyMillis.Clear());

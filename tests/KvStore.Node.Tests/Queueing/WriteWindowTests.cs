@@ -38,7 +38,9 @@ public sealed class WriteWindowTests
         flooders.Sum(static client => client.DoneMegabytes).Should().BeGreaterThan(0.8 * 30 * megabytesPerSecond);
     }
 
-    /// <summary>Whole batches end after long pauses here, as they also do behind a follower's narrow link.</summary>
+    /// <summary>
+    /// A disk with low bandwidth completes large batches after long pauses, as does a follower behind a slow link.
+    /// </summary>
     [Theory]
     [InlineData(0.5, 50_000, 2000)]
     [InlineData(2, 10_000, 500)]

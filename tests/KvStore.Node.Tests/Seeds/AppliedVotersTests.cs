@@ -5,7 +5,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The checker of acknowledged entries asks the disks of those who voted, also when a member replays an old membership.
+/// The durability checker must examine the disks of an entry's real voters, even while a member replays an old
+/// membership.
 /// </summary>
 public sealed class AppliedVotersTests
 {
@@ -23,7 +24,7 @@ public sealed class AppliedVotersTests
         Learn(90, Two);
         _voters.Of(new LogIndex(100), isSettled: true).Should().Equal(Two);
 
-        // The store that it starts from is of before the change.
+        // A member restarts from a store that predates the membership change.
         Learn(84, One);
         _voters.Of(new LogIndex(112), isSettled: true).Should().Equal(Two);
     }

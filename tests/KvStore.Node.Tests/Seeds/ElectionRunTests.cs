@@ -10,8 +10,8 @@ public sealed class ElectionRunTests
     private static readonly TimeSpan Far = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
-    /// Both who are left miss the leader at the same time, and an answer takes as long as a tick: still one of them
-    /// stands, and at once.
+    /// The survivors miss the leader at the same time, and a round trip takes a whole tick. Still, exactly one of them
+    /// must campaign, without delay.
     /// </summary>
     [Theory]
     [InlineData(3)]
@@ -22,7 +22,7 @@ public sealed class ElectionRunTests
         figures.Failure.Should().BeNull();
         figures.WithoutLeader.Should().HaveCount(12);
         figures.SplitVotes.Should().Be(0);
-        // An election timeout, less what had passed of it, and two round trips.
+        // The outage lasts for the rest of an election timeout, plus two round trips.
         Assert.All(figures.WithoutLeader, static time =>
             time.Should()
                 .BeGreaterThanOrEqualTo(TimeSpan.FromSeconds(0.9))
@@ -45,7 +45,7 @@ public sealed class ElectionRunTests
     }
 
     /// <summary>
-    /// Calls that require a leader wait for the next one only if the status says that the last was lost a moment ago.
+    /// Calls that require a leader wait for an election only if the status says that the leader was lost recently.
     /// </summary>
     [Fact]
     public void LeaderKilled_TheStatusSaysSinceWhen_UntilTheNextLeads()
@@ -87,7 +87,7 @@ public sealed class ElectionRunTests
         );
     }
 
-    /// <summary>Heartbeats that come up to three of their intervals late are no reason.</summary>
+    /// <summary>Heartbeats that are up to three intervals late must not cause an election.</summary>
     [Fact]
     public void LeaderAlive_UnderJitter_IsNotReplaced() =>
         ElectionRun

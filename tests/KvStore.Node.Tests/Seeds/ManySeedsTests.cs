@@ -13,8 +13,7 @@ public sealed class ManySeedsTests
     private const int Seeds = 200;
 
     /// <summary>
-    /// C18: besides being right, the seeds have to have done something. A sample of them gives the same transcript a
-    /// second time.
+    /// C18: the seeds must pass and also reach the minimum coverage. Some run twice, and must give the same transcript.
     /// </summary>
     [Fact]
     public void ManySeeds_FaultsOfEveryKind_SafeAndLiveAndNotIdle()
@@ -30,7 +29,7 @@ public sealed class ManySeedsTests
     [Fact]
     public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
     {
-        // In the last four, the window can shrink too far on a slow disk.
+        // The last four seeds detect a write window that shrinks too far on a slow disk.
         int[] seeds = [.. Enumerable.Range(1, 10), 748, 1789, 8141, 8253];
 
         var results = seeds.Select(static seed => NodeRun.RunOverloaded((ulong)seed));

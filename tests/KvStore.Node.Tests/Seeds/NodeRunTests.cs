@@ -3,12 +3,12 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Whole members in the simulated world. A failing seed is reproduced by <c>./build.sh simulate --seed N --lines</c>; a
-/// found defect leaves its seed here.
+/// Runs whole members in the simulator. Reproduce a failure with <c>./build.sh simulate --seed N --lines</c>, and add
+/// its seed here as a regression test.
 /// </summary>
 public sealed class NodeRunTests
 {
-    /// <summary><see cref="ManySeedsTests"/> runs twenty times as many.</summary>
+    /// <summary>A quick sample: <see cref="ManySeedsTests"/> runs twenty times as many seeds.</summary>
     [Fact]
     public void Seeds_FaultsOfEveryKind_SafeAndLive()
     {
@@ -17,7 +17,7 @@ public sealed class NodeRunTests
         results.Should().OnlyContain(result => result.Failure == null);
     }
 
-    /// <summary>At 3d73959, a member joined late in these, and its snapshot arrived before its first tick.</summary>
+    /// <summary>Regression seeds: a member joined late, and its snapshot arrived before its first tick.</summary>
     [Theory]
     [InlineData(7011668)]
     [InlineData(7013763)]

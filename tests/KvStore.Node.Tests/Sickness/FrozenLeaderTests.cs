@@ -2,7 +2,7 @@ using KvStore.Platform;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What a follower has passed to a leader that freezes goes to the next leader (N-12).</summary>
+/// <summary>Requests that a follower has forwarded to a frozen leader are resent to the next leader (N-12).</summary>
 public sealed class FrozenLeaderTests
 {
     private static readonly TimeSpan _frozen = TimeSpan.FromSeconds(5);
@@ -16,7 +16,7 @@ public sealed class FrozenLeaderTests
         var frozen = cluster.World.Now;
         leader.Process.Pause(_frozen);
         var puts = new List<Primitives.RequestId>();
-        // The later ones arrive while there is no leader, and just after the next one is known.
+        // Keep writing, so that some puts arrive while there is no leader, and some just after the election.
         while (cluster.World.Now - frozen < TimeSpan.FromSeconds(1.5))
         {
             puts.Add(member.Put("a", $"{puts.Count}"));
@@ -28,7 +28,7 @@ public sealed class FrozenLeaderTests
             .Equal(puts.Select((_, i) => before.Value + i + 1));
         (cluster.World.Now - frozen).Should().BeLessThan(TimeSpan.FromSeconds(2));
 
-        // The old leader finds the commands in its connection when it goes on.
+        // When the old leader resumes, it receives the forwarded commands. They must not be applied again.
         cluster.Run(2 * _frozen);
         cluster.Members.Should().OnlyContain(any => any.CurrentRevision.Value == before.Value + puts.Count);
     }
@@ -51,7 +51,7 @@ public sealed class FrozenLeaderTests
     }
 
     /// <summary>
-    /// Such a leader may pass the command on when it continues, so a second one could be applied as well.
+    /// An older leader may forward the command when it resumes, so a resent command could be applied twice.
     /// </summary>
     [Fact]
     public void Write_PassedToAFrozenLeaderOfAnOlderRelease_IsNotRepeated()

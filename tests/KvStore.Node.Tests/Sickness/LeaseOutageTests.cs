@@ -21,7 +21,7 @@ public sealed class LeaseOutageTests
     {
         var cluster = TestCluster.Found(1, seed: 1);
         var leader = cluster.Leader();
-        // A lease that is granted with the leader's first entry gets an election timeout more.
+        // Commit a put first: a lease that is granted with the leader's first entry lasts an election timeout longer.
         cluster.AwaitOk(leader, leader.Put("a", "1"));
         Grant(cluster, leader);
         if (part == "process")
@@ -35,8 +35,8 @@ public sealed class LeaseOutageTests
     }
 
     /// <summary>
-    /// The leader notices only after one to two election timeouts that it has no quorum. Its log would keep a
-    /// revocation.
+    /// The leader notices the loss of its quorum only after one to two election timeouts. A revocation proposed
+    /// meanwhile would stay in its log.
     /// </summary>
     [Fact]
     public void Leader_WhoseFollowersAreFrozen_RevokesNothing()

@@ -11,7 +11,7 @@ public sealed class SickMemberTests
     private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan _noticed = TimeSpan.FromSeconds(1.5);
 
-    /// <summary>D9.</summary>
+    /// <summary>D9: if the leader's disk hangs, another member takes over, and no client reads stale data.</summary>
     [Theory]
     [InlineData("log")]
     [InlineData("apply")]
@@ -200,7 +200,9 @@ public sealed class SickMemberTests
         cluster.Await(leader, leader.Put("b", "1")).Error.Should().Be(EtcdErrors.TooManyRequests);
     }
 
-    /// <summary>Such a leader would refuse the whole answer to its heartbeat, and lose its quorum.</summary>
+    /// <summary>
+    /// An older leader would reject a heartbeat response that reports the hang, and so lose its quorum.
+    /// </summary>
     [Fact]
     public void Follower_ThatHangs_DoesNotTellALeaderOfAnOlderRelease()
     {

@@ -35,7 +35,9 @@ public sealed class StallTests
         member.Node.Stall.Should().BeNull();
     }
 
-    /// <summary>Such a member applies nothing, although its Log and Apply lanes have nothing to wait for.</summary>
+    /// <summary>
+    /// A member that cannot store its snapshot applies nothing, although its Log and Apply lanes are idle.
+    /// </summary>
     [Fact]
     public void Snapshot_ThatCannotBeStored_IsAStall()
     {
@@ -113,7 +115,7 @@ public sealed class StallTests
         vitals.StallAt(later).Should().BeNull();
     }
 
-    /// <summary>The thread of the ticks goes on while the store writes a batch, here for three seconds.</summary>
+    /// <summary>Ticks continue while the store takes three seconds to write a batch.</summary>
     [Theory]
     [InlineData(1, false, true)]
     [InlineData(300, false, false)]

@@ -7,7 +7,7 @@ namespace KvStore.Node.Tests;
 public sealed class BoltTests
 {
     /// <summary>
-    /// Random buckets, from none to thousands of keys, small and larger than pages, come back as they went in.
+    /// The random buckets have from zero to thousands of keys, and some records are larger than a page.
     /// </summary>
     [Theory]
     [InlineData(1)]
@@ -85,7 +85,8 @@ public sealed class BoltTests
     }
 
     /// <summary>
-    /// Each transaction has the same records in other pages, so every page that a reader still expects is overwritten.
+    /// Each bbolt transaction moves the same records to other pages, and so overwrites every page that the reader
+    /// expects.
     /// </summary>
     [Theory]
     [InlineData(60)]

@@ -96,7 +96,7 @@ public sealed class LargeSnapshotTests
     }
 
     /// <summary>
-    /// Some keys continue others with bytes that look like a revision, so that their rows are mixed. A revision may
+    /// Some keys are another key plus bytes that look like a revision, so that their rows interleave. A revision may
     /// change a key several times.
     /// </summary>
     [Fact]

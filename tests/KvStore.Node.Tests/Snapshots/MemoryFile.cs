@@ -2,7 +2,7 @@ using KvStore.Platform;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The bytes of a file that a test has made, to be read.</summary>
+/// <summary>A read-only file over a byte array.</summary>
 internal sealed class MemoryFile(byte[] bytes) : IFile
 {
     public long Length => bytes.Length;

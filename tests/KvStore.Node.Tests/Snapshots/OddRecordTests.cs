@@ -6,7 +6,7 @@ using static KvStore.Node.Tests.EtcdLogWriter;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What etcd has accepted is not damage, in its database and in its log.</summary>
+/// <summary>Unusual records that etcd accepts, in its database or its log, must not be treated as damage.</summary>
 public sealed class OddRecordTests
 {
     private static readonly byte[] Latin = [(byte)'j', 0xFC];
@@ -91,8 +91,8 @@ public sealed class OddRecordTests
     }
 
     /// <summary>
-    /// etcd's hash covers the empty record, wherever it stands. Members compare without it, because earlier releases
-    /// drop it.
+    /// A revision bump leaves an empty record, which etcd's hash includes. The hash that members compare omits the
+    /// record, because earlier releases drop it.
     /// </summary>
     [Theory]
     [InlineData(false)]

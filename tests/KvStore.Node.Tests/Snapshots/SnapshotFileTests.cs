@@ -15,8 +15,7 @@ public sealed class SnapshotFileTests
     });
 
     /// <summary>
-    /// Every record of keys, leases and alarms is there again byte for byte; what the file does not carry is made anew
-    /// from it.
+    /// Keys, leases and alarms are restored byte for byte, including the tables that the import has to rebuild.
     /// </summary>
     [Fact]
     public void Store_SavedAndRestored_HasTheSameRecords()
@@ -58,8 +57,8 @@ public sealed class SnapshotFileTests
     }
 
     /// <summary>
-    /// Keys of a lease that is not in the file, and is granted one day: it has them on a member that was restarted
-    /// since as on one that was not, but for those that were written again.
+    /// The snapshot has keys whose lease is missing. When that lease ID is granted later, it gets those keys that were
+    /// not overwritten, whether or not the member has restarted in between.
     /// </summary>
     [Fact]
     public void KeysOfALeaseThatIsNotThere_AreAttachedWhenItIsGranted_OnEveryMember()
@@ -124,7 +123,8 @@ public sealed class SnapshotFileTests
     }
 
     /// <summary>
-    /// The store has only names that are text: two others could be one name here. The import spells them first.
+    /// The store accepts only UTF-8 names, because two invalid names could decode to the same string. The import
+    /// escapes invalid bytes first.
     /// </summary>
     [Theory]
     [InlineData("0A02CF80", "CF80", true, true)] // name "π"
@@ -141,7 +141,7 @@ public sealed class SnapshotFileTests
     }
 
     /// <summary>
-    /// A caller who goes away ends the reading of a large store, and what it read from is closed with the member.
+    /// Reading a large store stops when the caller has gone. The store's copy is closed when the node is disposed.
     /// </summary>
     [Fact]
     public void Image_NobodyWantsIt_IsReadNoFurther()
@@ -159,7 +159,7 @@ public sealed class SnapshotFileTests
         member.Node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)).Should().BeTrue();
     }
 
-    /// <summary>C11: the raised revision is the store's, and nothing below it can be read any more.</summary>
+    /// <summary>C11: the store continues at the bumped revision, and all earlier revisions are compacted.</summary>
     [Fact]
     public void Bump_RaisesTheRevisionAndCompactsBelow()
     {
@@ -173,7 +173,7 @@ public sealed class SnapshotFileTests
         view.Count([0], [0], Revision.Zero).Should().Be(29);
     }
 
-    /// <summary>D10: one wrong bit anywhere is found by the sum.</summary>
+    /// <summary>D10: the checksum detects a flipped bit anywhere in the file.</summary>
     [Fact]
     [Trait("Tier", "e2e")]
     public void Sum_BitFlippedAnywhere_IsRefused()
@@ -197,7 +197,9 @@ public sealed class SnapshotFileTests
         refusal.Message.Should().Be("snapshot missing hash but --skip-hash-check=false");
     }
 
-    /// <summary>D8: a file cut off at any sector is one clear error, with or without its sum checked.</summary>
+    /// <summary>
+    /// D8: a file that is truncated at any sector is refused with a storage error, even without the checksum test.
+    /// </summary>
     [Fact]
     public void File_CutOff_IsRefused()
     {
@@ -211,8 +213,8 @@ public sealed class SnapshotFileTests
     }
 
     /// <summary>
-    /// Bytes are changed where the structure is (pages' heads, elements, keys), the sum is not looked at: the file is
-    /// refused, or what is left of it is a state that a member starts from. Nothing else ends it.
+    /// Changes bytes in page headers, elements and keys, and skips the file's checksum. The import must either refuse
+    /// the file, or give a store on which a member starts.
     /// </summary>
     [Theory]
     [InlineData(1)]
@@ -254,7 +256,7 @@ public sealed class SnapshotFileTests
             file[at] = prng.Chance(1, 3) ? (byte)0xFF : (byte)prng.Below(256);
         }
 
-        // A changed meta page is refused by its own sum: half of them get a right one.
+        // Meta pages have their own checksum. Repair it in half of the files, so that the damage reaches the parser.
         if (prng.Chance(1, 2))
         {
             for (var meta = 0; meta < 2; meta++)

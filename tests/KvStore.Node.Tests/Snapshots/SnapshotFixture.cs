@@ -84,7 +84,7 @@ internal static class SnapshotFixture
         return member;
     }
 
-    /// <summary>The file, by way of a copy of the store as the Snapshot rpc takes it.</summary>
+    /// <summary>Returns a snapshot file, made from a copy of the store as the Snapshot RPC does.</summary>
     public static byte[] Save(TestCluster cluster, TestMember member)
     {
         var copy = new StoreCopy();
@@ -107,7 +107,7 @@ internal static class SnapshotFixture
     public static Applier Start(IOrderedStore store) =>
         new(MvccStore.Open(store, new MvccOptions(), NoTrace.Instance), store, new ApplierOptions(), NoTrace.Instance);
 
-    /// <summary>The keys that are there, with their leases.</summary>
+    /// <summary>Returns the live keys and their leases.</summary>
     public static List<(string Key, long Lease)> Live(IOrderedStore store)
     {
         var keys = new List<(string, long)>();
@@ -126,7 +126,7 @@ internal static class SnapshotFixture
         return records;
     }
 
-    /// <summary>Buckets and records must be in order.</summary>
+    /// <summary>Builds a bbolt file. The buckets and their records must be sorted.</summary>
     public static byte[] FileOf(params (string Name, List<(byte[] Key, byte[] Value)> Records)[] buckets)
     {
         var pages = new ByteWriter();

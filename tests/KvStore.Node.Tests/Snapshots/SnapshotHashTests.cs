@@ -8,7 +8,7 @@ namespace KvStore.Node.Tests;
 
 public sealed class SnapshotHashTests
 {
-    /// <summary>A key index would need more than the length of each key.</summary>
+    /// <summary>Hashing must allocate less than the keys' total size, which rules out building a key index.</summary>
     [Fact]
     public void Hash_OfManyKeys_DoesNotHoldThem()
     {

@@ -31,7 +31,7 @@ public sealed class SnapshotRestoreTests
             (opened.RestoredAt, opened.RestoredMembers.Count, opened.BeginsAlone, opened.HasHadLeader)
                 .Should()
                 .Be((revision, count, count == 1, false));
-        // The alarm came along, as in etcd.
+        // As in etcd, the snapshot's NOSPACE alarm is restored too.
         cluster.Await(leader, leader.Put("after", "restore")).Error.Should().Be(Protocol.EtcdErrors.NoSpace);
         cluster.AwaitOk(
             leader,
@@ -59,7 +59,9 @@ public sealed class SnapshotRestoreTests
         }
     }
 
-    /// <summary>C10: whatever call is the last one, a member starts on the whole or refuses to start.</summary>
+    /// <summary>
+    /// C10: after a crash at any disk call of a restore, the member starts with all the data or refuses to start.
+    /// </summary>
     [Fact]
     public void Restore_CrashAtAnyCall_LeavesAllOrIsRefused()
     {
@@ -73,7 +75,7 @@ public sealed class SnapshotRestoreTests
             member.Disk.FaultOnce(nth, DiskFault.CrashBefore);
             var ended = TryRestore(member, file);
             member.LosePower(PowerLoss.KeepSome);
-            // Before the log's directory is begun there is nothing to be mistaken for a restored member.
+            // Until the log's directory exists, the data cannot be mistaken for a restored member.
             if (
                 member.Disk.Exists("data/member/wal.part")
                 || Wal.WriteAheadLog.Exists(member.Disk, "data/member/wal")

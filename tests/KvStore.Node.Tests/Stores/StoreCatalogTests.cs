@@ -5,8 +5,7 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// C10, D11: whatever call is the last one, the next start finds the old store or the new one, and nothing else
-/// remains.
+/// C10, D11: after a crash at any disk call, the next start finds the old or the new store, and no leftovers.
 /// </summary>
 public sealed class StoreCatalogTests
 {
@@ -37,7 +36,7 @@ public sealed class StoreCatalogTests
             disk.Faults = static (_, _) => DiskFault.None;
             var opened = StoreCatalog.Open(disk, stores, Folder);
             var current = opened.Current;
-            // In the one step: where the new store is, it is known that the log begins behind it.
+            // The switch to the new store and the log's new start are recorded atomically.
             Assert.Equal(current == incoming ? (new LogIndex(7), new Term(3)) : null, opened.LogBegins);
             current.Should().BeOneOf(Folder + "/db-0", incoming);
             sawOld |= current != incoming;

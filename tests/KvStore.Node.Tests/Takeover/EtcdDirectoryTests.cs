@@ -61,7 +61,10 @@ public sealed class EtcdDirectoryTests
         Read().Applied.Should().Be(new LogIndex(20));
     }
 
-    /// <summary>The bucket still has member 3, and member 4 as a learner. etcd refused the second learner.</summary>
+    /// <summary>
+    /// The database's "members" bucket is stale: it still has member 3, and member 4 as a learner. etcd refused to add
+    /// learner 5.
+    /// </summary>
     [Fact]
     public void Members_OfEtcd35_ComeFromTheLog()
     {

@@ -5,7 +5,7 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The reader of etcd's log against a model of a member's raft, by seed.</summary>
+/// <summary>Checks the reader of etcd's log against a model of a raft member, with seeded random histories.</summary>
 public sealed class EtcdLogTests
 {
     private const string Directory = "wal";
@@ -23,7 +23,7 @@ public sealed class EtcdLogTests
     public void AnyHistory_IsReadAsTheModelHasIt() =>
         ForSeeds((history, disk, _) => Read(disk).Should().Be(history.Described()));
 
-    /// <summary>A crash leaves any sectors of the last write unwritten, or the end of the file.</summary>
+    /// <summary>A crash can leave any sectors of the last write unwritten, or truncate the file.</summary>
     [Fact]
     public void TornWrite_LosesNothingThatWasSynced() =>
         ForSeeds(
@@ -54,7 +54,7 @@ public sealed class EtcdLogTests
             }
         );
 
-    /// <summary>This includes the lengths and types of records, which no checksum covers.</summary>
+    /// <summary>Bits are also flipped in the lengths and types of records, which no checksum covers.</summary>
     [Fact]
     public void FlippedBit_IsRefusedOrChangesNothing()
     {
@@ -62,7 +62,7 @@ public sealed class EtcdLogTests
         ForSeeds(
             (history, disk, prng) =>
             {
-                // The type of the very last record cannot be checked against later ones.
+                // Spare the last record: a wrong record type is detected only through later records.
                 var end = history.Writer.Offset;
                 history.Commit();
                 history.Writer.WriteTo(disk, Directory);
@@ -233,7 +233,7 @@ public sealed class EtcdLogTests
         public void Append()
         {
             var data = new byte[_prng.Below(_prng.Chance(1, 5) ? 1500 : 40) + 8];
-            // Without zeros: a sector of them makes damage look like a torn write, to etcd too.
+            // Avoid zeros: a sector of zeros makes damage look like a torn write, to etcd too.
             Array.Fill(data, (byte)(1 + _prng.Below(255)));
             _entries.Add((_term, Last + 1, data));
             Writer.Entry(_term, Last, data);

@@ -38,15 +38,17 @@ internal sealed class EtcdMember
 
     public ulong Last { get; set; }
 
-    /// <summary>The last entry in the database.</summary>
+    /// <summary>The index of the last entry that is applied to the database.</summary>
     public ulong Applied { get; set; }
 
-    /// <summary>Null: the term of that entry. Zero: no record, as in etcd 3.4.</summary>
+    /// <summary>
+    /// The applied term in the database. Null means the term of the last applied entry. Zero omits it, as in etcd 3.4.
+    /// </summary>
     public ulong? AppliedTerm { get; set; }
 
     public Dictionary<string, string> ClusterBucket { get; } = new() { ["clusterVersion"] = "3.5.0" };
 
-    /// <summary>The bucket "members".</summary>
+    /// <summary>The database's "members" bucket: each member's JSON, by ID.</summary>
     public Dictionary<ulong, string> Listed { get; } = [];
 
     public static string Json(ulong id, string more = "") =>
@@ -71,7 +73,7 @@ internal sealed class EtcdMember
         return this;
     }
 
-    /// <summary>The last snapshot of the v2 store.</summary>
+    /// <summary>Writes a snapshot of etcd's v2 store.</summary>
     public void Snapshot(
         SimulatedDisk disk,
         ulong index,

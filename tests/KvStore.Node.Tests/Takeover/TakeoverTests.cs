@@ -5,7 +5,7 @@ using static KvStore.Node.Tests.EtcdMember;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Simulated members start on etcd's files: T-1 to T-3.</summary>
+/// <summary>Starts simulated members on etcd's files, and checks the takeover's invariants T-1 to T-3.</summary>
 public sealed class TakeoverTests
 {
     private const string Marker = "data/proxy";
@@ -13,7 +13,7 @@ public sealed class TakeoverTests
     private const string OldDatabase = Database + ".before-takeover";
 
     /// <summary>
-    /// The first two have different terms, and learn the higher one from each other. The others have run on since.
+    /// The first two members have different terms, and agree on the higher term. The other three have longer logs.
     /// </summary>
     [Fact]
     public void Minority_KeepsTheWayBackOpen_UntilTheOthersCome()
@@ -53,7 +53,10 @@ public sealed class TakeoverTests
         cluster.Members.Should().ContainSingle(member => member.Status.IsLeader);
     }
 
-    /// <summary>It does not vote, and the snapshot has the leader's last entry, so it appends nothing either.</summary>
+    /// <summary>
+    /// The late member neither votes nor appends, because the snapshot includes the leader's last entry. So only the
+    /// snapshot can trigger the takeover.
+    /// </summary>
     [Fact]
     public void LateMember_TakesOver_WhenItInstallsASnapshot()
     {
@@ -87,7 +90,8 @@ public sealed class TakeoverTests
     }
 
     /// <summary>
-    /// Each call of a start and a first write goes wrong once. etcd's files stay, and the next start has every key.
+    /// Each disk call of a start and a first write fails in turn. etcd's files must survive, and the next start must
+    /// have every key.
     /// </summary>
     [Theory]
     [InlineData(DiskFault.CrashBefore)]
@@ -305,7 +309,9 @@ public sealed class TakeoverTests
         return (cluster, member);
     }
 
-    /// <summary>Members of etcd, each with the end of its log, the end of its database, and its term.</summary>
+    /// <summary>
+    /// Creates stopped members with etcd's files, each from its last log index, applied index and term.
+    /// </summary>
     private static TestCluster Stopped(ulong seed, params (ulong Last, ulong Applied, ulong Term)[] states)
     {
         var cluster = TestCluster.Founded(states.Length, seed);
@@ -344,7 +350,7 @@ public sealed class TakeoverTests
             return (platform, TakeoverFiles.InUse(platform.Files, options));
         }
 
-        // A simulated store is not on the simulated disk, so it does not go with its directory.
+        // A simulated store is not on the simulated disk, so deleting its directory does not delete it.
         platform.Stores.Destroy(TakeoverFiles.Converted(options).StoreDirectory + "/db-1");
         EtcdDirectory.Read(platform.Files, options).Convert(platform.Stores, static _ => { });
         return (

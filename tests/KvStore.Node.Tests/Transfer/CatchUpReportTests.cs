@@ -5,7 +5,7 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// What the leader and a member that is behind say, compared with what then happens on a simulated link.
+/// Compares the catch-up reports of the leader and a lagging member with the real progress on a simulated link.
 /// </summary>
 public sealed class CatchUpReportTests
 {

@@ -8,7 +8,7 @@ namespace KvStore.Node.Tests;
 /// </summary>
 internal sealed class LateMember
 {
-    /// <summary>What the release before compressed snapshots announces.</summary>
+    /// <summary>The features that the last release without compressed snapshots announces.</summary>
     public const PeerFeatures FormerFeatures =
         PeerFeatures.Health | PeerFeatures.ProposalsInTerm | PeerFeatures.RenewalGroups;
 
@@ -39,14 +39,14 @@ internal sealed class LateMember
 
     public TestMember Late { get; }
 
-    /// <summary>The leader's.</summary>
+    /// <summary>The leader's outgoing link.</summary>
     public Uplink Link => _uplinks[Leader];
 
     public Uplink LinkOf(TestMember member) => _uplinks[member];
 
     public static NodeOptions ShortLog(NodeOptions options) => options with { CatchUpEntries = 5, CompactLogEvery = 5 };
 
-    /// <summary>Random letters, which shrink by only a fifth.</summary>
+    /// <summary>Returns random characters, which compress by only a fifth.</summary>
     public string Noise(int bytes) => string.Create(bytes, _random, static (letters, random) =>
         {
             foreach (ref var letter in letters)

@@ -149,7 +149,7 @@ public sealed class SnapshotLinkTests
     }
 
     /// <summary>
-    /// The failure of the first snapshot must not make raft ask for a third one, which would replace the second, and so
+    /// The first snapshot's failure must not make raft request a third snapshot, which would replace the second, and so
     /// on.
     /// </summary>
     [Fact]
@@ -219,7 +219,7 @@ public sealed class SnapshotLinkTests
         }
     }
 
-    /// <summary>Two chunks are the window of a member with little memory.</summary>
+    /// <summary>A member with little memory has a window of two chunks.</summary>
     [Theory]
     [InlineData(2)]
     [InlineData(8)]
@@ -255,7 +255,7 @@ public sealed class SnapshotLinkTests
         records.ToArray().Should().Equal(plain);
     }
 
-    /// <summary>It has the only place, and takes about 40 s.</summary>
+    /// <summary>Starts a snapshot that occupies the leader's only send slot for about 40 s.</summary>
     private static (LateMember Scene, TestMember Far) WhileASlowSnapshotIsSent(bool isReadReplica)
     {
         var scene = new LateMember(options =>

@@ -4,7 +4,7 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The way out of one member: all its frames wait in one queue, as behind a slow link with a large buffer.
+/// A member's outgoing link. All its frames wait in one queue, as on a slow link with a large buffer.
 /// </summary>
 internal sealed class Uplink(TestMember member, IPeerNetwork network) : IPeerNetwork
 {
@@ -12,7 +12,7 @@ internal sealed class Uplink(TestMember member, IPeerNetwork network) : IPeerNet
 
     public double BytesPerSecond { get; set; } = double.PositiveInfinity;
 
-    /// <summary>Frames to other members do not wait, if this is set.</summary>
+    /// <summary>If set, only the frames to this member are delayed.</summary>
     public MemberId? SlowOnlyTo { get; set; }
 
     public Func<MemberId, PeerChannel, bool> Drops { get; set; } = static (_, _) => false;

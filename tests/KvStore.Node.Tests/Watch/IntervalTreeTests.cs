@@ -3,7 +3,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The tree of ranges against a list: the same answers after any sequence of changes.</summary>
+/// <summary>Checks the interval tree against a plain list, after random changes.</summary>
 public sealed class IntervalTreeTests
 {
     [Theory]

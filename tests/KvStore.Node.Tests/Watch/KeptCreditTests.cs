@@ -30,7 +30,7 @@ public sealed class KeptCreditTests
             stream.ReadAll().Show().Should().Equal($"0@{revision}: a=v@{revision}");
         }
 
-        // The first ten frames need no message, and then one of eleven does.
+        // The first ten frames need no credit message. After that, every eleventh frame needs one.
         stream.CreditMessages.Should().Be(9);
         fixture.Traces.Should().BeEmpty();
     }

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The dumb store: every change ever made in one list, and beside it what a compaction leaves of it. Tests compare what
-/// watchers got with the list; the lane sees only what is left.
+/// A model of the store: a list of all changes, and the set of changes that compactions removed. Tests compare a
+/// watcher's events with the full list. The Watch lane sees only the changes that remain.
 /// </summary>
 internal sealed class ModelStore : IWatchHistory
 {

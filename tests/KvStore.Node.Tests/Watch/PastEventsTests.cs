@@ -3,8 +3,7 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Clients that catch up and do not read: each holds past events that were read for it alone, and there is memory for
-/// two.
+/// Clients catch up but do not read. Each holds its own copy of the past events, and the memory suffices for two.
 /// </summary>
 public sealed class PastEventsTests
 {
@@ -20,7 +19,7 @@ public sealed class PastEventsTests
         var third = CatchUp();
         (first.Waiting, second.Waiting, third.Waiting).Should().Be((1, 1, 0));
 
-        // Live events are shared by all who are not behind.
+        // Synced watchers share live events, so the budget for past events does not delay them.
         var live = _fixture.OpenStream();
         live.Create("a");
         _fixture.Put("a", "now");

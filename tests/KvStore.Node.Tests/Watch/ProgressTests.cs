@@ -3,7 +3,7 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Progress by request and by interval (rows W2 to W4), and that an ended stream leaves nothing (W12).
+/// Tests requested and periodic progress notifications (W2 to W4), and the cleanup of closed streams (W12).
 /// </summary>
 public sealed class ProgressTests
 {
@@ -18,7 +18,7 @@ public sealed class ProgressTests
         }
     );
 
-    // W3: with no events at all.
+    // W3: a progress request is answered even if a watcher has had no events.
     [Fact]
     public void Request_OnANewWatcher_IsAnsweredForTheWholeStream()
     {
@@ -56,7 +56,9 @@ public sealed class ProgressTests
         stream.ReadAll().Should().BeEmpty();
     }
 
-    /// <summary>W3: no event follows that could bring the answer along. etcd drops such a request.</summary>
+    /// <summary>
+    /// W3: the request must be answered although no event follows to trigger the answer. etcd drops such a request.
+    /// </summary>
     [Fact]
     public void Request_WhileAWatcherReadsAPastWithoutItsKey_IsAnsweredWithoutAnEvent()
     {
@@ -88,7 +90,7 @@ public sealed class ProgressTests
         stream.ReadAll().Show().Should().Equal("-1@2:");
     }
 
-    // W2: the answer waits for the lagging watcher, and there is one for all requests that waited.
+    // W2: the progress response waits for the lagging watcher, and one response answers all waiting requests.
     [Fact]
     public void Request_WhileAWatcherLags_IsAnsweredAfterItsEvents()
     {
@@ -115,7 +117,8 @@ public sealed class ProgressTests
         stream.ReadAll().Show().Should().Equal("1@1: canceled", "-1@1:");
     }
 
-    // W2 within one batch of messages: the request came before the commit, the answer speaks of after it.
+    // W2: the request precedes the commit in one batch, but the response has the commit's revision, so it must follow
+    // the events.
     [Fact]
     public void Request_InOneBatchWithACommit_IsAnsweredAfterTheEvents()
     {
@@ -135,7 +138,7 @@ public sealed class ProgressTests
         _fixture.Put("b");
         _fixture.Tick(Interval - TimeSpan.FromMilliseconds(1));
         stream.ReadAll().Should().BeEmpty();
-        // At most a tenth late.
+        // A notification may be late by a tenth of the interval.
         _fixture.Tick(Interval / 10 + TimeSpan.FromMilliseconds(1));
         stream.ReadAll().Show().Should().Equal("0@2:");
         _fixture.Tick(Interval * 1.1);
@@ -168,7 +171,7 @@ public sealed class ProgressTests
         stream.ReadAll().Show().Should().Equal("0@2: a=0@2", "0@3: a=1@3", "0@5: a=2@4 a=3@5");
     }
 
-    // W12
+    // W12: closing a stream frees its watchers and frames.
     [Fact]
     public void CloseStream_LeavesNothing()
     {
@@ -188,7 +191,7 @@ public sealed class ProgressTests
         _fixture.Statistics().Should().Be(WatchStatistics.Empty with { EventsSent = 2 });
     }
 
-    // W12: the edge has not yet said so, but takes nothing any more.
+    // W12: the stream's sink refuses frames before the Watch service has reported the close.
     [Fact]
     public void Stream_WhoseSinkIsGone_IsForgotten()
     {

@@ -7,7 +7,7 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The real key space beside the dumb store: the same transactions in both, and the lane sees only the real one.
+/// A real MVCC store that gets the same transactions as the model store. The Watch lane sees only the real store.
 /// </summary>
 internal sealed class RealStore : ITraceSink
 {
@@ -42,7 +42,7 @@ internal sealed class RealStore : ITraceSink
         return _keys.Writer.Commit();
     }
 
-    /// <summary>The metadata at once; the sweep in steps of its own.</summary>
+    /// <summary>Commits the compaction's revision. Old versions are removed only by later calls of Sweep.</summary>
     public void Compact(Revision at)
     {
         _keys.Writer.ScheduleCompact(at);

@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Clients that do not read, gaps, compaction and snapshots: a watcher without credit is a cursor (rows W5 to W8, W14).
+/// Tests clients that do not read, missed commits, compactions and snapshots. A watcher without credit keeps only its
+/// next revision (W5 to W8, W14).
 /// </summary>
 public sealed class SlowStreamTests
 {
@@ -43,14 +44,14 @@ public sealed class SlowStreamTests
         stream.Create("a");
         for (var i = 0; i < 100; i++)
             fixture.Put("a", new string('x', 300));
-        // At most one frame beyond the limit.
+        // A stream may exceed its byte limit by one frame.
         stream.Waiting.Should().Be(4);
         var events = stream.ReadAll().SelectMany(response => response.Events).Select(e => e.Kv.ModRevision);
         events.Should().Equal(Enumerable.Range(2, 100).Select(revision => (long)revision));
     }
 
-    // W8: a thousand clients that never read hold a thousand times their credit, whatever is written; others are not
-    // touched.
+    // W8: each of a thousand clients that never read holds only the frames within its credit, and delays no other
+    // client.
     [Fact]
     public void StuckStreams_HoldTheirCreditAndNothingElse()
     {
@@ -69,7 +70,7 @@ public sealed class SlowStreamTests
 
         Assert.All(stuck, stream => stream.Waiting.Should().Be(3));
         fixture.Statistics().LaggingWatchers.Should().Be(1000);
-        // They share what they hold: the same three events.
+        // Each stuck stream holds frames of the same three events.
         fixture.Statistics().FramesInFlight.Should().Be(3 * 1000);
         stuck[500].ReadAll().Sum(response => response.Events.Count).Should().Be(200);
     }
@@ -94,7 +95,7 @@ public sealed class SlowStreamTests
             .Equal("0@4: a=0@2", "1@4: a=0@2", "0@4: a=1@3", "1@4: a=1@3", "0@4: a=2@4", "1@4: a=2@4");
     }
 
-    // W6: told, never skipped.
+    // W6: a watcher is told about compacted events. They are never skipped silently.
     [Fact]
     public void SlowWatcher_OvertakenByCompaction_IsCancelledWithTheCompactRevision()
     {
@@ -143,7 +144,7 @@ public sealed class SlowStreamTests
             .Equal("0@2: a=1@2", "0@4: a=2@3 a=3@4", "0@5: a=4@5", "1@5: a=4@5");
     }
 
-    // The last batch before silence found the lane full: nothing follows that would show the gap.
+    // The lane was full and missed the last commit. No later commit reveals the gap, so a tick must.
     [Fact]
     public void Gap_BeforeSilence_IsHealedByTime()
     {
@@ -156,7 +157,7 @@ public sealed class SlowStreamTests
         stream.ReadAll().Show().Should().Equal("0@2: a=1@2");
     }
 
-    // W5, W4
+    // W4, W5: after a snapshot, watchers get neither repeated events nor events before their start revision.
     [Fact]
     public void Snapshot_ReplacingTheStore_ReplaysNothingToLiveWatchers()
     {
@@ -175,7 +176,7 @@ public sealed class SlowStreamTests
         stream.ReadAll().OrderBy(r => r.WatchId).Show().Should().Equal("0@6: a=6@6", "0@7: a=7@7", "1@7: a=7@7");
     }
 
-    // W5: what the snapshot no longer has is told as compacted.
+    // W5: events that the snapshot no longer has are reported as compacted.
     [Fact]
     public void Snapshot_CompactedBeyondAWatcher_CancelsIt()
     {

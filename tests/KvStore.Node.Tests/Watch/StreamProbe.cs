@@ -4,7 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A client at the end of a stream: reads frames as whole responses when the test lets it, and returns the credit then.
+/// A test's client for one watch stream. It decodes frames only when the test reads them, and then returns their
+/// credit.
 /// </summary>
 internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWatchStreamSink
 {
@@ -144,7 +145,7 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
         Assert.Equal(frame.Content.EventsBytes, stream.Length - head);
         var body = stream.ToArray();
         var response = WatchResponse.Parser.ParseFrom(body);
-        // Field by field what etcd's encoder would have written.
+        // The bytes must be in protobuf's canonical form, as etcd would write them.
         Assert.Equal(response.ToByteArray(), body);
         response.Header = new ResponseHeader { Revision = frame.Content.HeaderRevision.Value };
         return response;

@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A Watch lane over a dumb store, run by hand: nothing happens before <see cref="Run"/>.</summary>
+/// <summary>
+/// A Watch lane over a model store. The test drives the lane: nothing happens before <see cref="Run"/>.
+/// </summary>
 internal sealed class WatchFixture : ILane<WatchMessage>, ITraceSink
 {
     private readonly Queue<WatchMessage> _inbox = new();
@@ -21,7 +23,7 @@ internal sealed class WatchFixture : ILane<WatchMessage>, ITraceSink
 
     public WatchLane Lane { get; }
 
-    /// <summary>Messages handed over at once, at most.</summary>
+    /// <summary>The maximum number of messages in one batch of the lane.</summary>
     public int BatchMax { get; set; } = 8;
 
     public bool IsFull { get; set; }
@@ -53,7 +55,7 @@ internal sealed class WatchFixture : ILane<WatchMessage>, ITraceSink
             Step();
     }
 
-    /// <summary>Hands over one batch.</summary>
+    /// <summary>Lets the lane handle one batch of messages.</summary>
     public void Step()
     {
         var batch = new List<WatchMessage>();

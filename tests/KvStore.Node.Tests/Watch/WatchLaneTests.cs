@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Creating, cancelling, ids, starts, filters, prev_kv: what etcd promises of one watcher (rows W10, W11).
+/// Tests etcd's guarantees for one watcher: creation, cancellation, IDs, start revisions, filters and prev_kv (W10,
+/// W11).
 /// </summary>
 public sealed class WatchLaneTests
 {
@@ -52,7 +53,7 @@ public sealed class WatchLaneTests
         stream.ReadAll().Show().Should().Equal("0@4: a=2@3 a=3@4", "0@5: a=4@5");
     }
 
-    // W10: current + 1.
+    // W10: the watch starts at the current revision plus one.
     [Fact]
     public void Create_AtTheNextRevision_MissesNothing()
     {
@@ -63,7 +64,7 @@ public sealed class WatchLaneTests
         stream.ReadAll().Show().Should().Equal("0@3: a=2@3");
     }
 
-    // W4: nothing below a future start.
+    // W4: a watcher gets neither events nor progress notifications before its start revision.
     [Fact]
     public void Create_InTheFuture_SendsNothingBelowIt()
     {
@@ -75,14 +76,14 @@ public sealed class WatchLaneTests
         _fixture.Tick(TimeSpan.FromHours(1));
         stream.ReadAll().Should().BeEmpty();
         _fixture.Put("a", "4");
-        // The request waited until the revision was reached.
+        // The progress request has waited until the store reached the start revision.
         stream.ReadAll().Show().Should().Equal("0@4: a=4@4", "-1@4:");
         _fixture.Tick(TimeSpan.FromHours(1));
         _fixture.Tick(TimeSpan.FromHours(1));
         stream.ReadAll().Show().Should().Equal("0@4:");
     }
 
-    // W10: a compacted start is told after the creation, with header revision 0, and the stream stays open.
+    // W10: the watcher is first created and then cancelled, with header revision 0. The stream stays open.
     [Fact]
     public void Create_BelowTheCompaction_IsCancelledWithTheCompactRevision()
     {
@@ -180,7 +181,6 @@ public sealed class WatchLaneTests
         stream.ReadAll().Should().BeEmpty();
     }
 
-    // A chosen id is free again after its watcher is cancelled.
     [Fact]
     public void Create_WithAnIdThatWasCancelled_Works()
     {
@@ -191,7 +191,7 @@ public sealed class WatchLaneTests
         stream.Create("b", watchId: 7).Should().Be(7);
     }
 
-    // W11
+    // W11: a filtered event causes no response, not even an empty one.
     [Theory]
     [InlineData(WatchFilters.NoPut, "0@3: a-@3")]
     [InlineData(WatchFilters.NoDelete, "0@2: a=1@2", "0@4: a=2@4")]
@@ -206,7 +206,7 @@ public sealed class WatchLaneTests
         stream.ReadAll().Show().Should().Equal(expected);
     }
 
-    // W11: present for updates and deletes, absent for a creation.
+    // W11: updates and deletes have a prev_kv, and creations have none.
     [Fact]
     public void PreviousKv_IsTheVersionBefore_LiveAndFromHistory()
     {
@@ -222,7 +222,7 @@ public sealed class WatchLaneTests
         late.ReadAll().Show().Should().Equal("0@5: a=1@2 a=2@3(1@2) a-@4(2@3) a=3@5");
     }
 
-    // W11: or absent if compacted.
+    // W11: prev_kv is absent if the previous version is compacted.
     [Fact]
     public void PreviousKv_OfTheCompactRevision_IsAbsent()
     {
@@ -235,7 +235,7 @@ public sealed class WatchLaneTests
         stream.ReadAll().Show().Should().Equal("0@4: a=2@3 a=3@4(2@3)");
     }
 
-    // GHSA-xg4h's range: everything from a key on.
+    // Includes the open-ended range of advisory GHSA-xg4h: all keys from a given key on.
     [Fact]
     public void Ranges_SingleKeyPrefixAndOpenEnded_SeeExactlyTheirKeys()
     {
@@ -257,7 +257,7 @@ public sealed class WatchLaneTests
         seen.Should().Equal("b", "b ba", "b ba c \u00ff", "\0 a b ba c \u00ff", "\0");
     }
 
-    // W1, atomic.
+    // W1: the events of one revision are delivered atomically.
     [Fact]
     public void Transaction_OfManyKeys_ArrivesInOneResponse()
     {
@@ -284,7 +284,7 @@ public sealed class WatchLaneTests
         stream.ReadAll().Show().Should().Equal("0@4: a=1@2 b=1@3 a=2@4 b=2@4");
     }
 
-    // A created response never promises a revision whose events still come.
+    // A watcher that starts now gets no event at or before the revision in its "created" response.
     [Fact]
     public void Create_WhileTheLaneIsBehindTheStore_StartsAfterWhatIsPublished()
     {
@@ -331,7 +331,7 @@ public sealed class WatchLaneTests
         _fixture.Put("a");
         frames.Should().HaveCount(3);
         frames[0].Content.Events.Span[0].Equals(frames[1].Content.Events.Span[0]).Should().BeTrue();
-        // A creation has no prev_kv: even who wants it gets the same bytes.
+        // A creation has no prev_kv, so even the watcher that asked for prev_kv shares the same bytes.
         frames[0].Content.Events.Span[0].Equals(frames[2].Content.Events.Span[0]).Should().BeTrue();
         // The two watchers of the same kind share the whole response.
         frames.Select(frame => frame.Content).Distinct(ReferenceEqualityComparer.Instance).Should().HaveCount(2);

@@ -91,7 +91,7 @@ public sealed class WatchMemoryTests
         stream.ReadAll().Show().Should().Equal("0@3: a=now@3");
     }
 
-    /// <summary>They share a step, but not its events.</summary>
+    /// <summary>The watchers catch up in the same step of the lane, but share no events.</summary>
     [Fact]
     public void PastEvents_OfDifferentKeys_EachCountInFull()
     {

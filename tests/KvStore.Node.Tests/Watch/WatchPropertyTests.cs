@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Random writes, compactions, lost commits, watchers and slowness, against the dumb store. For every watcher: what
-/// came is ordered, unique, whole, atomic, resumable and bookmarkable (W1, W2, W4, W6, W7, W11) — checked by
-/// <see cref="WatcherChecker"/>.
+/// Runs random writes, compactions, missed commits, watchers and slow reads over the model store.
+/// <see cref="WatcherChecker"/> checks that each watcher's events are ordered, unique, complete, atomic, resumable and
+/// bookmarkable (W1, W2, W4, W6, W7, W11).
 /// </summary>
 public sealed class WatchPropertyTests
 {
@@ -28,7 +28,7 @@ public sealed class WatchPropertyTests
         run.EventsJudged.Should().BeGreaterThan(0, "the run has shown something");
     }
 
-    // The same over the real key space, whose sweep removes what compactions made unreachable meanwhile.
+    // With the real MVCC store, the sweep removes compacted versions while the watchers read.
     [Theory]
     [MemberData(nameof(Seeds))]
     public void RandomRun_OverTheRealStore_KeepsEveryGuarantee(ulong seed)
@@ -40,7 +40,7 @@ public sealed class WatchPropertyTests
         run.EventsJudged.Should().BeGreaterThan(0, "the run has shown something");
     }
 
-    // A simulation relies on it: the same seed gives the same frames in the same order.
+    // The simulator needs a deterministic Watch lane: the same seed gives the same frames in the same order.
     [Fact]
     public void RandomRun_Repeated_IsTheSame()
     {

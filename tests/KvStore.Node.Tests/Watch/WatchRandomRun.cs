@@ -81,7 +81,7 @@ internal sealed class WatchRandomRun
         }
     }
 
-    /// <summary>Everybody reads to the end: now everything must have come.</summary>
+    /// <summary>Drains all streams, and checks that every watcher has received all its events.</summary>
     public void Finish()
     {
         _fixture.Tick();
@@ -116,7 +116,8 @@ internal sealed class WatchRandomRun
                     : Change.Put(AnyKey(), new string('v', _prng.Below(40)));
         }
 
-        // Of a revision that is compacted up to itself, etcd and the real store keep only the last change of a key.
+        // Change each key only once in a transaction: at the compaction's own revision, etcd and the real store keep
+        // only a key's last change.
         if (_real is not null)
             transactions =
             [
@@ -132,7 +133,7 @@ internal sealed class WatchRandomRun
     {
         var current = _fixture.Store.Current.Value;
         var at = new Revision(_prng.Between(Math.Max(1, current - 20), current));
-        // Also beyond what the lane has heard of.
+        // A compaction must advance. It may pass the last revision that the lane has seen.
         if (at <= _fixture.Store.Compacted)
             return;
         _fixture.Store.Compact(at);
@@ -186,7 +187,7 @@ internal sealed class WatchRandomRun
         _requested[stream].Enqueue(judge);
     }
 
-    /// <summary>Cancels a watcher, or moves it to another stream from where its client is.</summary>
+    /// <summary>Cancels a random watcher and, unless it was compacted, resumes it on a random stream.</summary>
     private void EndOrResume()
     {
         var ((stream, id), judge) = _judges.ElementAt(_prng.Below(_judges.Count));

@@ -45,7 +45,9 @@ internal sealed class WatcherChecker(
         _bookmark = _first - 1;
     }
 
-    /// <summary>The same watcher again, from what its client has seen.</summary>
+    /// <summary>
+    /// Returns a checker for the same watcher, resumed after the last response that its client has seen.
+    /// </summary>
     public WatcherChecker Resumed()
     {
         // A client that has seen only a part of a revision's fragments asks for that revision again.
@@ -74,7 +76,9 @@ internal sealed class WatcherChecker(
             OnEvents(response, store);
     }
 
-    /// <summary>Bookmarkable: everything up to the revision has come, and none of it comes again.</summary>
+    /// <summary>
+    /// Checks a progress notification: all events up to its revision have arrived, and none may arrive again.
+    /// </summary>
     public void OnProgress(WatchResponse response, ModelStore store)
     {
         var revision = response.Header.Revision;
@@ -87,7 +91,7 @@ internal sealed class WatcherChecker(
         _bookmark = revision;
     }
 
-    /// <summary>Reliable: at the end of the run all has come.</summary>
+    /// <summary>Checks at the end of the run that all expected events have arrived.</summary>
     public void MustBeComplete(ModelStore store)
     {
         if (!IsOvertaken)
@@ -100,7 +104,7 @@ internal sealed class WatcherChecker(
         Assert.Equal(0, response.Header.Revision);
         // The response may have waited for its client while the store was compacted further.
         Assert.InRange(response.CompactRevision, 1, store.Compacted.Value);
-        // Legitimate only when its cursor can have been below: it is not complete up to the compaction.
+        // The cancellation is justified only if the watcher had not yet reached the compacted revision.
         Assert.True(_bookmark < response.CompactRevision);
         IsOver = true;
         IsOvertaken = true;
@@ -112,7 +116,7 @@ internal sealed class WatcherChecker(
         var expected = Expected(store);
         foreach (var received in response.Events)
         {
-            // Ordered, unique and without a gap: exactly the next one that is expected.
+            // Each event must be exactly the next expected event, which rules out gaps, duplicates and reordering.
             Assert.True(_received.Count < expected.Count, "an event that did not happen, or was not asked for");
             var item = expected[_received.Count];
             Assert.Equal(item.Message, received.Kv);
@@ -125,7 +129,7 @@ internal sealed class WatcherChecker(
         var last = response.Events[^1].Kv.ModRevision;
         Assert.True(response.Header.Revision >= last);
         _isWithinFragments = response.Fragment;
-        // Atomic: what comes next is of a later revision.
+        // Unless the response is a fragment, it must end at the end of a revision.
         if (!response.Fragment)
         {
             Assert.True(
