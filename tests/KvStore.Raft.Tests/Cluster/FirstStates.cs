@@ -3,7 +3,7 @@ using KvStore.Primitives;
 namespace KvStore.Raft.Tests;
 
 /// <summary>
-/// Members that have never run, without the log entries that make members of them in the product (BootstrapPlan).
+/// Initial raft states for members that have never run. They omit the membership entries that BootstrapPlan writes.
 /// </summary>
 internal static class FirstStates
 {

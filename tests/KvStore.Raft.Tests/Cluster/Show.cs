@@ -3,7 +3,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>The words of the transcripts.</summary>
+/// <summary>Formats raft's messages and state for the scripts' transcripts.</summary>
 internal static class Show
 {
     public static string Message(in RaftMessage m)

@@ -105,7 +105,7 @@ internal sealed class TestMember
         return ready;
     }
 
-    /// <summary>The disk finishes the oldest write.</summary>
+    /// <summary>Completes the oldest pending disk write. Returns false if there is none.</summary>
     public bool PersistNext(Action<RaftMessage> send)
     {
         if (!_writes.TryDequeue(out var write))
@@ -149,8 +149,7 @@ internal sealed class TestMember
         Applied = [.. state];
         AppliedIndex = snapshot.Index;
         Membership = snapshot.Membership;
-        // The log lane does its writes in turn: what was queued before the mark is in the file before it, and cut off
-        // by it.
+        // The Log lane writes in order, so queued entries reach the disk before the snapshot mark discards them.
         while (_writes.Count > 0)
             PersistNext(static _ => { });
         _diskStart = snapshot;
@@ -159,7 +158,7 @@ internal sealed class TestMember
         Core.SnapshotInstalled(snapshot);
     }
 
-    /// <summary>The store's present state is on disk: a crash does not go back behind it.</summary>
+    /// <summary>Makes the state machine's current state survive a crash.</summary>
     public void Flush() => _flushed = (AppliedIndex, Membership);
 
     public LogIndex FlushedIndex => _flushed.Index;
@@ -207,7 +206,9 @@ internal sealed class TestMember
         Core = new RaftCore(_options, state, new Prng(_seed + (++_lives * 1000003)));
     }
 
-    /// <summary>The disk is replaced by one that knows only this much of the log (R10's cause).</summary>
+    /// <summary>
+    /// Drops the entries after this index from the disk, to simulate the loss of acknowledged entries (R10).
+    /// </summary>
     public void LoseLogAfter(LogIndex last)
     {
         _diskEntries.RemoveAll(entry => entry.Index > last);
@@ -231,7 +232,7 @@ internal sealed class TestMember
 
     private void WriteLater(HardState state)
     {
-        // Not synced: it may survive a crash or not. Here it joins the next write, or is lost with it.
+        // This hard state needs no sync, so a crash may lose it. It queues behind any pending writes.
         if (_writes.Count > 0)
             _writes.Enqueue(new PendingWrite(state, [], [], null));
         else

@@ -62,7 +62,7 @@ public sealed class ProposalCostTests(ITestOutputHelper output)
         output.WriteLine(
             $"{perProposal} bytes per proposal on three members, {Batch * Batches / elapsed.TotalSeconds:N0} proposals/s"
         );
-        // Each member holds its own log; nothing per entry beside.
+        // Each member allocates its own log, and nothing else for each entry.
         perProposal.Should().BeInRange(0, 3 * BytesPerProposalMax);
         Assert.All(cores, core => core.CommitIndex.Should().Be(cores[0].CommitIndex));
     }

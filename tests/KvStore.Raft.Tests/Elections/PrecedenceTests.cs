@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>The member that decides is 5, and its log ends at index 10 in term 2.</summary>
+/// <summary>The member under test has ID 5, and its log ends at index 10 in term 2.</summary>
 public sealed class PrecedenceTests
 {
     private readonly Precedence _precedence = new();

@@ -1,14 +1,16 @@
 namespace KvStore.Raft.Tests;
 
-/// <summary>R17, R11, R19, R14 and the promises of figure 3, by chance: many short lives of small clusters.</summary>
+/// <summary>
+/// Many short random runs of small clusters check R11, R14, R17, R19 and the guarantees in the Raft paper's figure 3.
+/// </summary>
 public sealed class ClusterFuzzTests(ITestOutputHelper output)
 {
     private const int StepsPerSeed = 50_000;
 
-    // One message of one entry per round is the slowest a cluster of these options gets; logs are shorter than this.
+    // At worst, a cluster replicates one entry in each round. The logs have fewer entries than this.
     private const int RecoveryRounds = 3_000;
 
-    // Seeds that once found a defect are among them: 13, 21, 1021, 2010 and 2039.
+    // The ranges include the regression seeds 13, 21, 1021, 2010 and 2039.
     [Theory]
     [InlineData(10, 15)]
     [InlineData(1010, 15)]
@@ -20,7 +22,7 @@ public sealed class ClusterFuzzTests(ITestOutputHelper output)
             total.Add(RunSeed((ulong)seed));
 
         output.WriteLine(total.ToString());
-        // Found by running: about half of what these seeds do (C18).
+        // Each minimum is about half of the count that was measured for these seeds (C18).
         total.Delivered.Should().BeGreaterThan(2_000 * seeds, total.ToString());
         total.Applied.Should().BeGreaterThan(200 * seeds, total.ToString());
         total.ReadsAnswered.Should().BeGreaterThan(10 * seeds, total.ToString());
@@ -30,7 +32,7 @@ public sealed class ClusterFuzzTests(ITestOutputHelper output)
         total.SnapshotsInstalled.Should().BeGreaterThan(seeds, total.ToString());
     }
 
-    // For long runs by hand or at night: KVSTORE_RAFT_SEEDS=first:count.
+    // Set KVSTORE_RAFT_SEEDS=first:count for a long run.
     [Fact]
     public void Cluster_DisturbedByAskedSeeds_KeepsItsPromisesAndRecovers()
     {

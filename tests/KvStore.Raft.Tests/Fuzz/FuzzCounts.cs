@@ -1,6 +1,6 @@
 namespace KvStore.Raft.Tests;
 
-/// <summary>How much a run did: a run that does nothing finds nothing (C18).</summary>
+/// <summary>Counts the actions of a fuzz run, so that a run that did too little can fail (C18).</summary>
 internal sealed class FuzzCounts
 {
     public long Delivered { get; set; }

@@ -4,10 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Raft.Tests;
 
 /// <summary>
-/// A cluster in which everything that may go wrong does, by a seed: messages are lost, doubled, reordered and kept for
-/// long; disks finish late; processes die with what was not synced, and their stores go back to the last flush; the
-/// membership changes; leadership moves; logs are cut and snapshots cross each other. After every step the promises are
-/// checked.
+/// A cluster with seeded random faults. Messages are lost, duplicated, reordered and delayed, and disk writes finish
+/// late. Crashes lose unsynced writes, and take stores back to their last flush. The membership and the leader change,
+/// logs are compacted, and snapshots overlap. Raft's guarantees are checked after every step.
 /// </summary>
 internal sealed class FuzzedCluster
 {
@@ -43,7 +42,7 @@ internal sealed class FuzzedCluster
 
     public FuzzCounts Counts { get; } = new();
 
-    /// <summary>Anything may happen.</summary>
+    /// <summary>Runs random actions and faults, and checks safety after each step.</summary>
     public void Disturb(int steps)
     {
         for (var i = 0; i < steps; i++)
@@ -55,8 +54,8 @@ internal sealed class FuzzedCluster
     }
 
     /// <summary>
-    /// Nothing is lost any more. True when a leader is there, everything is applied, and all members it counts are
-    /// equal.
+    /// Runs without faults. Returns true once there is a leader, and all members in its membership have applied the
+    /// same complete log.
     /// </summary>
     public bool Recover(int roundsMax)
     {
@@ -204,7 +203,7 @@ internal sealed class FuzzedCluster
             Counts.Applied++;
     }
 
-    // Mostly the oldest first, as a connection would; at times any.
+    // Usually delivers the oldest message, as a connection would, and sometimes a random message.
     private void DeliverOne()
     {
         if (_network.Count == 0)

@@ -79,7 +79,7 @@ internal sealed class SafetyChecker
         Committed = LogIndex.Max(Committed, core.CommitIndex);
     }
 
-    // Log matching: one term and index, one entry, and one entry before it.
+    // Log matching: an index and a term determine the entry, and the term of the entry before it.
     private void LogsMatch(RaftCore core, LogIndex settled)
     {
         for (

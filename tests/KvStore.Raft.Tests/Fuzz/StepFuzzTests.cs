@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>RAFT-14, R17, ADA-22-02: whatever a peer says, Step does not throw, and numbers do not run away.</summary>
+/// <summary>
+/// RAFT-14, R17, ADA-22-02: no message from a peer may make Step throw, even with extreme terms and indexes.
+/// </summary>
 public sealed class StepFuzzTests
 {
     [Fact]
@@ -51,7 +53,7 @@ public sealed class StepFuzzTests
         while (member.PersistNext(static _ => { }) || member.ApplyNext()) { }
     }
 
-    // Mostly near what is true, because that is where mistakes are found; at times absurd.
+    // Most values are close to the member's real state, where bugs are likeliest. Some values are absurd.
     private static RaftMessage RandomMessage(Prng prng, RaftCore core)
     {
         var kind = (RaftMessageKind)prng.Below((int)RaftMessageKind.Commit + 2);
@@ -67,8 +69,8 @@ public sealed class StepFuzzTests
             Term = new Term(MessageRules.CarriesNoTerm(kind) && !prng.Chance(1, 30) ? 0 : term),
             Index = new LogIndex(index),
             LogTerm = new Term(logTerm),
-            // A true leader never tells a commit index the peer has not acknowledged; one that does quarantines the
-            // member, which would end the run too soon. That has a script of its own.
+            // A heartbeat whose commit index is beyond the log quarantines the member, which would end the run too
+            // soon. So such heartbeats are rare here, and a script tests them.
             Commit = new LogIndex(
                 kind == RaftMessageKind.Heartbeat && !prng.Chance(1, 500)
                     ? prng.Below(core.LastIndex.Value + 1)

@@ -138,7 +138,7 @@ public sealed class RaftLogTests
         }
     }
 
-    // RAFT-5: an entry that was written, cut off and written again is on disk only when its last writing is.
+    // RAFT-5: an index that was written, truncated and written again is persisted only when its last write completes.
     [Fact]
     public void Tail_EntryWrittenAgainAfterACut_IsNotPersistedByTheFirstWriting()
     {
@@ -169,7 +169,7 @@ public sealed class RaftLogTests
         runs.UpTo(new LogIndex(9)).Should().BeEmpty();
     }
 
-    // A follower takes entries beyond its limit only after a heartbeat that has committed nothing.
+    // The result matters: a follower accepts entries beyond its limit only after a heartbeat that committed nothing.
     [Fact]
     public void CommitTo_SaysWhetherTheCommitIndexHasMoved()
     {
@@ -343,7 +343,7 @@ public sealed class RaftLogTests
     private static void AssertEqual(List<LogEntry> model, RaftLog log)
     {
         Assert.Equal((ulong)model.Count, log.LastIndex.Value);
-        // The newest and a few others; all of them every time would be quadratic.
+        // Compare only the newest entry and a sample, because comparing all entries each time would be quadratic.
         for (var index = log.LastIndex.Value; index > log.StartIndex.Value; index -= Math.Min(index, 1 + (index / 7)))
         {
             Assert.Equal(model[(int)index - 1], log[new LogIndex(index)]);

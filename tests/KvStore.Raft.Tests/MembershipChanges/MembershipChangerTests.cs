@@ -86,7 +86,8 @@ public sealed class MembershipChangerTests
         Three().GetHashCode().Should().Be(Three().GetHashCode());
     }
 
-    // A simple change keeps every two majorities overlapping; a joint one overlaps with what was and with what comes.
+    // After a simple change, every new majority overlaps every old one. A joint membership's quorums overlap both the
+    // old and the new majorities.
     [Fact]
     public void TryApply_RandomChanges_KeepMajoritiesOverlapping()
     {

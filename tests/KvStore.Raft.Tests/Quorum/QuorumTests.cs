@@ -2,10 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>
-/// The quorum functions against a second implementation that does nothing clever: it tries every value and every
-/// subset.
-/// </summary>
+/// <summary>Checks the quorum functions against brute-force implementations.</summary>
 public sealed class QuorumTests
 {
     private const int Rounds = 20_000;
@@ -78,7 +75,7 @@ public sealed class QuorumTests
             ? ulong.MaxValue
             : values.Append(0UL).Where(value => values.Count(other => other >= value) * 2 > values.Length).Max();
 
-    // Won: however the missing ones vote, more than half grant. Lost: however they vote, they do not.
+    // An election is won or lost only if the missing ballots cannot change the result.
     private static VoteResult DumbTally(Ballot[] ballots)
     {
         var granted = ballots.Count(ballot => ballot == Ballot.Granted);

@@ -3,7 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Raft.Tests;
 
 /// <summary>
-/// Every file in testdata is a script with its transcript; set KVSTORE_REWRITE=1 to accept what comes out.
+/// Each file in testdata is a script with its expected output. Set KVSTORE_REWRITE=1 to accept the actual output.
 /// </summary>
 public sealed class RaftScriptTests
 {
@@ -16,7 +16,7 @@ public sealed class RaftScriptTests
     public void Script_Run_GivesItsTranscript(string file) =>
         Transcript.Run(Transcript.PathOf(Project, file), new ScriptedCluster().Run);
 
-    // A job that runs nothing must not be green (C18).
+    // Without this check, the suite would pass if it found no scripts (C18).
     [Fact]
     public void Scripts_InTestdata_AreAtLeastForty() =>
         Transcript.FilesOf(Project).Count().Should().BeGreaterThanOrEqualTo(40);

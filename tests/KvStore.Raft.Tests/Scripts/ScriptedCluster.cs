@@ -12,7 +12,7 @@ namespace KvStore.Raft.Tests;
 /// </summary>
 internal sealed class ScriptedCluster
 {
-    // More rounds than any script needs to come to rest; a script that does not is a finding.
+    // A cluster that has not stabilized after this many rounds has a bug.
     private const int StabilizeRoundsMax = 1000;
 
     private readonly SortedDictionary<ulong, TestMember> _members = [];
@@ -298,7 +298,9 @@ internal sealed class ScriptedCluster
         Say($"{member.Id} " + string.Join(' ', command.Arguments.Skip(1).Select(name => $"{name}={ValueOf(name)}")));
     }
 
-    /// <summary>One Ready: shown, sent, and (unless held) written and applied.</summary>
+    /// <summary>
+    /// Prints one Ready and sends its messages. Then persists and applies, unless the script holds those steps.
+    /// </summary>
     private bool Process(TestMember member)
     {
         var ready = member.TakeReady(Send);
@@ -419,7 +421,9 @@ internal sealed class ScriptedCluster
         }
     }
 
-    /// <summary>The messages named by from=, to=, kind= and first= (how many).</summary>
+    /// <summary>
+    /// Selects the pending messages that match from=, to= and kind=. The option first= limits their number.
+    /// </summary>
     private List<RaftMessage> Matching(ScriptCommand command)
     {
         var from = new MemberId(command.Number("from", 0));
@@ -435,7 +439,9 @@ internal sealed class ScriptedCluster
         ];
     }
 
-    /// <summary>"cut 1 2" both ways; "cut from=1 to=2" one way; "cut 1" from everybody.</summary>
+    /// <summary>
+    /// "cut 1 2" cuts a link both ways, "cut from=1 to=2" cuts it one way, and "cut 1" isolates a member.
+    /// </summary>
     private void Cut(ScriptCommand command, bool isCut)
     {
         var pairs = new List<(ulong, ulong)>();
@@ -496,8 +502,8 @@ internal sealed class ScriptedCluster
         };
 
     /// <summary>
-    /// from to [lost=true]: the sender's present state goes over, is offered, and the sender is told. Installing is a
-    /// step of its own.
+    /// Arguments: FROM TO [lost=true]. Offers the sender's current state to the receiver, and reports the delivery to
+    /// the sender. Another command installs the snapshot.
     /// </summary>
     private void SendSnapshot(ScriptCommand command)
     {
@@ -517,8 +523,8 @@ internal sealed class ScriptedCluster
     }
 
     /// <summary>
-    /// to from= term= index= log-term=: a snapshot out of nowhere, with the receiver's own membership unless voters=
-    /// says otherwise.
+    /// Arguments: TO from= term= index= log-term= [voters=]. Offers a made-up snapshot, by default with the receiver's
+    /// own membership.
     /// </summary>
     private void OfferSnapshot(ScriptCommand command)
     {
