@@ -5,9 +5,8 @@ using KvStore.Simulation;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// D3, D5, D6, D7: a random life of a log in which one call of the disk is the last, or fails, for every call in turn.
-/// Whatever the loss of power keeps, the next process finds everything that was synced and nothing that was never
-/// written.
+/// D3, D5, D6, D7: runs random operations on a log, and lets each disk call in turn crash or fail. After any kind of
+/// power loss, recovery must find everything that was synced and nothing that was never written.
 /// </summary>
 public sealed class CrashTests
 {
@@ -88,7 +87,8 @@ public sealed class CrashTests
     }
 
     /// <summary>
-    /// D3 (fsyncgate): what the page cache shows after a failed sync is written again before anybody relies on it.
+    /// D3 (fsyncgate): after a failed sync, records may be only in the page cache. Recovery must rewrite them before it
+    /// reports them.
     /// </summary>
     [Fact]
     public void Open_AfterFailedSyncAndKill_WhatItReportsIsDurable()
@@ -105,7 +105,7 @@ public sealed class CrashTests
         fixture.Recover().ToString().Should().Be(reported.ToString());
     }
 
-    /// <summary>WAL-2, for every call of the disk: also while a segment is sealed or begun.</summary>
+    /// <summary>WAL-2: the log stops after any failed disk call, even while it seals or starts a segment.</summary>
     [Fact]
     public void NthCall_Fails_NothingMoreIsWritten()
     {

@@ -7,7 +7,7 @@ namespace KvStore.Wal.Tests;
 /// </summary>
 public sealed class DamageTests
 {
-    /// <summary>D2: a wrong checksum with a later record that was written after a sync.</summary>
+    /// <summary>D2: a record has a wrong checksum, and a later record proves that it had been synced.</summary>
     [Fact]
     public void BadRecord_FollowedByLaterSyncedRecord_RefusedWithFileAndOffset()
     {
@@ -27,7 +27,9 @@ public sealed class DamageTests
         refusal.Should().Contain($"offset {offset}:");
     }
 
-    /// <summary>D2: even when the record was zeroed, which by itself looks like a torn write.</summary>
+    /// <summary>
+    /// D2: a zeroed record looks like a torn write, but a later record proves that it had been synced.
+    /// </summary>
     [Fact]
     public void ZeroedRecord_FollowedByLaterSyncedRecord_Refused()
     {
@@ -47,7 +49,9 @@ public sealed class DamageTests
         fixture.OpenRefused().Should().Contain("synced records are missing");
     }
 
-    /// <summary>D2: in a segment that has a successor nothing is repaired.</summary>
+    /// <summary>
+    /// D2: only the last segment can have a torn tail, so damage in an earlier segment is never repaired.
+    /// </summary>
     [Fact]
     public void EndOfEarlierSegment_Damaged_Refused()
     {
@@ -87,7 +91,7 @@ public sealed class DamageTests
             harmless++;
         }
 
-        // Padding only: at most 7 bytes for each of the records.
+        // Only flips in padding are harmless, and each record has at most 7 bytes of padding.
         harmless.Should().BeInRange(0, 11 * 7 * 8);
     }
 
@@ -118,7 +122,7 @@ public sealed class DamageTests
         {
             var damaged = content.ToArray();
             damaged[bit / 8] ^= (byte)(1 << (bit % 8));
-            // Without the only bit of its last byte, the log is exactly what a torn write leaves (D1).
+            // Skip a flip that zeroes the last written byte: the result is identical to a torn write (D1).
             if (damaged[last] == 0)
                 continue;
             fixture.Disk.WriteAll(path, damaged);
@@ -127,7 +131,7 @@ public sealed class DamageTests
         }
     }
 
-    /// <summary>The committed index in the hard state is a witness against a log that became shorter.</summary>
+    /// <summary>The commit index in the hard state reveals that the log has lost entries.</summary>
     [Fact]
     public void CommittedEntry_Missing_Refused()
     {
@@ -141,8 +145,8 @@ public sealed class DamageTests
     }
 
     /// <summary>
-    /// No later record proves that it was synced, and no single bit explains it. But a torn write would have left
-    /// zeros.
+    /// No later record proves that the last record was synced, and no single flipped bit explains its checksum. It is
+    /// still damage, because a torn write would have left zeros.
     /// </summary>
     [Fact]
     public void LastRecord_CompleteButWithSeveralWrongBits_IsRefused()

@@ -29,7 +29,7 @@ public sealed class DecoderFuzzTests
     }
 
     /// <summary>
-    /// The checksum is no secret: records that are well formed but contradict each other are refused as well.
+    /// A valid checksum proves little, so well-formed records that contradict each other must be refused too.
     /// </summary>
     [Fact]
     public void Open_ValidRecordsThatContradict_Refused()
@@ -82,8 +82,8 @@ public sealed class DecoderFuzzTests
             fixture.Disk.Kill();
         }
 
-        // The simulated disk copies what it is given (segment, head of the next one); the decoder itself stays within
-        // the file.
+        // The limit allows for the simulated disk's copies of the segments. The decoder's own allocations are bounded
+        // by the file's size.
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 20 * (content.Length + 4096) + (256 << 10));
     }
 

@@ -76,7 +76,9 @@ public sealed class EntryReadingTests
             .WithMessage("*damaged*entry 2 cannot be read");
     }
 
-    /// <summary>The start would refuse the damage if it read these segments.</summary>
+    /// <summary>
+    /// Opening the log must skip the segments kept for lagging members. If it read them, it would report the damage.
+    /// </summary>
     [Fact]
     public void KeptSegments_AreReadOnlyForAMember()
     {
@@ -146,7 +148,7 @@ public sealed class EntryReadingTests
             log.Sync();
         }
 
-        // The second sync proves the first, so that the start does not write the log again.
+        // A later record proves that the entries were synced, so that the next open does not rewrite them.
         using (var log = fixture.Open())
         {
             log.Append(LogFixture.State(1, commit: 1000), []);
@@ -160,7 +162,7 @@ public sealed class EntryReadingTests
         fixture.Recovered.Entries[^1].Index.Value.Should().Be(1000);
     }
 
-    /// <summary>120 entries, of which the store has 100.</summary>
+    /// <summary>Returns a log of 120 entries, of which the first 100 are marked as flushed to the store.</summary>
     private static LogFixture WithKeptSegments()
     {
         var fixture = new LogFixture();

@@ -3,7 +3,9 @@ using KvStore.Simulation;
 
 namespace KvStore.Wal.Tests;
 
-/// <summary>D5: a log is as durable as the name of its directory, whichever start made that.</summary>
+/// <summary>
+/// D5: the directory entry of the log's directory must be durable, even if a failed start created it.
+/// </summary>
 public sealed class LogDirectoryTests
 {
     [Theory]

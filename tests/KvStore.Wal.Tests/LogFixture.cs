@@ -4,7 +4,7 @@ using KvStore.Simulation;
 
 namespace KvStore.Wal.Tests;
 
-/// <summary>A log on a simulated disk, and short words for what tests do with it.</summary>
+/// <summary>A log on a simulated disk, with shorthands for tests.</summary>
 internal sealed class LogFixture
 {
     public const string Directory = "/data/wal";
@@ -37,7 +37,10 @@ internal sealed class LogFixture
         return log;
     }
 
-    /// <summary>Opens after the death of the last process and closes again without a trace on the disk.</summary>
+    /// <summary>
+    /// Recovers the log as after a kill, and returns its contents. Does not close the log cleanly, which would write to
+    /// it.
+    /// </summary>
     public LogModel Recover()
     {
         Disk.Kill();
@@ -71,7 +74,7 @@ internal sealed class LogFixture
     public static HardState State(ulong term, ulong vote = 1, ulong commit = 0) =>
         new(new Term(term), new MemberId(vote), new LogIndex(commit));
 
-    // Never zero: a zero would look like space that was not written.
+    // The data has no zero bytes, because zeros look like unwritten space.
     private static byte[] Data(ulong index, ulong term, int bytes)
     {
         var data = new byte[bytes];

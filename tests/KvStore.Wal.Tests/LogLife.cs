@@ -56,7 +56,7 @@ internal sealed class LogLife
             .Contains(found.ToString())
             .Should()
             .BeTrue($"{where}\nfound    {found}\nsynced   {possible[0]}\nlast     {possible[^1]}");
-        // A second start after another loss of everything un-synced finds the same: what was reported is durable.
+        // The recovered state must be durable: recovery after another power loss finds the same state.
         Fixture.Disk.LosePower(PowerLoss.LoseAll);
         Fixture.Recover().ToString().Should().Be(found.ToString());
         _possible.Clear();

@@ -29,7 +29,8 @@ internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term Ma
     }
 
     /// <summary>
-    /// As recovery completes it: a term that only entries show, a commit index that only the mark shows.
+    /// Adjusts the hard state as recovery does: raises the term to the last entry's, and the commit index to the
+    /// snapshot mark's.
     /// </summary>
     public LogModel Completed()
     {

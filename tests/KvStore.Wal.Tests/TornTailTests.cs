@@ -4,7 +4,7 @@ using static KvStore.Wal.Tests.LogFixture;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// D1, D5: what a crash can leave behind the last synced record never stops a member and never reads as a record.
+/// D1, D5: a torn write after the last synced record never keeps the log from opening, and is never read as a record.
 /// </summary>
 public sealed class TornTailTests
 {
@@ -66,10 +66,10 @@ public sealed class TornTailTests
         }
     }
 
-    // Writes without syncing: the buffer limit of the fixture is reached by one more entry, which is then lost.
+    // Forces a write without a sync, by appending an entry that fills the log's buffer.
     private static void Flush(WriteAheadLog log) => log.Append(null, Entries(19, 1, bytes: 8000));
 
-    /// <summary>D5: preallocated zeros are no records.</summary>
+    /// <summary>D5: the zeros of preallocated space are neither records nor a torn write.</summary>
     [Fact]
     public void PreallocatedSpace_NeverReadAsRecords()
     {
@@ -80,7 +80,10 @@ public sealed class TornTailTests
         _fixture.Disk.ReadAll(_fixture.Segments()[0]).Length.Should().Be(4096);
     }
 
-    /// <summary>D5: a segment that got its name has its head; one that did not is removed.</summary>
+    /// <summary>
+    /// D5: a segment gets its final name only after its head is written. Recovery deletes a segment with a temporary
+    /// name.
+    /// </summary>
     [Fact]
     public void UnfinishedSegment_Removed()
     {

@@ -110,7 +110,9 @@ public sealed class WriteAheadLogTests
         _fixture.Segments().Should().HaveCount(3);
     }
 
-    /// <summary>One write and one sync; the first sync that comes to new space writes zeros ahead of it, too.</summary>
+    /// <summary>
+    /// Each batch costs one write and one sync. The first batch also writes zeros into the space ahead.
+    /// </summary>
     [Fact]
     public void Sync_ManyAppends_OneSyncOfTheDisk()
     {
@@ -195,7 +197,7 @@ public sealed class WriteAheadLogTests
         _fixture.Disk.Kill();
         _fixture.Disk.Delete(segments[1]);
         _fixture.OpenRefused().Should().Contain("missing");
-        // A refusal changes nothing: the evidence is still there.
+        // A refused open changes no files, so that the damage can be examined.
         _fixture.Segments().Should().HaveCount(segments.Length - 1);
     }
 
@@ -229,7 +231,7 @@ public sealed class WriteAheadLogTests
         WriteAheadLog.Exists(_fixture.Disk, LogFixture.Directory).Should().BeFalse();
     }
 
-    // D12
+    // D12: a second process cannot use the same log.
     [Fact]
     public void Open_WhileOpen_Locked()
     {

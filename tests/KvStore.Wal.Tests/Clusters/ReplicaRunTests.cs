@@ -3,18 +3,17 @@ using KvStore.Simulation;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// Clusters of consensus, log and disk in the simulated world (D4, D7, D9, R-rows of consensus). A failing seed is
-/// reproduced by <c>./build.sh simulate --raft --seed N --lines</c>.
+/// Simulates clusters of only consensus, log and disk (D4, D7, D9 and the R rows of testing/failures.md). Reproduce a
+/// failure with <c>./build.sh simulate --raft --seed N --lines</c>.
 /// </summary>
 public sealed class ReplicaRunTests
 {
-    /// <summary>The hundred in which the rarest path, a state ahead of its log, is taken.</summary>
+    /// <summary>The hundred seeds from here on reach the rarest case: a state that is ahead of its log.</summary>
     private const ulong FirstSeed = 101;
     private const ulong Seeds = 100;
 
     /// <summary>
-    /// C18: the run also has to have done something: calls answered, members ended, every rare path taken. A sample of
-    /// the seeds gives the same transcript a second time.
+    /// C18: the seeds must pass and also reach the minimum coverage. Some run twice, and must give the same transcript.
     /// </summary>
     [Fact]
     public void ManySeeds_FaultsOfEveryKind_SafeAndLiveAndNotIdle()

@@ -8,9 +8,9 @@ using KvStore.Testing;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// D1, D5 on the real disk: a child process writes and says which entries it synced; SIGKILL at a random moment; what
-/// it said must be there. The child goes on where the last one stopped, over many kills. (A kill keeps the page cache:
-/// loss of power is the simulated disk's part.)
+/// D1, D5 on a real disk: a child process appends entries, prints those that it has synced, and is killed at a random
+/// moment. The printed entries must survive, over several rounds on the same log. SIGKILL keeps the page cache, so
+/// power loss is tested on the simulated disk.
 /// </summary>
 public sealed class KilledWriterTests : IDisposable
 {
@@ -65,7 +65,7 @@ public sealed class KilledWriterTests : IDisposable
         }
 
         child.Kill();
-        // Lines on the way were acknowledged as well.
+        // Lines that are still in the pipe count as acknowledgements too.
         foreach (var text in child.StandardOutput.ReadToEnd().Split('\n')[..^1])
             last = ulong.Parse(text, CultureInfo.InvariantCulture);
         child.WaitForExit();

@@ -7,8 +7,8 @@ using static KvStore.Wal.Tests.LogFixture;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// Each part is a byte that says how to write it, and the payload of a record. A head begins a new segment. A log that
-/// opens must take one more entry, and have all its entries at the next start.
+/// Fuzzes the write-ahead log. Each part of the input is a flag byte and a record's payload, and a head record starts a
+/// new segment. A log that opens must accept one more entry, and have all its entries when it is reopened.
 /// </summary>
 public sealed class LogTarget : FuzzTarget
 {
@@ -28,7 +28,7 @@ public sealed class LogTarget : FuzzTarget
             if (steps > 2)
                 log.MarkSnapshot(new LogIndex(9), new Term(2));
             log.Sync();
-            // The data of the large entries only had to fill a segment.
+            // Shorten the large entries, whose data was needed only to fill a segment.
             yield return Parts.Join([
                 .. fixture
                     .Segments()
@@ -84,7 +84,7 @@ public sealed class LogTarget : FuzzTarget
     public void Mark_WithTwoTermsForOneEntry_IsInvalid() =>
         LogMark.Read(Part([(byte)RecordType.Mark, 0], 4, 2, 3, 1, 3, 2).AsSpan(1)).Should().BeNull();
 
-    /// <summary>The start does not read a segment that is only kept for other members.</summary>
+    /// <summary>Opening the log does not read a segment that is kept only for lagging members.</summary>
     [Fact]
     public void Entry_ThatIsTooShort_InAnOldSegment_IsRefused() =>
         Run(
@@ -116,7 +116,7 @@ public sealed class LogTarget : FuzzTarget
             return false;
         }
 
-        // Raft relies on these.
+        // Raft relies on terms that never decrease, and on a commit index within the log.
         var found = fixture.Recovered;
         Term[] terms =
         [
@@ -128,7 +128,7 @@ public sealed class LogTarget : FuzzTarget
         Assert.Equal(terms.Order(), terms);
         Assert.InRange(found.HardState.Commit.Value, found.Start.Index.Value, log.LastIndex.Value);
 
-        // An index and a term name one entry, so the new one needs a term of its own.
+        // An index and a term identify one entry, so the new entry needs a term that the input does not use.
         var state = found.HardState with { Term = new Term(0x7E57_7E57_7E57_7E57) };
         if (
             found.HardState.Term > state.Term

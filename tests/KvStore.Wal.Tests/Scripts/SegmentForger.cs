@@ -58,7 +58,9 @@ internal sealed class SegmentForger(SimulatedDisk disk)
         }
     }
 
-    /// <summary>The arguments are the sequence number and the first index. The options make the head differ.</summary>
+    /// <summary>
+    /// Creates a segment from the arguments, a sequence number and a first index. Options override fields of its head.
+    /// </summary>
     private void PutSegment(ScriptCommand command)
     {
         _name = new SegmentName(command.Number(0), new LogIndex(command.Number(1)));

@@ -3,7 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// Every file in testdata is a script with its transcript; set KVSTORE_REWRITE=1 to accept what comes out.
+/// Each file in testdata is a script with its expected output. Set KVSTORE_REWRITE=1 to accept the actual output.
 /// </summary>
 public sealed class WalScriptTests
 {
