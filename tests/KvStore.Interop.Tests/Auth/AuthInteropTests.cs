@@ -9,14 +9,14 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Passwords as etcd's data has them.</summary>
+/// <summary>Tests that etcd and KvStore accept each other's password hashes.</summary>
 [Trait("Tier", "e2e")]
 public sealed partial class AuthInteropTests
 {
     private const string CheapHashes = "--bcrypt-cost=4";
 
     /// <summary>
-    /// A hash taken out of a real etcd's data lets its user in here, whatever letters the password has.
+    /// The hash comes from the data of a real etcd. The passwords cover non-ASCII letters and bcrypt's length limit.
     /// </summary>
     [Theory]
     [InlineData("simple")]
@@ -44,7 +44,6 @@ public sealed partial class AuthInteropTests
         await LogsInAsync(server, hash, password);
     }
 
-    /// <summary>And the other way round: a hash made here lets its user into etcd.</summary>
     [Fact]
     public async Task HashMadeHere_LetsItsUserIntoEtcd()
     {

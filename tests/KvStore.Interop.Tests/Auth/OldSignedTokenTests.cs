@@ -56,7 +56,7 @@ public sealed class OldSignedTokenTests
         return outcomes;
     }
 
-    /// <summary>Tokens from before a user was deleted.</summary>
+    /// <summary>Creates the users, and returns their tokens, which were issued before one user was deleted.</summary>
     private static async Task<Dictionary<string, string>> FillAsync(GrpcChannel channel)
     {
         await AskAsync(channel, "Lease/LeaseGrant", new LeaseGrantRequest { ID = 7, TTL = 600 });

@@ -3,17 +3,18 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Acceptance: what the script of one member leaves out, against three members over mutual TLS: `--cluster`, several
-/// endpoints, members that come and go, leaders that move, the flags of TLS. Left out besides: which member answers
-/// where several may.
+/// Compares kvctl with etcdctl on three members over mutual TLS: `--cluster`, several endpoints, membership changes,
+/// leader transfers and the TLS flags. If several members may answer, the test ignores which member did.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ClusterComparisonTests
 {
-    /// <summary>A comparison that lost its lines would be green (C18).</summary>
+    /// <summary>Without this minimum, the comparison would pass even if the script had lost its lines (C18).</summary>
     private const int StepsMin = 180;
 
-    /// <summary>How kvctl talks to etcd, the script of one member shows.</summary>
+    /// <summary>
+    /// kvctl does not run against etcd here, because the script for a single member covers that pair.
+    /// </summary>
     [Fact]
     public async Task ScriptOfACluster_ByBothToolsAgainstBothServers_PrintsTheSame()
     {

@@ -3,17 +3,17 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One script by etcdctl and by kvctl, at etcd and at this server: all must end with the same codes and print the same
-/// bytes, on both outputs. The output of etcdctl against etcd is recorded (<see cref="RecordedAnswers"/>); the other
-/// three pairs run, or two where kvctl at etcd would show nothing new.
+/// Runs one script with etcdctl and kvctl, against etcd and KvStore. All four pairs must give the same exit codes,
+/// standard output and standard error. The output of etcdctl against etcd is recorded (<see cref="RecordedAnswers"/>).
+/// A test may skip kvctl against etcd if that pair would show nothing new.
 /// </summary>
 internal static class CtlComparison
 {
-    /// <param name="name">Of the script.</param>
-    /// <param name="known">Where another answer is wanted than that of 3.5.</param>
+    /// <param name="name">The name of the script's file, without ".txt".</param>
+    /// <param name="known">The intended differences from the output of etcd 3.5.</param>
     /// <param name="runAsync">Runs a script with a tool against a server, in a folder of its own.</param>
-    /// <param name="isAlsoAtEtcd">Whether kvctl is run at etcd, too.</param>
-    /// <param name="etcdctlStart">Which lines etcdctl runs at this server.</param>
+    /// <param name="isAlsoAtEtcd">Whether kvctl also runs against etcd.</param>
+    /// <param name="etcdctlStart">Which lines etcdctl runs against KvStore.</param>
     /// <returns>The output of kvctl against this server.</returns>
     public static async Task<IReadOnlyList<ScriptStep>> RunAsync(
         string name,
@@ -65,14 +65,16 @@ internal static class CtlComparison
         )
         {
             var own = Directory.CreateDirectory(folder.Combine(run)).FullName;
-            // Named as the other one: names that it prints are compared, too.
+            // Both tools run under the name etcdctl, because the compared output contains the program's name.
             var program = Path.Combine(own, "etcdctl");
             File.CreateSymbolicLink(program, tool);
             return runAsync(lines, new ScriptTool(program, started, isKvctl: tool == Checkout.Ctl), server, own);
         }
     }
 
-    /// <summary>Holds the commands and flags that were done, and not refused, against the file of them.</summary>
+    /// <summary>
+    /// Checks that the commands and flags of the successful steps match the list in a file of testdata.
+    /// </summary>
     public static void Hold(IReadOnlyList<ScriptStep> steps, string file, string test)
     {
         var tried = new Witness();

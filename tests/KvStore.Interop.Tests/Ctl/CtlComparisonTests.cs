@@ -3,15 +3,14 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Acceptance: one script of command lines, right and wrong ones, by etcdctl and by kvctl, against etcd and against
-/// this server, in every output format. All four must end with the same codes and print the same bytes, on both
-/// outputs.
+/// Runs scripts of valid and invalid command lines with etcdctl and kvctl, against etcd and KvStore, in every output
+/// format. All four pairs must give the same exit codes, standard output and standard error.
 /// </summary>
-/// <remarks>Left out: the text of help, the Go client's log, times and sizes, ids of leases.</remarks>
+/// <remarks>The comparison ignores help texts, the Go client's log, times, sizes and lease IDs.</remarks>
 [Trait("Tier", "e2e")]
 public sealed class CtlComparisonTests
 {
-    /// <summary>A comparison that lost its lines would be green (C18).</summary>
+    /// <summary>Without this minimum, the comparison would pass even if the script had lost its lines (C18).</summary>
     private const int StepsMin = 350;
 
     [Fact]
@@ -47,7 +46,7 @@ public sealed class CtlComparisonTests
     [Fact]
     public async Task ScriptOfUsers_ByBothToolsAgainstBothServers_PrintsTheSame()
     {
-        // One command has other answers for other users, so etcdctl runs every line.
+        // The answer to a command depends on the user, so etcdctl runs every line.
         var ours = await CtlComparison.RunAsync(
             "users",
             KnownDifference.ReadAll("differences.txt"),
@@ -109,13 +108,13 @@ public sealed class CtlComparisonTests
     public async Task Put_NobodyListens_WaitsForTheTimeoutAndSaysSo()
     {
         var port = FreePorts.Take(1)[0];
-        // Time enough for a busy machine to have been refused once.
+        // The timeout is long enough that, even on a busy machine, one attempt to connect is refused first.
         var result = await ChildProcess.RunAsync(
             Checkout.Ctl,
             ["--endpoints", $"127.0.0.1:{port}", "--command-timeout", "3s", "put", "a", "b"]
         );
         (result.ExitCode, result.Output).Should().Be((1, ""));
-        // The time limit alone would not say what is wrong; etcd's client puts the cause into such a line, too.
+        // "Deadline exceeded" does not name the cause, so kvctl logs the cause first, as etcd's client does.
         var lines = result.Errors.Split('\n');
         lines[1..].Should().Equal("Error: context deadline exceeded", "");
         lines[0].Should().Contain($"dial tcp 127.0.0.1:{port}: connect: connection refused");

@@ -5,7 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// An entry of testdata/differences.txt: where the answer wanted is not that of the programs of 3.5, and why.
+/// An entry of testdata/differences.txt: an intended difference from the output of etcd 3.5, with its reason.
 /// </summary>
 internal sealed partial class KnownDifference
 {
@@ -28,7 +28,7 @@ internal sealed partial class KnownDifference
 
     public string Reason { get; }
 
-    /// <summary>How many answers it explained: one that explains nothing is to be taken out.</summary>
+    /// <summary>How many outputs this entry has explained. An unused entry must be removed from the file.</summary>
     public int Uses { get; private set; }
 
     public static IReadOnlyList<KnownDifference> ReadAll(string file)
@@ -73,7 +73,7 @@ internal sealed partial class KnownDifference
     [GeneratedRegex(@"\\x([0-9a-f]{2})")]
     private static partial Regex Control();
 
-    /// <summary>As outputs are kept: one char for each byte.</summary>
+    /// <summary>Converts text to the form of recorded outputs, which have one char for each UTF-8 byte.</summary>
     private static string Bytes(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
 
     /// <summary>Turns a line's output in 3.5 into the output expected here.</summary>

@@ -7,7 +7,7 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>`kvctl make-mirror` between servers of both kinds.</summary>
+/// <summary>Tests `kvctl make-mirror` with etcd and KvStore as source and destination.</summary>
 [Trait("Tier", "e2e")]
 public sealed class MirrorTests
 {
@@ -52,9 +52,8 @@ public sealed class MirrorTests
     }
 
     /// <summary>
-    /// Method: keys of before, then puts, deletes of a range and transactions; the mirror is stopped, more happens, and
-    /// another goes on at the revision that the first one named. Key by key the destination holds what the source
-    /// holds.
+    /// The mirror copies existing keys, then puts, range deletes and transactions. The test stops the mirror, writes
+    /// more, and resumes at the revision that the mirror printed. The destination must then have the source's keys.
     /// </summary>
     [Theory]
     [InlineData("ours", "etcd")]
@@ -98,11 +97,12 @@ public sealed class MirrorTests
 
             mirror.Signal(ChildProcess.SignalTerminate);
             await mirror.WaitForExitAsync(Patience);
-            // The destination's answer to the last transaction may have been on its way: then it is mirrored again.
+            // If the signal came before the destination acknowledged the last transaction, the next run mirrors that
+            // transaction again.
             var revision = (await source.Kv.GetAsync("m/z"))!.ModRevision.Value;
             if (mirror.Errors.Contains($"revision {revision - 1};", StringComparison.Ordinal))
                 revision--;
-            // As a shell says it of etcdctl, which dies of the signal.
+            // kvctl exits with the code that a shell reports for etcdctl, which the signal kills.
             (mirror.ExitCode, mirror.Output, mirror.Errors)
                 .Should()
                 .Be(
@@ -113,7 +113,7 @@ public sealed class MirrorTests
                     )
                 );
             await PutAsync(source, Enumerable.Range(290, 20).Select(each => Key(each)), "new");
-            // 0 means no limit, as in etcdctl.
+            // --max-txn-ops=0 means no limit, as in etcdctl.
             words = [.. words, "--max-txn-ops=0", "--rev", (revision + 1).ToString(CultureInfo.InvariantCulture)];
         }
 
@@ -157,9 +157,6 @@ public sealed class MirrorTests
             await UntilAsync(arriving, "p/a");
     }
 
-    /// <summary>
-    /// Method: the destination takes a client certificate and a user, and is killed and started again in between.
-    /// </summary>
     [Fact]
     public async Task Destination_WithCertificatesAndAUser_KilledAndBack_GetsEverything()
     {

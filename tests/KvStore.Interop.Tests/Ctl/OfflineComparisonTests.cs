@@ -5,13 +5,13 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Acceptance: scripts of etcdutl work with kvctl under that name, and kvctl does to our data directories what etcdutl
-/// does to etcd's.
+/// Tests that scripts for etcdutl work with kvctl under that name, and that kvctl treats KvStore's data directories as
+/// etcdutl treats etcd's.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class OfflineComparisonTests
 {
-    /// <summary>A comparison that lost its lines would be green (C18).</summary>
+    /// <summary>Without this minimum, the comparison would pass even if the script had lost its lines (C18).</summary>
     private const int LinesMin = 40;
 
     private static string Etcdutl => Path.Combine(Path.GetDirectoryName(Checkout.Etcdctl)!, "etcdutl");
@@ -36,8 +36,9 @@ public sealed class OfflineComparisonTests
     }
 
     /// <summary>
-    /// A member's directory while it runs: refused, and unharmed. Then stopped: the hash is what the member answered,
-    /// also after defrag, which makes it smaller; the member goes on from it (C10, D12).
+    /// Offline commands refuse the directory of a running member, and leave it unharmed. For a stopped member, they
+    /// print the hash that the member reported, also after defrag has shrunk the data. The member then restarts on the
+    /// directory (C10, D12).
     /// </summary>
     [Fact]
     public async Task DataDirectory_OfAMember_IsReadAndRewrittenOnlyWhileItIsStopped()
@@ -153,7 +154,7 @@ public sealed class OfflineComparisonTests
     }
 
     /// <summary>
-    /// A version that is not the storage's: the way there is named, with and without --force, and nothing is changed.
+    /// With and without --force, migrate refuses another storage version, says what to do instead, and changes nothing.
     /// </summary>
     [Fact]
     public async Task Migrate_ToAnotherVersion_NamesTheWay()

@@ -10,9 +10,9 @@ namespace KvStore.Interop.Tests;
 /// the script in NAME-answers.txt. After changing a script, run with KVSTORE_REWRITE=1 to record it again.
 /// </summary>
 /// <remarks>
-/// A step begins with "> " and its command line, "! " where no server is asked for it. The lines of its answer follow,
-/// two blanks before each that is not empty. \xNN is a byte that is no text, and \c stands where an answer ends without
-/// a line end.
+/// A step begins with "> " and its command line, or with "! " if the step needs no server. The output follows, with
+/// each non-empty line indented by two spaces. \xNN is a byte that is not text, and \c marks output that ends without a
+/// newline.
 /// </remarks>
 internal static partial class RecordedAnswers
 {
@@ -21,8 +21,8 @@ internal static partial class RecordedAnswers
         throwOnInvalidBytes: true
     );
 
-    /// <param name="script">Where it is in this project, and its name: NAME of NAME.txt.</param>
-    /// <param name="askAsync">Runs it with etcd's tool at etcd.</param>
+    /// <param name="script">The script's path within this project, without its extension.</param>
+    /// <param name="askAsync">Runs the script with etcdctl against etcd.</param>
     public static async Task<IReadOnlyList<ScriptStep>> OfAsync(
         string script,
         Func<Task<IReadOnlyList<ScriptStep>>> askAsync
@@ -76,7 +76,9 @@ internal static partial class RecordedAnswers
         return steps;
     }
 
-    /// <summary>Outputs are kept with one char for each byte; a line that is text is written as such.</summary>
+    /// <summary>
+    /// Escapes a line of output, which has one char for each byte. Valid UTF-8 is written as readable text.
+    /// </summary>
     private static string Escaped(string line)
     {
         line = line.Replace("\\", "\\x5c", StringComparison.Ordinal);
@@ -100,7 +102,7 @@ internal static partial class RecordedAnswers
                 ).ToString()
             );
 
-    // The controls above 7f are chars of two bytes in text.
+    // Control characters above 0x7f are not matched: they take two bytes in UTF-8, and \xNN stands for one byte.
     [GeneratedRegex(@"[\x00-\x1f\x7f]")]
     private static partial Regex Control();
 

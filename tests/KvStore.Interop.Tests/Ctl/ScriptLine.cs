@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>One line of testdata/script.txt; its head says how lines are written.</summary>
+/// <summary>One line of a script. The comment at the top of testdata/script.txt describes the syntax.</summary>
 internal sealed record ScriptLine
 {
     /// <summary>The command line; names in braces are replaced when it is run.</summary>
@@ -11,26 +11,26 @@ internal sealed record ScriptLine
 
     public bool HasFormats { get; private init; }
 
-    /// <summary>The formats that a line with <see cref="HasFormats"/> is not asked in.</summary>
+    /// <summary>The output formats to skip for a line with <see cref="HasFormats"/>.</summary>
     public string[] OmittedFormats { get; private init; } = [];
 
-    /// <summary>Not a command: what happens to the servers meanwhile, in the script's own words.</summary>
+    /// <summary>Whether the line is an action on the cluster's servers instead of a command for the tool.</summary>
     public bool IsAct { get; private init; }
 
-    /// <summary>Whether the tool answers it without a server.</summary>
+    /// <summary>Whether the tool can run this line without a server.</summary>
     public bool NeedsNoServer { get; private init; }
 
-    /// <summary>The name under which the id that it prints is kept; empty for none.</summary>
+    /// <summary>The name under which later lines can use the ID that this command prints, or empty.</summary>
     public string Capture { get; private init; } = "";
 
-    /// <summary>How many lines it prints before it gets a signal to end; zero where it ends by itself.</summary>
+    /// <summary>How many lines the command prints before it gets SIGTERM. Zero means that it exits by itself.</summary>
     public int Lines { get; private init; }
 
     public string Input { get; private init; } = "";
 
     public IReadOnlyDictionary<string, string> Variables { get; private init; } = new Dictionary<string, string>();
 
-    /// <summary>Whether it chooses itself how a server is spoken to.</summary>
+    /// <summary>Whether the line sets its own TLS options, by flags or by environment variables.</summary>
     public bool SaysTls =>
         Words.Any(ScriptCluster.IsOfTls)
         || Variables.Keys.Any(name =>
@@ -62,7 +62,7 @@ internal sealed record ScriptLine
         if (line[0] == '[')
         {
             var end = line.LastIndexOf(']');
-            // A doubled backslash stands for one that the tool shall see.
+            // A doubled backslash in the script passes one literal backslash to the tool.
             input = line[1..end]
                 .Replace("\\\\", "\0", StringComparison.Ordinal)
                 .Replace("\\n", "\n", StringComparison.Ordinal)
@@ -86,7 +86,9 @@ internal sealed record ScriptLine
         };
     }
 
-    /// <summary>Takes the first word where it begins with the mark; what follows the mark is its text.</summary>
+    /// <summary>
+    /// If the line begins with the mark, removes the first word and returns that word without the mark.
+    /// </summary>
     private static bool TryTake(ref string line, char mark, out string text)
     {
         text = "";

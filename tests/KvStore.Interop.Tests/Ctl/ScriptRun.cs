@@ -8,7 +8,7 @@ namespace KvStore.Interop.Tests;
 /// Runs a script with one tool against one server and keeps each line's output, without the random parts.
 /// </summary>
 /// <param name="tool">The tool that runs the script.</param>
-/// <param name="endpoint">The server's; empty for a script without a server.</param>
+/// <param name="endpoint">The server's endpoint, or empty for a script without a server.</param>
 /// <param name="folder">Where the tool runs: files that a script names are made there.</param>
 /// <param name="cluster">The cluster that lines may refer to; null for one member in clear text.</param>
 internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string folder, ScriptCluster? cluster = null)
@@ -77,8 +77,8 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     {
         if (endpoint.Length > 0 && !line.Words.Contains("--endpoints"))
             yield return $"--endpoints={(HasSchemes && _steps.Count % 2 == 1 ? "http://" : "")}{endpoint}";
-        // The defaults of 2 and 5 s are too short for a machine that runs all tests at once. A login has the first of
-        // them.
+        // The default timeouts of 2 and 5 s are too short for a machine that runs all tests at once. The dial timeout
+        // also limits a login.
         if (endpoint.Length > 0 && !line.Words.Contains("--command-timeout"))
             yield return "--command-timeout=25s";
         if (endpoint.Length > 0 && !line.Words.Contains("--endpoints") && !line.SaysTls)
@@ -103,12 +103,12 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
         return text;
     }
 
-    /// <summary>Help is this program's own.</summary>
+    /// <summary>Removes help texts from the output, because kvctl has its own.</summary>
     private static string WithoutHelp(string output) => Help().Replace(output, "");
 
     /// <summary>
-    /// Without the log: of the Go client about each repeated call and each step of a download, of the offline tools
-    /// about each step of a restore. And without the help that etcdutl shows beside an error.
+    /// Removes log lines from standard error: the Go client logs retries and downloads, and the offline tools log
+    /// restores. Also removes the usage text that etcdutl prints with an error.
     /// </summary>
     private static string WithoutLog(string errors) => HelpBeside().Replace(Log().Replace(errors, ""), "");
 
@@ -136,7 +136,9 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
         return Blanks().Replace(Rules().Replace(text, "â\u0094\u0080"), "â\u0094\u0082");
     }
 
-    /// <summary>Keys of locks end with the id of a lease, in JSON within their base64 form.</summary>
+    /// <summary>
+    /// Decodes the base64 keys of locks in JSON output, so that the lease ID at their end can be masked.
+    /// </summary>
     private static string LeaseKeys(string text) =>
         Base64Key()
             .Replace(text, match =>
@@ -172,17 +174,19 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     [GeneratedRegex("(remaining\\(|\"ttl\":|\"TTL\" : )\\d+")]
     private static partial Regex Remaining();
 
-    /// <summary>Of `endpoint status`: versions, sizes, parts and indexes.</summary>
+    /// <summary>Matches the versions, sizes, percentages and raft indexes in the output of `endpoint status`.</summary>
     [GeneratedRegex(
         @"\b3\.\d+\.\d+\b|\b[0-9.]+ [kMG]?B\b|\b\d+%|(?<=""dbSize(InUse|Quota)?"":|""DBSize(InUse|Quota)?"" : )\d+|(?<=""[Rr]aft(Applied)?Index""( : |:))\d+|(?<=[, ] )\d{2,3}(?=[, ])"
     )]
     private static partial Regex Status();
 
-    /// <summary>An id is filled up with blanks.</summary>
+    /// <summary>Matches the spaces that pad a member ID to a fixed width.</summary>
     [GeneratedRegex("Member +<")]
     private static partial Regex Members();
 
-    /// <summary>In the order of ids.</summary>
+    /// <summary>
+    /// Matches the list of members, which must be sorted because its order depends on the member IDs.
+    /// </summary>
     [GeneratedRegex("(?<=ETCD_INITIAL_CLUSTER=\")[^\"]+")]
     private static partial Regex Cluster();
 
@@ -198,7 +202,7 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     [GeneratedRegex(@"(?s)(?<=^|\n)(NAME|Usage):\n.*$")]
     private static partial Regex Help();
 
-    // The lines of tables, each a char of three bytes.
+    // Matches the borders of tables. Each box-drawing character appears as its three UTF-8 bytes.
     [GeneratedRegex("(â\u0094[\u0080¬¼´])+")]
     private static partial Regex Rules();
 

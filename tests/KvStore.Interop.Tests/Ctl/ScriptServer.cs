@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One member for a script. All advertise the same address, so that ids of clusters and members, terms and indexes are
-/// the same and are compared, too.
+/// Starts a single member for a script. Every such member advertises the same peer URL, so that cluster IDs, member
+/// IDs, terms and indexes are equal and can be compared.
 /// </summary>
 internal static class ScriptServer
 {
@@ -35,7 +35,7 @@ internal static class ScriptServer
                 Url(ports[1]),
                 "--initial-advertise-peer-urls",
                 Advertised,
-                // Nothing slows it down so long that it elects itself again: terms are compared.
+                // Terms are compared, so the timeouts are long enough that no stall causes a second election.
                 "--heartbeat-interval",
                 "1000",
                 "--election-timeout",

@@ -1,12 +1,12 @@
 namespace KvStore.Interop.Tests;
 
-/// <summary>One command line in one format, and what came of it: exit code, standard output, standard error.</summary>
+/// <summary>One command line in one format, with its exit code, standard output and standard error.</summary>
 internal sealed record ScriptStep(string Title, string Result, bool NeedsNoServer, bool IsByKvctl)
 {
-    /// <summary>Another run shows all that it would.</summary>
+    /// <summary>Whether this run skipped the step, because another run covers it.</summary>
     public bool IsLeftOut { get; init; }
 
-    /// <summary>Ended well, or by the signal that ends what has no end.</summary>
+    /// <summary>Whether the command succeeded, or ran until the test sent SIGTERM, as a watch does.</summary>
     public bool IsDone =>
         Result.StartsWith("exit 0\n", StringComparison.Ordinal)
         || Result.StartsWith("exit 143\n", StringComparison.Ordinal);
@@ -17,7 +17,7 @@ internal sealed record ScriptStep(string Title, string Result, bool NeedsNoServe
         || Title.StartsWith("endpoint health", StringComparison.Ordinal)
         || Title.Contains("--cluster", StringComparison.Ordinal);
 
-    /// <summary>Where one run of a script answers otherwise than another, and no known difference says so.</summary>
+    /// <summary>Lists the steps whose output differs between two runs, unless a known difference explains it.</summary>
     public static IEnumerable<string> Differences(
         IReadOnlyList<ScriptStep> theirs,
         IReadOnlyList<ScriptStep> ours,
@@ -40,7 +40,7 @@ internal sealed record ScriptStep(string Title, string Result, bool NeedsNoServe
         }
     }
 
-    /// <summary>The lines that differ first: what a report of a long difference must begin with.</summary>
+    /// <summary>Returns the first pair of lines that differ, to put at the top of a long report.</summary>
     private static string FirstDifference(string expected, string printed)
     {
         var wanted = expected.Split('\n');

@@ -5,14 +5,16 @@ using Main = KvStore.Ctl.Program;
 namespace KvStore.Interop.Tests;
 
 /// <summary>The tool that a script is run with.</summary>
-/// <param name="program">Its file; another tool than kvctl is always started.</param>
-/// <param name="starts">Which lines start it; kvctl is called for the others, whichever tool it is.</param>
+/// <param name="program">The path of the tool's executable.</param>
+/// <param name="starts">
+/// Which lines start the tool as a process. The other lines call kvctl in the test's process.
+/// </param>
 /// <param name="isKvctl">Whether the file is kvctl.</param>
 internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
-    /// <summary>Commands after which a server is as it was before.</summary>
+    /// <summary>The commands that do not change the server's state.</summary>
     private static readonly string[] Questions =
     [
         "get",
@@ -34,11 +36,11 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
     /// <param name="line">The script line that the words came from.</param>
     /// <param name="words">The command line.</param>
     /// <param name="input">Standard input.</param>
-    /// <param name="folder">Where it runs.</param>
-    /// <param name="isFirst">Whether it is the line's first format.</param>
+    /// <param name="folder">The tool's working directory.</param>
+    /// <param name="isFirst">Whether this is the first output format in which the line runs.</param>
     /// <returns>
-    ///  The output, and whether it came from kvctl (as a process or a direct call). Null where kvctl would be called
-    ///  for another tool, and nothing depends on it.
+    /// The output, and whether it came from kvctl (as a process or a direct call). Null if the line is skipped, because
+    /// it only reads and tries nothing new.
     /// </returns>
     public async Task<(ToolProcess Process, bool IsByKvctl)?> RunAsync(
         ScriptLine line,
@@ -97,7 +99,9 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
         return new ToolProcess((int)code, Renamed(output), Renamed(errors));
     }
 
-    /// <summary>It goes by its own name here, and by the other one where it is started.</summary>
+    /// <summary>
+    /// A direct call prints the name kvctl. This replaces it with etcdctl, the name that the process runs under.
+    /// </summary>
     private static string Renamed(StringWriter text) =>
         text.ToString().Replace(ProgramName.Own, ProgramName.OnlineTool, StringComparison.Ordinal);
 }

@@ -12,9 +12,9 @@ internal sealed record ToolProcess(int ExitCode, string Output, string Errors)
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
     /// <param name="start">The tool and its arguments.</param>
-    /// <param name="input">Its standard input, which ends there unless the tool is to be signalled.</param>
+    /// <param name="input">The tool's standard input. It is then closed, unless the tool is to get a signal.</param>
     /// <param name="lines">
-    /// All that it prints, after which it is signalled to end (SIGTERM); zero for a tool that ends by itself.
+    /// The number of output lines after which the tool gets SIGTERM, or zero for a tool that exits by itself.
     /// </param>
     public static async Task<ToolProcess> RunAsync(ProcessStartInfo start, string input, int lines)
     {
@@ -36,7 +36,7 @@ internal sealed record ToolProcess(int ExitCode, string Output, string Errors)
                 await output.ConfigureAwait(false),
                 await errors.ConfigureAwait(false)
             );
-            // How many more come before the signal does is chance.
+            // The script must count all lines: how many extra lines are printed before the signal depends on timing.
             (lines == 0 || seen <= lines)
                 .Should()
                 .BeTrue($"'{string.Join(' ', start.ArgumentList)}' prints {seen} lines, not {lines}");
@@ -44,7 +44,7 @@ internal sealed record ToolProcess(int ExitCode, string Output, string Errors)
         }
         catch (OperationCanceledException)
         {
-            // A difference like others: the rest of a script is worth to be seen.
+            // Report the timeout as a difference in the output, so that the rest of the script still runs.
             return new ToolProcess(-1, "", $"did not end within {Limit}\n");
         }
         finally

@@ -1,16 +1,16 @@
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Which lines of a script start the tool as a process. kvctl can be called in the test's own process, too, where it
-/// need not be started and compiled hundreds of times; only what its Main does is not shown there.
+/// Which lines of a script start the tool as a process. The other lines call kvctl in the test's process, which saves
+/// hundreds of starts and JIT compilations, and skips only kvctl's Main.
 /// </summary>
 internal enum ToolStart
 {
     Always,
 
     /// <summary>
-    /// Each line with a command or a flag that none before had, in its first format, and what a process must be. The
-    /// others ask a server nothing that it was not asked in the same way.
+    /// Lines that need a process, and the first format of each line with a new command or flag. The remaining lines
+    /// send no new kind of request to the server.
     /// </summary>
     WhereNew,
 

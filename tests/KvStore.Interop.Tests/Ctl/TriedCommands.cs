@@ -3,12 +3,10 @@ namespace KvStore.Interop.Tests;
 /// <summary>Which commands and flags a command line tried.</summary>
 internal static class TriedCommands
 {
-    /// <summary>Levels of the commands: "member add" has two.</summary>
+    /// <summary>The most words in a command's name. For example, "member add" has two.</summary>
     private const int LevelsMax = 2;
 
-    /// <summary>
-    /// "get", "get --prefix", "member add --learner": the command, and the command with each of its flags.
-    /// </summary>
+    /// <summary>Lists the command alone and with each of its flags, such as "get" and "get --prefix".</summary>
     public static IEnumerable<string> Of(string[] words)
     {
         var flags = words

@@ -9,9 +9,7 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class WatcherTests
 {
-    /// <summary>
-    /// Method: kill the server between two writes of a watched key; the one reader sees each revision once, in order.
-    /// </summary>
+    /// <summary>The server is killed between two writes of a watched key.</summary>
     [Fact]
     public async Task Watcher_ServerKilledAndRestarted_MissesNothingAndRepeatsNothing()
     {
@@ -34,8 +32,7 @@ public sealed class WatcherTests
             (await NextAsync(answers)).Should().Equal(first);
             await server.KillAsync();
             server.Start();
-            // A read is repeated until the server is back; a write into the connection that just broke would rightly be
-            // an error.
+            // The client retries a read until the server is back. A write on the broken connection would rightly fail.
             await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("key") }, limit.Token);
             var second = await PutAsync(client, limit.Token);
             (await NextAsync(answers)).Should().Equal(second);

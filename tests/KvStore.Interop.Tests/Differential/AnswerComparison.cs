@@ -35,7 +35,7 @@ internal static class AnswerComparison
                 break;
             case LeaseGrantResponse grant:
                 Clean(grant.Header);
-                // The server's own choice, but for its sign.
+                // Each server chooses its own lease ID, so only the sign is compared.
                 if (request is LeaseGrantRequest { ID: 0 })
                     grant.ID = Math.Sign(grant.ID);
                 break;
@@ -59,7 +59,7 @@ internal static class AnswerComparison
                 break;
             case HashKVResponse hash:
                 Clean(hash.Header);
-                // By design 6: 3.5 has no such field.
+                // By design 6: etcd 3.5 has no hash_revision field.
                 hash.HashRevision = 0;
                 break;
             case StatusResponse status:
@@ -122,7 +122,9 @@ internal static class AnswerComparison
         }
     }
 
-    /// <summary>Of the group that the limit cut through, only what they have in common can be compared.</summary>
+    /// <summary>
+    /// Keeps only a key's sort field. If the limit cuts through keys that sort equally, nothing else can be compared.
+    /// </summary>
     private static KeyValue Anonymous(RangeRequest request, KeyValue kv) =>
         new() { Value = ByteString.CopyFromUtf8(SortField(request, kv)) };
 

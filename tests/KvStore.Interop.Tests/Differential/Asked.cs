@@ -15,7 +15,9 @@ internal static class Asked
     /// </summary>
     public static string Program => Environment.GetEnvironmentVariable("KVSTORE_TWIN") ?? Checkout.Server;
 
-    /// <summary>How many requests are made; of a run that nobody lengthened, <paramref name="otherwise"/>.</summary>
+    /// <summary>
+    /// The number of requests to send: KVSTORE_DIFFERENTIAL if set, or else <paramref name="otherwise"/>.
+    /// </summary>
     public static int Requests(int otherwise) => Number("KVSTORE_DIFFERENTIAL", otherwise);
 
     public static int Number(string variable, int otherwise) =>

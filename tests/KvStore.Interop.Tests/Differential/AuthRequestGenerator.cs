@@ -6,22 +6,22 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Changes of a few users and roles, log-ins, and in between the requests of <see cref="RequestGenerator"/>, each in
-/// the name of a caller. Left out is what by design has another answer (docs/internals/testing/differential.md): the
-/// numbers stand where.
+/// Generates logins and changes of a few users and roles, mixed with the requests of <see cref="RequestGenerator"/>,
+/// each with a caller. It avoids requests whose answers differ by design. The comments cite those by their numbers in
+/// docs/internals/testing/differential.md.
 /// </summary>
 internal sealed class AuthRequestGenerator(ulong seed)
 {
     public const string Nobody = "";
 
-    /// <summary>A token that no server ever gave.</summary>
+    /// <summary>The caller whose token no server has issued.</summary>
     public const string Stranger = "stranger";
 
-    /// <summary>A caller who still uses the token before the last.</summary>
+    /// <summary>Names the caller that still uses a user's previous token.</summary>
     public static string Former(string user) => user + " as before";
 
     /// <summary>
-    /// Whether a caller may be a user whose roles decide: not root, nobody, or the bearer of a token that nobody gave.
+    /// Whether roles decide the caller's access. They do not for root, an anonymous caller or an invalid token.
     /// </summary>
     public static bool HasRoles(string caller) => caller is not (Nobody or Stranger or "root");
 
@@ -29,8 +29,8 @@ internal sealed class AuthRequestGenerator(ulong seed)
     private static readonly string[] Users = ["root", "u1", "u2", "u3"];
     private static readonly string[] Roles = ["r1", "r2", "r3"];
 
-    // By design 11: etcd keeps two grants for one range if another range with the same key lies between them. Here a
-    // key has one end.
+    // By design 11: etcd keeps two grants for one range if another range with the same key lies between them. So each
+    // start key appears only once in this list.
     private static readonly (string Key, string End)[] Ranges =
     [
         ("k/", "k0"),
@@ -124,7 +124,7 @@ internal sealed class AuthRequestGenerator(ulong seed)
             6 or 7 => new(Service + "UserGet", new AuthUserGetRequest { Name = User() }, AuthUserGetResponse.Parser),
             8 => new(Service + "UserList", new AuthUserListRequest(), AuthUserListResponse.Parser),
             9 => new(Service + "RoleList", new AuthRoleListRequest(), AuthRoleListResponse.Parser),
-            // By design 12: 3.5 shows no permission of the root role, so it is not asked for.
+            // By design 12: etcd 3.5 shows no permission for the root role, so RoleGet never asks for that role.
             10 or 11 => new(Service + "RoleGet", new AuthRoleGetRequest { Role = Role() }, AuthRoleGetResponse.Parser),
             12 => new(Service + "RoleAdd", new AuthRoleAddRequest { Name = Role() }, AuthRoleAddResponse.Parser),
             13 => new(
@@ -147,7 +147,7 @@ internal sealed class AuthRequestGenerator(ulong seed)
             _ => LogIn(User(), Password()),
         };
 
-    /// <summary>Root always has a password: nobody could change anything any more.</summary>
+    /// <summary>Root always gets a password. Otherwise no caller could log in to change users and roles.</summary>
     private AuthUserAddRequest AddUser()
     {
         var name = _random.Chance(1, 20) ? "" : User();
@@ -190,6 +190,6 @@ internal sealed class AuthRequestGenerator(ulong seed)
 
     private string Role() => _random.Chance(1, 30) ? "missing" : Roles[_random.Below(Roles.Length)];
 
-    /// <summary>Mostly the one the users begin with.</summary>
+    /// <summary>Usually returns the users' initial password.</summary>
     private string Password() => _random.Chance(5, 6) ? "p1" : "p2";
 }

@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Members that never start are added, changed, promoted and removed. They are learners only: in a cluster of one, a
-/// voter that does not run would take the quorum.
+/// Generates requests that add, update, promote and remove members that never start. These members are all learners,
+/// because an absent voter would cost a single-member cluster its quorum.
 /// </summary>
 internal sealed class ClusterRequests(Prng random, Membership members)
 {
@@ -53,8 +53,8 @@ internal sealed class ClusterRequests(Prng random, Membership members)
     private static RandomRequest Add(MemberAddRequest add) => new(Service + "MemberAdd", add, MemberAddResponse.Parser);
 
     /// <summary>
-    /// No addresses that do not parse: etcd takes them from MemberUpdate and its process ends (by design 16). No
-    /// learners: etcd calls them voters from then on (by design 17).
+    /// An update never has an invalid URL, because etcd accepts it and then crashes (by design 16). It never names a
+    /// learner, because etcd would list the learner as a voter afterwards (by design 17).
     /// </summary>
     private RandomRequest Update()
     {
@@ -67,7 +67,7 @@ internal sealed class ClusterRequests(Prng random, Membership members)
         return new(Service + "MemberUpdate", update, MemberUpdateResponse.Parser);
     }
 
-    /// <summary>Addresses of the loopback range where nobody listens; one or two.</summary>
+    /// <summary>Returns one or two new loopback URLs on which nothing listens.</summary>
     private string[] Fresh() => [.. Enumerable.Range(0, random.Chance(1, 4) ? 2 : 1).Select(_ => FreshOne())];
 
     private string FreshOne()
@@ -82,7 +82,7 @@ internal sealed class ClusterRequests(Prng random, Membership members)
     private ulong SomeMember() =>
         random.Chance(1, 4) ? members.Running.ElementAt(random.Below(members.Running.Count)) : Ghost();
 
-    /// <summary>Sometimes one that was removed, or never was.</summary>
+    /// <summary>Picks a member that was added but never started, or sometimes a removed or unknown member.</summary>
     private ulong Ghost() =>
         random.Below(8) switch
         {

@@ -4,8 +4,8 @@ using System.Text;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Where two servers answered differently. A run goes on after the first, because the second often tells what the first
-/// was; it ends when there are so many that the two states have surely parted.
+/// Collects the answers in which two servers differ. A run continues after the first difference, because later ones
+/// often explain it. After CountMax differences the states have surely diverged, and the run fails.
 /// </summary>
 internal sealed class Differences
 {

@@ -5,7 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The same seeded sequence of requests to etcd 3.5 and to us gets the same answers field by field.
+/// Sends the same seeded requests to etcd 3.5 and KvStore, and compares the answers field by field.
 /// KVSTORE_DIFFERENTIAL sets the number of requests (20,000 in the acceptance run), KVSTORE_SEED the seed.
 /// </summary>
 [Trait("Tier", "e2e")]

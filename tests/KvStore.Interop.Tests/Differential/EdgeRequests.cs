@@ -10,16 +10,19 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class EdgeRequests(Prng random)
 {
-    /// <summary>Granted here and nowhere else; what expires is asked for no more, and lists leave them out.</summary>
+    /// <summary>
+    /// Leases from this ID on may expire during a run. Ordinary requests do not use them, and lists of leases are
+    /// compared without them.
+    /// </summary>
     public const long ShortLivedLeaseMin = 1_000_000;
 
     private const int TxnOpsMax = 128;
     private const int RequestBytesMax = 1_572_864;
 
-    // Around a request the log's record has some twenty bytes more; how many, depends on the id.
+    // A margin for the log record around a request. The record adds about 20 bytes, depending on the request's ID.
     private const int RecordBytes = 64;
 
-    // How many kinds there are.
+    // The number of kinds of request in the two groups that Next cycles through.
     private const int OfKeys = 26,
         OfMembers = 7;
 
@@ -29,8 +32,8 @@ internal sealed class EdgeRequests(Prng random)
     public bool HasAskedAll => _asked >= OfKeys + OfMembers;
 
     /// <summary>
-    /// By design 7: etcd keeps the hash that it took while it compacted to a revision and answers it for that revision
-    /// later, so such revisions are not asked for.
+    /// By design 7: for the revision of a compaction, etcd returns the hash that it computed while compacting. So
+    /// HashKV never asks for such a revision.
     /// </summary>
     public RandomRequest Next(long revision, IReadOnlySet<long> compactions)
     {
@@ -42,7 +45,7 @@ internal sealed class EdgeRequests(Prng random)
         }
     }
 
-    /// <summary>Each kind in its turn: a short run has all of them, too.</summary>
+    /// <summary>Cycles through the kinds of request in order, so that even a short run has every kind.</summary>
     private RandomRequest Next(long revision) =>
         (_asked++ % (OfKeys + OfMembers)) switch
         {
@@ -54,7 +57,7 @@ internal sealed class EdgeRequests(Prng random)
             5 => Put(RequestBytesMax + RecordBytes),
             6 => Put(RequestBytesMax + (512 * 1024) + RecordBytes),
             7 => Put(RequestBytesMax - (16 * 1024)),
-            // Else hundreds of answers would have it.
+            // Delete the large value, or hundreds of later answers would contain it.
             8 => new(
                 "/etcdserverpb.KV/DeleteRange",
                 new DeleteRangeRequest { Key = Key("large") },
@@ -86,7 +89,7 @@ internal sealed class EdgeRequests(Prng random)
             19 => HashKv(revision + 1 + random.Below(2)),
             20 => HashKv(1),
             21 => Alarm(AlarmRequest.Types.AlarmAction.Get, 0),
-            // No unknown action: it ends etcd 3.5 (by design 9).
+            // Alarm requests never have an unknown action, because that crashes etcd 3.5 (by design 9).
             22 => Alarm(AlarmRequest.Types.AlarmAction.Get, 1),
             23 => Alarm(AlarmRequest.Types.AlarmAction.Deactivate, 1),
             24 => new(
@@ -161,7 +164,7 @@ internal sealed class EdgeRequests(Prng random)
     }
 
     /// <summary>
-    /// The outer level's operations and the inner ones share one budget; here they are just within it or one beyond.
+    /// Outer and nested operations share one limit. Builds a transaction at that limit, or one operation above it.
     /// </summary>
     private TxnRequest Nested(long outer, int budget)
     {

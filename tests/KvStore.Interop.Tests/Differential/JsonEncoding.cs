@@ -7,9 +7,9 @@ using KvStore.Primitives;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One message as JSON in one of the many ways that mean the same: fields in any order, by their own name or in
-/// camelCase, numbers of 64 bits as numbers or strings, bytes in either alphabet of base64 with or without padding,
-/// values of enumerations by name or number, blanks, escapes, and fields that nobody knows.
+/// Encodes a message as JSON in a random one of many equivalent ways. It varies the order and spelling of fields, the
+/// quoting of 64-bit numbers, the alphabet and padding of base64, enum names or numbers, whitespace and escapes, and it
+/// adds unknown fields.
 /// </summary>
 internal sealed class JsonEncoding(Prng random)
 {

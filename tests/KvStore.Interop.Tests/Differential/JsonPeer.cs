@@ -7,9 +7,8 @@ using KvStore.Api;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One of the two servers, asked the requests of the sequence as JSON. Its answer is read back into the message it
-/// stands for, so that it is compared as every other is; how it was written (status, headers, which fields, numbers or
-/// strings) is compared beside it.
+/// Sends requests as JSON to one of the two compared servers. Each answer is parsed into its protobuf message and
+/// compared like a gRPC answer. Its form (status, headers, fields and JSON types) is compared separately.
 /// </summary>
 internal sealed class JsonPeer(string endpoint) : IDisposable
 {
@@ -20,17 +19,19 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
         .ToDictionary(group => group.Key, group => group.Order(StringComparer.Ordinal).ToArray());
 
     /// <summary>
-    /// The deadline of every request: a change of the membership that etcd's raft dropped (by design 24) is answered
-    /// only when it passes.
+    /// Every request has a deadline, because etcd answers a membership change that its raft dropped only when the
+    /// deadline passes (by design 24).
     /// </summary>
     private static readonly (string, string) Deadline = ("Grpc-Timeout", "10S");
 
     private readonly GatewayPeer _gateway = new(endpoint);
 
-    /// <summary>The paths of a method; more than one where an old one is still answered.</summary>
+    /// <summary>The gateway's paths for a gRPC method. There are several if a legacy path is still served.</summary>
     public static string[] PathsOf(string method) => Paths[method];
 
-    /// <summary>The first message of the answer, or the refusal in its place, and the form of what came.</summary>
+    /// <summary>
+    /// Returns the first message of the answer or the error, and a description of the answer's JSON form.
+    /// </summary>
     public async Task<(IMessage? Response, string Error, string Form)> AskAsync(
         RandomRequest request,
         string path,
@@ -76,7 +77,8 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
     }
 
     /// <summary>
-    /// As <see cref="Peer"/> writes it. Go words what is wrong with JSON in words that change from build to build.
+    /// Formats an error as <see cref="Peer"/> does. JSON syntax errors are masked, because Go's text varies between
+    /// builds.
     /// </summary>
     private static string Refusal(JsonNode error)
     {

@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Status, hashes of any revision, alarms, defragmentation, downgrade targets that cannot be. One alarm at a time: in
-/// 3.5 every alarm that is taken back allows all requests again (by design 15).
+/// Generates requests for status, hashes, alarms, defragmentation and invalid downgrades. Only one alarm is raised at a
+/// time, because in etcd 3.5 clearing any alarm allows all requests again (by design 15).
 /// </summary>
 internal sealed class MaintenanceRequests(Prng random)
 {
@@ -43,7 +43,7 @@ internal sealed class MaintenanceRequests(Prng random)
             ),
         };
 
-    /// <summary>Takes back the alarm that is on.</summary>
+    /// <summary>Usually clears the active alarm, and otherwise tries to clear a random alarm.</summary>
     public RandomRequest Deactivate() =>
         _alarm is { } alarm && !random.Chance(1, 5)
             ? Alarm(AlarmRequest.Types.AlarmAction.Deactivate, alarm.MemberID, alarm.Alarm)
@@ -57,7 +57,8 @@ internal sealed class MaintenanceRequests(Prng random)
     }
 
     /// <summary>
-    /// CORRUPT always names another member: one that names none stops our reads, but not etcd's (by design 83).
+    /// A CORRUPT alarm always names another member, because an alarm for member 0 stops reads in KvStore but not in
+    /// etcd (by design 83).
     /// </summary>
     private RandomRequest Activate()
     {
@@ -71,7 +72,9 @@ internal sealed class MaintenanceRequests(Prng random)
         );
     }
 
-    /// <summary>Of revisions that were not compacted to (by design 7).</summary>
+    /// <summary>
+    /// Asks for the hash at a random revision, but never at the revision of a compaction (by design 7).
+    /// </summary>
     private RandomRequest HashKv(long revision, IReadOnlySet<long> compactions)
     {
         long asked;

@@ -1,12 +1,12 @@
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Every cluster chooses ids of its own: here a member has one number for both, and each side's id stands beside it.
-/// Requests carry the number, and are given the side's id before they are sent; answers are shown with the number.
+/// Maps the member IDs of the two compared clusters to shared numbers, because each cluster chooses its own IDs.
+/// Numbers in requests are replaced with IDs before sending, and IDs in answers are replaced with numbers.
 /// </summary>
 internal sealed class MemberIds
 {
-    /// <summary>Below are ids that no cluster gives.</summary>
+    /// <summary>The first member number. Requests use lower values as IDs that belong to no member.</summary>
     private const ulong NumberMin = 9_000;
 
     private readonly List<ulong>[] _ids =
@@ -15,7 +15,7 @@ internal sealed class MemberIds
         [],
     ];
 
-    /// <summary>The number of a member that both sides have; a new one when they had not been seen.</summary>
+    /// <summary>Returns the shared number for a member's two IDs, and assigns a number if the member is new.</summary>
     public ulong Add(ulong expected, ulong actual)
     {
         if (_ids[0].IndexOf(expected) is >= 0 and var known)

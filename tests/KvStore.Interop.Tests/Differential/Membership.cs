@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The members of the two clusters that are compared: the members that run, and ghosts, which were added and are never
-/// started. Addresses of members that run are each side's own; a ghost's are the same on both.
+/// Tracks the members of the two compared clusters: running members, and ghosts, which were added but never start. A
+/// running member has different URLs in each cluster, while a ghost has the same in both.
 /// </summary>
 internal sealed class Membership
 {
@@ -30,7 +30,7 @@ internal sealed class Membership
             _running[member.Name] = Ids.Add(member.ID, actual.Members.Single(other => other.Name == member.Name).ID);
     }
 
-    /// <summary>The message as one side is to be sent it.</summary>
+    /// <summary>Replaces the member numbers in a request with the IDs of one cluster.</summary>
     public IMessage ForSide(int side, IMessage message)
     {
         switch (message)
@@ -67,7 +67,7 @@ internal sealed class Membership
         }
     }
 
-    /// <summary>An answer of the Cluster service as text that is the same on both sides; null for any other.</summary>
+    /// <summary>Formats an answer of the Cluster service as comparable text. Returns null for other services.</summary>
     public string? Show(int side, IMessage answer) =>
         answer switch
         {

@@ -4,8 +4,8 @@ using Google.Protobuf;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// A message as text that is equal where the message is: of a long one its sum, since one value of a megabyte is in
-/// hundreds of answers.
+/// Formats a message as text for comparison. A long message becomes its hash, because a value of a megabyte can appear
+/// in hundreds of answers.
 /// </summary>
 internal static class MessageText
 {

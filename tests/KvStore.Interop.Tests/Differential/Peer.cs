@@ -6,7 +6,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One of the two servers, asked over one connection so that the order of requests is the order of the sequence.
+/// A gRPC client for one of the two compared servers. It uses one connection, so that requests stay in order.
 /// </summary>
 internal sealed class Peer(string endpoint) : IDisposable
 {
@@ -14,7 +14,7 @@ internal sealed class Peer(string endpoint) : IDisposable
 
     public GrpcChannel Channel { get; } = new("http://" + endpoint);
 
-    /// <summary>The answer, or the status in its place.</summary>
+    /// <summary>Returns the server's response, or the error status if the call failed.</summary>
     /// <param name="request">The request to send.</param>
     /// <param name="token">The caller's token; null for an anonymous call.</param>
     public async Task<(IMessage? Response, string Error)> AskAsync(RandomRequest request, string? token = null)
@@ -42,7 +42,7 @@ internal sealed class Peer(string endpoint) : IDisposable
         }
     }
 
-    /// <summary>One message on a stream of its own.</summary>
+    /// <summary>Sends one keep-alive on a new stream, and returns the answer.</summary>
     private async Task<IMessage> KeepAliveAsync(LeaseKeepAliveRequest request, CallOptions options)
     {
         using var stop = new CancellationTokenSource();

@@ -4,9 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Compares two refusals, written as "code: text" (empty: answered). They must be the same but for the differences by
-/// design, which are numbered as in docs/internals/testing/differential.md and hold only where the request itself has
-/// the cause.
+/// Compares two errors, written as "code: text" (empty on success). They must be equal, except for the differences that
+/// docs/internals/testing/differential.md numbers. A difference is allowed only if the request can cause it.
 /// </summary>
 internal static class RefusalComparison
 {
@@ -29,9 +28,8 @@ internal static class RefusalComparison
         : null;
 
     /// <summary>
-    /// By design 2: of several causes to refuse a transaction, 3.5 names the first put's before the first range's and a
-    /// missing key before a missing lease; since 3.6 the operations are checked one after the other, and the lease
-    /// before the key.
+    /// By design 2: a transaction with several faults may get another error. etcd 3.5 checks all puts before all
+    /// ranges, and the key before the lease. Since 3.6, operations are checked in order, and the lease before the key.
     /// </summary>
     private static bool IsOtherCauseOfTheSameTxn(IMessage request, string expected, string actual) =>
         request is TxnRequest txn && CanCause(txn, expected) && CanCause(txn, actual);
@@ -59,19 +57,23 @@ internal static class RefusalComparison
             _ => false,
         };
 
-    /// <summary>By design 13: 3.5 asks for root, or for somebody, where later ones do not.</summary>
+    /// <summary>By design 13: etcd 3.5 requires root for Status and AuthStatus, but later versions do not.</summary>
     private static bool IsOpenToAll(IMessage request, string expected, string actual) =>
         request is StatusRequest or AuthStatusRequest
         && actual.Length == 0
         && (expected == "PermissionDenied: etcdserver: permission denied" || CodedAs(expected) is not null);
 
-    /// <summary>By design 21: etcd's reason depends on whether a second has passed.</summary>
+    /// <summary>
+    /// By design 21: etcd's error for a member that is added twice depends on whether a second has passed.
+    /// </summary>
     private static bool IsAddedTwice(IMessage request, string expected, string actual) =>
         request is MemberAddRequest
         && expected == "FailedPrecondition: etcdserver: member ID already exist"
         && actual == "FailedPrecondition: etcdserver: Peer URLs already exists";
 
-    /// <summary>By design 14: 3.5 sends the callers of Maintenance its own words and no code.</summary>
+    /// <summary>
+    /// By design 14: the Maintenance service of etcd 3.5 refuses a caller with the code Unknown and another text.
+    /// </summary>
     private static bool IsMaintenanceRefusal(IMessage request, string expected, string actual) =>
         request is HashKVRequest or HashRequest or DefragmentRequest or StatusRequest or SnapshotRequest
         && CodedAs(expected) == actual;

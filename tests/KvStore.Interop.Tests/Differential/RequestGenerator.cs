@@ -5,15 +5,17 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// A seeded sequence of requests over few keys and leases, so that they meet: valid ones of every kind, with revisions
-/// in the past, at the head and in the future, and about one in fifteen that must be refused.
+/// Generates seeded requests of every kind over few keys and leases, so that the requests interact. They use past,
+/// current and future revisions, and about one in fifteen must be refused.
 /// </summary>
 internal sealed class RequestGenerator(ulong seed)
 {
     private const int LeaseCount = 12;
     private const int NestedDepthMax = 2;
 
-    /// <summary>Far longer than the test: what expires while two servers are compared would be chance.</summary>
+    /// <summary>
+    /// Leases outlast the test by far, because the two servers would expire them at different moments.
+    /// </summary>
     private const int LeaseTtlSecondsMin = 5000;
 
     private const int EdgeOneIn = 25;
@@ -24,7 +26,7 @@ internal sealed class RequestGenerator(ulong seed)
     private readonly HashSet<string> _usual = [];
     private readonly EdgeRequests _edges = new(new Prng(~seed));
 
-    /// <summary>The head revision as the answers tell it, and the last revision that was compacted.</summary>
+    /// <summary>The store's current revision, according to the latest answer.</summary>
     public long Revision { get; set; } = 1;
 
     public long Compacted { get; private set; }
@@ -89,7 +91,7 @@ internal sealed class RequestGenerator(ulong seed)
             _ => new("/etcdserverpb.KV/Compact", Compact(), CompactionResponse.Parser),
         };
 
-    /// <summary>How far after the head a watcher may begin.</summary>
+    /// <summary>How many revisions after the current revision a watcher may start.</summary>
     public const int FutureRevisionsMax = 3;
 
     public (ByteString Key, ByteString End) Interval(bool isOrdered = false)
@@ -105,7 +107,7 @@ internal sealed class RequestGenerator(ulong seed)
             default:
                 var left = Key();
                 var right = Key();
-                // One in five is left the wrong way round: an empty range is an answer, not an error.
+                // One in five reversed ranges stays reversed. The server must return an empty result, not an error.
                 return left.Span.SequenceCompareTo(right.Span) < 0 || (!isOrdered && _random.Chance(1, 5))
                     ? (left, right)
                     : (right, left);
@@ -122,7 +124,9 @@ internal sealed class RequestGenerator(ulong seed)
             var n => ByteString.CopyFromUtf8(((char)('a' + (n % 16))).ToString()),
         };
 
-    /// <summary>Mostly the head; sometimes the past, sometimes compacted, seldom the future or negative.</summary>
+    /// <summary>
+    /// Usually picks the current revision, sometimes a past or compacted one, and seldom a future or negative one.
+    /// </summary>
     public long SomeRevision() =>
         _random.Below(20) switch
         {
@@ -214,9 +218,8 @@ internal sealed class RequestGenerator(ulong seed)
     }
 
     /// <summary>
-    /// An open-ended delete and, after it, a put that keeps its key's value or lease: etcd does not see the overlap,
-    /// finds the key gone while it applies, and every member stops for good. Here it is refused (by design 4), so it is
-    /// not asked.
+    /// Avoids a transaction that crashes every etcd member for good: an open-ended delete, followed by a put that keeps
+    /// the value or lease of a deleted key. etcd misses the overlap, while KvStore refuses it (by design 4).
     /// </summary>
     private static TxnRequest Survivable(TxnRequest txn)
     {
@@ -289,7 +292,7 @@ internal sealed class RequestGenerator(ulong seed)
             Revision = _random.Below(8) switch
             {
                 0 => Revision + 5,
-                // Not zero (by design 8).
+                // Never compact at revision zero, where the servers differ (by design 8).
                 1 => Math.Max(1, Compacted),
                 _ => _random.Between(Math.Max(1, Revision - 60), Revision),
             },

@@ -1,8 +1,6 @@
 namespace KvStore.Interop.Tests;
 
-/// <summary>
-/// A member of etcd's cluster and the one of ours that has its part, each asked in both ways: 0 is etcd.
-/// </summary>
+/// <summary>The gRPC and JSON clients for a member of etcd (index 0) and for the matching member of KvStore.</summary>
 internal sealed class ServerPair(string expected, string actual) : IDisposable
 {
     public Peer[] Grpc { get; } = [new(expected), new(actual)];

@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Asks both servers the same in the same caller's name, as messages or as JSON, compares what they say, and counts:
-/// requests by service, differences by design by their number (docs/internals/testing/differential.md).
+/// Sends the same request as the same caller to both servers, over gRPC or JSON, and compares the answers. Counts
+/// requests by service, and intended differences by their number in docs/internals/testing/differential.md.
 /// </summary>
 internal sealed class ServicesComparison(Prng random, Membership members)
 {
@@ -34,10 +34,10 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     public string Summary =>
         $"{string.Join(", ", _byService.Select(entry => $"{entry.Key} {entry.Value}"))}; explained: {string.Join(", ", _byDesign.Select(entry => $"no. {entry.Key} {entry.Value} times"))}; unexplained {Differences.Count}";
 
-    /// <summary>The token that one side gave a caller; null for nobody's.</summary>
+    /// <summary>The token that one of the two servers gave a caller, or null if the caller has none.</summary>
     public string? TokenOf(int side, string caller) => _tokens.GetValueOrDefault(caller)?[side];
 
-    /// <summary>The first server's answer; null when it refused, or when the two disagree about that.</summary>
+    /// <summary>Sends a request to both servers. Returns etcd's response, or null if either server refused.</summary>
     public async Task<IMessage?> AskAsync(ServerPair servers, string caller, RandomRequest request, string where)
     {
         var service = request.Path.Split('/')[1].Split('.')[1];
@@ -70,7 +70,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     {
         var paths = JsonPeer.PathsOf(request.Path);
         var path = paths[random.Below(paths.Length)];
-        // The same bytes to both, but for the ids in them.
+        // With the same seed, both servers get the same JSON, except for the member IDs.
         var seed = random.NextUInt64();
         var bodies = new[] { 0, 1 }
             .Select(side => new JsonEncoding(new Prng(seed)).Of(members.ForSide(side, request.Message)))
@@ -110,12 +110,12 @@ internal sealed class ServicesComparison(Prng random, Membership members)
         return isSpoiled && request.Message is not (PutRequest or DeleteRangeRequest) ? null : answer;
     }
 
-    /// <summary>By design 24: etcd lost the change, and is asked again.</summary>
+    /// <summary>By design 24: whether etcd dropped a membership change, which must then be retried.</summary>
     private bool WasDropped(RandomRequest request, string error)
     {
         var isDropped =
             request.Message is MemberAddRequest or MemberRemoveRequest or MemberUpdateRequest or MemberPromoteRequest
-            // The second when the reset of the stream overtakes the answer; etcdctl shows either.
+            // The error is CANCEL if the reset of the stream overtakes the answer. etcdctl also shows both errors.
             && (
                 error == "DeadlineExceeded: context deadline exceeded"
                 || error.Contains("error code 'CANCEL'", StringComparison.Ordinal)
@@ -160,7 +160,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
         return left;
     }
 
-    /// <summary>The token before is kept, too: a caller comes with it now and then.</summary>
+    /// <summary>Stores a user's new tokens, and keeps the previous tokens for callers that still send them.</summary>
     private void Remember(string user, string expected, string actual)
     {
         if (_tokens.TryGetValue(user, out var former))
@@ -186,7 +186,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
                 token.Token = token.Token.Length > 16 ? "a token" : "too short";
                 break;
             case HashResponse hash:
-                // Over the whole file of each server's own storage.
+                // This hash covers the whole storage file, whose format differs between the servers.
                 hash.Hash = 0;
                 break;
             case HashKVResponse { HashRevision: not 0 }:
@@ -198,9 +198,9 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     }
 
     /// <summary>
-    /// By design 6 and 19: KvStore has fields of 3.6. Which of several keys that are
-    /// equal under the sort are within the limit is each server's own, as in <see cref="AnswerComparison"/>, and so is
-    /// whether one of them has a lease or a value.
+    /// Removes the fields that may differ from an answer's JSON form. KvStore has the fields of 3.6 (by design 6 and
+    /// 19). If a limit cuts through keys that sort equally, the servers may return different keys (see
+    /// <see cref="AnswerComparison"/>), with or without a lease or value.
     /// </summary>
     private static string Form(RandomRequest request, string form) =>
         request.Message switch
@@ -215,7 +215,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
                     StringComparison.Ordinal
                 )
                 .Replace(" .kvs[].value:String", "", StringComparison.Ordinal),
-            // A transaction may hold such sorted ranges, at any depth.
+            // A transaction may contain sorted ranges with a limit, at any depth.
             TxnRequest => string.Join(
                 ' ',
                 form.Split(' ')

@@ -3,9 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One seeded sequence over all services at once: keys, leases, members, maintenance and alarms, in the names of
-/// several users with authentication on and off, each request as a message or as JSON. KVSTORE_DIFFERENTIAL and
-/// KVSTORE_SEED as in <see cref="DifferentialTests"/>.
+/// Runs one seeded sequence over all services: keys, leases, members, maintenance and alarms. Several users send the
+/// requests over gRPC or JSON, with authentication on and off. KVSTORE_DIFFERENTIAL and KVSTORE_SEED work as in
+/// <see cref="DifferentialTests"/>.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ServicesDifferentialTests(ITestOutputHelper output)
@@ -14,8 +14,8 @@ public sealed class ServicesDifferentialTests(ITestOutputHelper output)
     private const int ExpireEvery = 600;
 
     /// <summary>
-    /// All of the services KV, Lease, Cluster, Maintenance and Auth but those of
-    /// docs/internals/testing/differential.md, "Not compared".
+    /// The number of RPCs in KV, Lease, Cluster, Maintenance and Auth, without those that
+    /// docs/internals/testing/differential.md lists under "Not compared".
     /// </summary>
     private const int RpcsCompared = 38;
 
@@ -45,7 +45,7 @@ public sealed class ServicesDifferentialTests(ITestOutputHelper output)
 
         output.WriteLine($"seed {seed}, {requests} requests: {mix.Comparison.Summary}");
         mix.Comparison.Differences.AssertNone();
-        // C18: a run in which nobody was let in, or everybody was, compares nothing.
+        // A run proves little unless enough requests were accepted and enough were refused (C18).
         mix.Comparison.Answered.Should()
             .BeGreaterThan(requests / 4, $"{mix.Comparison.Answered} of {requests} were answered");
         mix.Comparison.Denied.Should()

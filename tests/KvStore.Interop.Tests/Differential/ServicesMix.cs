@@ -37,7 +37,7 @@ internal sealed class ServicesMix
 
     public ServicesComparison Comparison { get; }
 
-    /// <summary>How many leases both servers let go in their time.</summary>
+    /// <summary>How many leases have expired on both servers.</summary>
     public int Expired { get; private set; }
 
     public async Task BeginAsync()
@@ -58,8 +58,8 @@ internal sealed class ServicesMix
     }
 
     /// <summary>
-    /// Nobody but root can change anything: without its token the rest would be refusals, and without its user nothing
-    /// would be.
+    /// Recreates root if necessary, and logs it in. Without root's token, all changes of users and roles would be
+    /// refused. Without the root user, authentication could not be enabled again.
     /// </summary>
     public async Task LogInAsync(string password)
     {
@@ -102,15 +102,14 @@ internal sealed class ServicesMix
             _deletedUsers.Add(deleted.Name);
         else if (request.Message is AuthUserAddRequest added)
             _deletedUsers.Remove(added.Name);
-        // A changed password ends its tokens.
+        // A change of root's password invalidates root's tokens.
         else if (request.Message is AuthUserChangePasswordRequest { Name: Root })
             _isRootIn = false;
     }
 
     /// <summary>
-    /// A short lease, which outlasts its puts on a busy machine. When both servers have let it go, what is left is no
-    /// longer chance: one revision, in which the keys went in their order. Of several leases the order would be each
-    /// server's own.
+    /// Lets one short lease with keys expire on both servers. Its TTL outlasts the puts on a busy machine. The result
+    /// is deterministic: one revision deletes the keys in order. Several leases could expire in any order.
     /// </summary>
     public async Task ExpireAsync(int number)
     {
@@ -176,7 +175,7 @@ internal sealed class ServicesMix
 
     private (string Caller, RandomRequest Request) Next()
     {
-        // An alarm refuses most requests: it stays for a few only.
+        // An alarm makes the servers refuse most requests, so clear it after a few.
         if (_maintenance.HasAlarm && _random.Chance(1, 12))
             return (Root, _maintenance.Deactivate());
         while (true)
@@ -195,25 +194,24 @@ internal sealed class ServicesMix
     }
 
     /// <summary>
-    /// By design 18: while an alarm is on, 3.5 asks nobody for permission. So it is on only while root has a token,
-    /// which is the caller of everything then, and keeps it.
+    /// By design 18: etcd 3.5 checks no permissions while an alarm is active. So an alarm is raised only while root has
+    /// a token. Root then sends every request, and no request may invalidate the token.
     /// </summary>
     private bool IsComparable(RandomRequest request) =>
         request.Message switch
         {
             AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Activate } => !_isAuthOn || _isRootIn,
-            // By design 23: etcd may let in who was deleted soon after he was added.
+            // By design 23: etcd may accept the login of a user that was deleted soon after it was added.
             AuthenticateRequest login => !_deletedUsers.Contains(login.Name),
             AuthEnableRequest or AuthUserChangePasswordRequest { Name: Root } => !_maintenance.HasAlarm,
-            // By design 20: puts within an inner transaction need no space in etcd.
+            // By design 20: etcd does not count the puts of a nested transaction against the quota.
             TxnRequest txn => !_maintenance.HasAlarm
                 || !txn.Success.Concat(txn.Failure).Any(operation => operation.RequestTxn is not null),
             _ => true,
         };
 
     /// <summary>
-    /// By design 22: whether etcd lets a user ask for such a range, which holds no key, depends on how its tree of
-    /// permissions has grown.
+    /// By design 22: whether etcd permits a user's reversed range depends on the shape of its tree of permissions.
     /// </summary>
     private static bool HasRangeThatEndsBeforeItBegins(IMessage request) =>
         request switch

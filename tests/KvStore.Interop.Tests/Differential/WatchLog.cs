@@ -41,16 +41,13 @@ internal sealed class WatchLog : IAsyncDisposable
     public Task CancelAsync(long watcher) =>
         _call.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = watcher } });
 
-    /// <summary>
-    /// Waits until a watcher of everything has seen a revision, so that all that belongs before it has arrived.
-    /// </summary>
+    /// <summary>Waits until the watcher of all keys has seen a revision, and so all earlier events.</summary>
     public Task UntilSeenAsync(long revision, TimeSpan limit) =>
         Until.TrueAsync(() => Interlocked.Read(ref _seenRevision) >= revision, limit, TimeSpan.FromMilliseconds(10));
 
     /// <summary>
-    /// Asks for progress until it is told up to a revision: then all watchers of the stream have caught up and have
-    /// been sent what belongs to them. A request is dropped, as etcd documents it, while one has not; so it is asked
-    /// again.
+    /// Requests progress until the server reports the revision, which means that all watchers of the stream have caught
+    /// up. The request is retried because the server drops it while a watcher is behind, as etcd documents.
     /// </summary>
     public async Task UntilProgressAsync(long revision, TimeSpan limit)
     {
@@ -66,7 +63,7 @@ internal sealed class WatchLog : IAsyncDisposable
     }
 
     /// <summary>
-    /// The same where progress may have to wait for a watcher of the future: not more often than told.
+    /// Requests progress a limited number of times, because a watcher of a future revision may hold the answer back.
     /// </summary>
     public async Task TryUntilProgressAsync(long revision, int attempts)
     {
@@ -97,7 +94,7 @@ internal sealed class WatchLog : IAsyncDisposable
         }
         catch (GrpcException)
         {
-            // The stream ends as it must when it is cancelled.
+            // Cancelling the stream ends the reader with this exception.
         }
 
         _call.Dispose();

@@ -5,9 +5,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The same watchers on both servers, created and cancelled while the sequence runs: with and without filters and
-/// previous values, from now, from the past and from the future. A second stream has those that are refused or
-/// compacted away: etcd tells no progress on a stream that ever had one (by design 5).
+/// Creates and cancels the same watchers on both servers while the sequence runs. They vary in filters, previous values
+/// and start revision. Watchers that are refused or compacted use a second stream, because etcd reports no progress on
+/// a stream that ever had such a watcher (by design 5).
 /// </summary>
 internal sealed class WatchPair : IAsyncDisposable
 {
@@ -40,7 +40,7 @@ internal sealed class WatchPair : IAsyncDisposable
             await _actualRefused.CreateAsync(refused.Clone());
             if (refused.WatchId != _steps || refused.StartRevision >= generator.Compacted)
                 return;
-            // It is told the compaction it meets: the next one must not come in between.
+            // The cancellation names the compacted revision, so wait for it before another compaction can run.
             await _expectedRefused.UntilToldAsync(_steps, WatchLog.Canceled, Patience);
             await _actualRefused.UntilToldAsync(_steps, WatchLog.Canceled, Patience);
         }
@@ -52,17 +52,17 @@ internal sealed class WatchPair : IAsyncDisposable
             _alive.Add(_steps);
             await _expected.CreateAsync(watch);
             await _actual.CreateAsync(watch.Clone());
-            // "From now" is the same revision on both only when both have begun before the next request.
+            // Wait for both watchers before the next request, so that both start at the same revision.
             await _expected.UntilToldAsync(_steps, WatchLog.Created, Patience);
             await _actual.UntilToldAsync(_steps, WatchLog.Created, Patience);
         }
     }
 
-    /// <summary>Until all watchers of both servers have been sent everything up to a revision.</summary>
+    /// <summary>Waits until all watchers of both servers have been sent everything up to a revision.</summary>
     public async Task UntilCaughtUpAsync(long revision)
     {
         await OpenAsync();
-        // The revision of an empty store, which no event has.
+        // Revision 1 belongs to the empty store, so there is no event to wait for.
         if (revision <= 1)
             return;
         await Task.WhenAll(CatchUpAsync(_expected), CatchUpAsync(_actual));
@@ -70,15 +70,15 @@ internal sealed class WatchPair : IAsyncDisposable
         async Task CatchUpAsync(WatchLog log)
         {
             await log.UntilSeenAsync(revision, Patience);
-            // A watcher that waits for a later revision holds the progress of its stream back; the others are given the
-            // time.
+            // A watcher of a future revision blocks progress reports. The attempts then give the other watchers time to
+            // catch up.
             await log.TryUntilProgressAsync(revision, attempts: 20);
         }
     }
 
     /// <summary>
-    /// Puts until the watchers of future revisions have begun; from then on everything must arrive on both sides, and
-    /// progress must be told.
+    /// Writes until the watchers of future revisions have started. Then both servers must report progress, and must
+    /// have sent the same events.
     /// </summary>
     public async Task CompareAsync(RequestGenerator generator, Func<Task<long>> putAsync)
     {
@@ -118,7 +118,7 @@ internal sealed class WatchPair : IAsyncDisposable
     }
 
     /// <summary>
-    /// There is no progress to wait for on that stream; what is missing after a while is a difference.
+    /// Polls for a limited time until the streams of refused watchers are equal, because they report no progress.
     /// </summary>
     private async Task UntilRefusedEqualAsync()
     {
@@ -134,7 +134,7 @@ internal sealed class WatchPair : IAsyncDisposable
         _alive.RemoveAt(0);
         await _expected.CancelAsync(victim);
         await _actual.CancelAsync(victim);
-        // Nobody has this one: no answer.
+        // No watcher has the ID 7777, so the servers must not answer its cancellation.
         await _expected.CancelAsync(7777);
         await _actual.CancelAsync(7777);
         await _expected.UntilToldAsync(victim, WatchLog.Canceled, Patience);

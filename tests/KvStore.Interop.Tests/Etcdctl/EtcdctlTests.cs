@@ -3,17 +3,17 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The client of an older generation, too, sees the same in our server as in etcd's; that of 3.5 runs the scripts of
-/// <see cref="CtlComparisonTests"/>.
+/// Tests that etcdctl 3.4 prints the same for KvStore as for etcd. <see cref="CtlComparisonTests"/> covers etcdctl 3.5.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class EtcdctlTests
 {
-    /// <summary>A comparison that lost its lines would be green (C18).</summary>
+    /// <summary>Without this minimum, the comparison would pass even if the script had lost its lines (C18).</summary>
     private const int StepsMin = 60;
 
     /// <summary>
-    /// etcdctl 3.4 sends an endpoint with a scheme whole as the authority of some calls: every second line has one.
+    /// In some calls, etcdctl 3.4 sends an endpoint's whole URL as the HTTP/2 authority. So every second line of the
+    /// script gives the endpoint with a scheme.
     /// </summary>
     [Fact]
     public async Task Etcdctl34_WithEndpointsAsUrls_SeesWhatItSeesInEtcd()

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Which paths, rpcs, fields and values of enumerations stood in requests and answers that both gateways gave alike.
-/// Fields whose values are a server's own, and so are not compared, do not count.
+/// Records the paths, RPCs, fields and enum values of the calls that both gateways answered equally. Fields with
+/// server-specific values are not compared, and so do not count.
 /// </summary>
 internal sealed class ComparedMessages(Witness witness)
 {
@@ -60,7 +60,9 @@ internal sealed class ComparedMessages(Witness witness)
             witness.Saw($"value {known.FullName}");
     }
 
-    /// <summary>The objects of a body, one after the other; what follows the last whole one is left.</summary>
+    /// <summary>
+    /// Parses consecutive JSON objects from a body, and ignores anything after the last complete object.
+    /// </summary>
     private static List<JsonObject> Values(byte[] body)
     {
         var values = new List<JsonObject>();
@@ -72,7 +74,7 @@ internal sealed class ComparedMessages(Witness witness)
         }
         catch (JsonException)
         {
-            // Both servers have read as far.
+            // Both servers also stopped reading at the invalid JSON.
         }
 
         return values;

@@ -12,7 +12,8 @@ namespace KvStore.Interop.Tests;
 public sealed class GatewayAuthTests
 {
     /// <summary>
-    /// In base64 what is bytes: YQ== "a", Yg== "b". The token of the user named before the path is sent; "-" for none.
+    /// The requests, each sent with the token of its user, or with no token for "-". In base64, YQ== is "a" and Yg== is
+    /// "b".
     /// </summary>
     private static readonly (string User, string Path, string Body)[] Acts =
     [

@@ -4,7 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Our JSON gateway beside etcd's: the same requests, right and wrong ones, get the same status and the same JSON.
+/// Tests that the JSON gateways of etcd and KvStore give the same status and JSON for valid and invalid requests.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class GatewayComparisonTests
@@ -25,8 +25,8 @@ public sealed class GatewayComparisonTests
     }
 
     /// <summary>
-    /// Requests with bytes changed, doubled, left out or exchanged between them: nonsense mostly, and answered alike.
-    /// KVSTORE_GATEWAY sets their number, KVSTORE_SEED the seed.
+    /// Changes, doubles, drops or swaps bytes of the requests, which makes most of them invalid. KVSTORE_GATEWAY sets
+    /// the number of requests, and KVSTORE_SEED the seed.
     /// </summary>
     [Fact]
     public async Task MutatedRequests_AreAnsweredAsByEtcd()
@@ -55,7 +55,9 @@ public sealed class GatewayComparisonTests
         AssertNone(await CompareAsync(requests.ToArray()));
     }
 
-    /// <summary>Not what would give one server ids, or change who is a member, by chance.</summary>
+    /// <summary>
+    /// Excludes the paths on which a mutated request could make a server choose an ID or change the membership.
+    /// </summary>
     private static bool IsRepeatable(string path) =>
         path.StartsWith("/v3/kv/", StringComparison.Ordinal)
         && !path.Contains("lease", StringComparison.Ordinal)
@@ -89,7 +91,9 @@ public sealed class GatewayComparisonTests
         return differences;
     }
 
-    /// <summary>docs/internals/testing/differential.md: 3, unknown sorts are refused since 3.6.</summary>
+    /// <summary>
+    /// By design 3 (docs/internals/testing/differential.md): etcd refuses unknown sort options only since 3.6.
+    /// </summary>
     private static bool IsByDesign(GatewayRequest request, string want, string got) =>
         request.Path == "/v3/kv/range"
         && want.StartsWith("200", StringComparison.Ordinal)

@@ -6,11 +6,11 @@ using System.Text.Json.Nodes;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One of the two servers, asked in JSON; its answers with what is the server's own replaced by a name.
+/// A JSON client for one of the two compared servers. It masks server-specific values in the answers.
 /// </summary>
 internal sealed class GatewayPeer(string endpoint) : IDisposable
 {
-    /// <summary>Names and numbers of this server, sizes of its files, positions in its log, and times.</summary>
+    /// <summary>The fields with server-specific values: names, IDs, file sizes, log positions and times.</summary>
     private static readonly string[] Own =
     [
         "cluster_id",
@@ -33,7 +33,7 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
 
     private readonly Dictionary<string, string> _names = new(StringComparer.Ordinal);
 
-    /// <summary>Stands for what is the server's own.</summary>
+    /// <summary>The placeholder for a server-specific value.</summary>
     private const string OwnValue = "own";
 
     private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false })
@@ -46,7 +46,7 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
             ? answer.Body
             : $"{answer.Status} {answer.Head}\n{Normalized(answer.Body)}";
 
-    /// <summary>The answer as it came; status 0 and the reason as its body when there was none.</summary>
+    /// <summary>Returns the raw answer. If no answer came, the status is 0 and the body has the reason.</summary>
     public async Task<GatewayAnswer> SendAsync(GatewayRequest request)
     {
         using var message = new HttpRequestMessage(
@@ -65,15 +65,14 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
         {
             return await ReadAsync(request, message);
         }
-        // The last when nothing came in time: what was asked, and of whom, is then in the difference that the test
-        // reports.
+        // A timeout also becomes an answer, so that the reported difference names the request and the server.
         catch (Exception broken) when (broken is HttpRequestException or IOException or TaskCanceledException)
         {
             return new GatewayAnswer(0, "", "no answer: " + (broken.InnerException ?? broken).Message);
         }
     }
 
-    /// <summary>A value that was not compared.</summary>
+    /// <summary>Whether a value is the placeholder for a server-specific value, and so was not compared.</summary>
     public static bool IsOwn(JsonNode value) => value is JsonValue && value.ToString() == OwnValue;
 
     public void Dispose() => _http.Dispose();
@@ -144,7 +143,7 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
         return text.ToString();
     }
 
-    /// <summary>An answer without what is the server's own.</summary>
+    /// <summary>Sorts the fields of an answer, and masks its server-specific values.</summary>
     public static string Normalized(string body)
     {
         var lines = body.Split('\n')
@@ -176,7 +175,7 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
                         )
                     )
             ),
-            // By their ids, which are not told.
+            // Each server orders members by their IDs, which are masked, so sort the members by their text.
             JsonArray { Count: > 1 } members when members[0] is JsonObject first && first.ContainsKey("peerURLs") =>
                 new JsonArray([
                     .. members
@@ -194,16 +193,16 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
     {
         if (Own.Contains(name) && !(name == "version" && parent.ContainsKey("create_revision")))
             return OwnValue;
-        // The id of a member; the key of an election is compared.
+        // A scalar "leader" is a member ID. The "leader" of an election is an object, and is compared.
         if (name == "leader" && value is JsonValue)
             return OwnValue;
-        // Of the file, which only etcd has; that of the key space (beside its compact revision) is compared.
+        // The hash of the database file differs between servers. HashKV, which has a compact revision, is compared.
         if (name == "hash" && !parent.ContainsKey("compact_revision"))
             return OwnValue;
-        // A member's id and addresses; leases are numbered by the requests.
+        // Mask a member's ID and URLs. A lease's ID is compared, because the requests choose it.
         if (parent.ContainsKey("peerURLs") && name is "ID" or "clientURLs" or "peerURLs")
             return OwnValue;
-        // Go words what is wrong with the JSON, with a blank that changes from build to build; ours are other words.
+        // KvStore words JSON syntax errors differently, and a space in Go's text varies between builds.
         if (
             name == "message"
             && parent["code"]?.ToString() == "3"
@@ -211,7 +210,7 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
             && !text.StartsWith("etcdserver: ", StringComparison.Ordinal)
         )
             return "not a request";
-        // By etcd's own transport or by the call, whichever was first.
+        // etcd's text for a deadline depends on whether its transport or the call noticed the deadline first.
         if (name == "message" && parent["code"]?.ToString() == "4")
             return "deadline";
         if (name == "TTL" && parent.ContainsKey("grantedTTL"))

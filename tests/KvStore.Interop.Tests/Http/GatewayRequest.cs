@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>One request to a gateway; <see cref="Lines"/> of a stream are read, null: the whole answer.</summary>
+/// <summary>
+/// One request to a gateway. <see cref="Lines"/> is how many lines of a stream to read, or null for the whole answer.
+/// </summary>
 internal sealed record GatewayRequest(
     string Text,
     string Method,

@@ -5,7 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>The gateway over a WebSocket beside etcd's: the same messages get the same messages.</summary>
+/// <summary>Tests that the gateways of etcd and KvStore give the same answers over a WebSocket.</summary>
 [Trait("Tier", "e2e")]
 public sealed class GatewaySocketTests
 {
@@ -47,8 +47,8 @@ public sealed class GatewaySocketTests
     }
 
     /// <summary>
-    /// A web page cannot set headers: its token comes as a protocol, and is checked like any other (etcd knows "Bearer"
-    /// since 3.6).
+    /// A web page cannot set headers on a WebSocket, so it sends its token as a subprotocol. etcd accepts the "Bearer"
+    /// prefix only since 3.6.
     /// </summary>
     [Fact]
     public async Task Token_AsAProtocol_IsTheCallers()
@@ -82,7 +82,6 @@ public sealed class GatewaySocketTests
             .Contain("user name is empty");
     }
 
-    /// <summary>A client that closes its socket ends its watch.</summary>
     [Fact]
     public async Task Watch_WhoseSocketIsClosed_Ends()
     {

@@ -3,11 +3,11 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>/metrics beside etcd's: the same families with their kinds, labels and buckets.</summary>
+/// <summary>Tests that /metrics has etcd's metric families, with the same types, labels and buckets.</summary>
 [Trait("Tier", "e2e")]
 public sealed partial class MetricsContractTests
 {
-    /// <summary>Calls, so that what has labels has samples.</summary>
+    /// <summary>Requests that are sent before the scrape, so that the metrics with labels have samples.</summary>
     private static readonly (string Path, string Body)[] Acts =
     [
         ("/v3/kv/put", """{"key":"YQ=="}"""),
@@ -57,7 +57,7 @@ public sealed partial class MetricsContractTests
             var name = row[0];
             var kind = row[1];
             var labels = row[2] == "-" ? [] : row[2].Split(", ").Order(StringComparer.Ordinal).ToArray();
-            // The table is held against etcd, too, where its 3.5 has the family.
+            // Also check the table against etcd 3.5, if that version has the metric family.
             if (theirs.TryGetValue(name, out var their) && their.Kind != kind)
                 wrong.Add($"{name}: the table says {kind}, etcd {their.Kind}");
             if (

@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>A few changes to a text that was JSON.</summary>
+/// <summary>Makes a few random changes to the bytes of a JSON text.</summary>
 internal static class Mutation
 {
     private static readonly byte[] Marks = "{}[]\",:\\ 0-9eE.\ntfn"u8.ToArray();

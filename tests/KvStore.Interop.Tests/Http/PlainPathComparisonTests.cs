@@ -4,7 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// /health, /livez, /readyz and what belongs to them, beside etcd's: status, headers and body, with and without alarms.
+/// Compares /health, /livez, /readyz and related paths with etcd's: status, headers and body, with and without alarms.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PlainPathComparisonTests
@@ -83,7 +83,7 @@ public sealed class PlainPathComparisonTests
         await CompareAsync(http, etcd, ours, "no alarm", differences);
         foreach (var alarm in Alarms)
         {
-            // One at a time: of two, etcd names whichever its map gives first.
+            // Raise one alarm at a time. With two alarms, etcd names a random one.
             foreach (var server in new[] { etcd, ours })
                 await TurnAsync(http, server, "ACTIVATE", alarm);
             await CompareAsync(http, etcd, ours, alarm, differences);
@@ -121,7 +121,7 @@ public sealed class PlainPathComparisonTests
             new Uri($"http://{server.Endpoint}{path.Replace(" ", "%20", StringComparison.Ordinal)}", AsWritten)
         );
         using var response = await http.SendAsync(request);
-        // The checks come in the order of Go's map, another one each time.
+        // Sort the lines, because etcd lists its checks in the random order of a Go map.
         var lines = (await response.Content.ReadAsStringAsync()).Split('\n').Order(StringComparer.Ordinal);
         var headers = response
             .Headers.Concat(response.Content.Headers)

@@ -2,14 +2,16 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>One server of each kind for the tests of a class, which lock and elect under names of their own.</summary>
+/// <summary>
+/// One etcd and one KvStore server that the tests of a class share. Each test uses its own lock or election name.
+/// </summary>
 public sealed class LockServers : IDisposable
 {
     private readonly TestFolder _folder = new();
     private readonly Dictionary<string, ServerProcess> _servers = [];
     private int _names;
 
-    /// <summary>etcd, or this server ("ours"): started when it is first asked for.</summary>
+    /// <summary>Returns the server of a kind, "etcd" or "ours", and starts it on first use.</summary>
     public async Task<ServerProcess> GetAsync(string kind)
     {
         if (!_servers.TryGetValue(kind, out var server))

@@ -78,7 +78,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
     [InlineData("kvctl")]
     public async Task Lock_WithAProgram_GivesItTheKeyAndTakesItsExitCode(string tool)
     {
-        // The first revision that is written is told to the program.
+        // Use a new member, so that the lock's revision, which the program receives, is known.
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         member.Start();
@@ -110,7 +110,8 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         using var otherObserver = Start("kvctl", member, "elect", "--listen", post);
         using var leader = Start(first, member, "elect", post, "one");
         (await LinesAsync(leader, 2)).Should().Equal($"{post}/<lease>", "one");
-        // Seen by both before the next comes: an observer that starts late sees only what is then.
+        // Wait until both observers have seen the first leader. An observer that starts late sees only the current
+        // leader.
         (await LinesAsync(oneObserver, 2)).Should().Equal($"{post}/<lease>", "one");
         (await LinesAsync(otherObserver, 2)).Should().Equal($"{post}/<lease>", "one");
         using var next = Start(second, member, "elect", post, "two");
@@ -147,7 +148,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
             child.Errors.Split('\n').Where(line => line.Length > 0 && line[0] != '{').Select(line => line + "\n")
         );
 
-    /// <summary>The first lines of output, leases left out, once there are as many.</summary>
+    /// <summary>Waits for the given number of output lines, and returns them with lease IDs masked.</summary>
     private static async Task<string[]> LinesAsync(ChildProcess child, int count)
     {
         bool HasLines() => child.Output.Count(c => c == '\n') >= count;

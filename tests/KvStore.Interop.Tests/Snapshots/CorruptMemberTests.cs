@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// C15 with real processes: one of three members was restored from a snapshot that differs in one value, as a member
-/// would whose disk had lied.
+/// Tests the detection of corruption with real processes (C15). To simulate a faulty disk, one of three members is
+/// restored from a snapshot that differs in one value.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CorruptMemberTests : IDisposable
@@ -27,7 +27,8 @@ public sealed class CorruptMemberTests : IDisposable
     public async Task MemberThatDiffers_IsFoundByThePeriodicCheck()
     {
         await RestoreAsync("--corrupt-check-time", "300ms");
-        // The sound members start first. A check of one of them with only m3 has no majority, and names no member.
+        // The two healthy members start first. A check between one of them and the corrupt m3 would have no majority,
+        // and would name no member.
         _members[0].Start();
         _members[1].Start();
         await _members[0].UntilReadyAsync();
@@ -51,7 +52,7 @@ public sealed class CorruptMemberTests : IDisposable
         ).Which;
         refused.Message.Should().Be("etcdserver: corrupt cluster");
         (await _members[0].IsHealthyAsync()).Should().BeFalse();
-        // kvctl says and clears it as etcdctl does.
+        // kvctl lists the alarm in etcdctl's format.
         var list = await ChildProcess.RunAsync(
             Checkout.Ctl,
             ["--endpoints", _members[0].Endpoint, "--dial-timeout=1m", "--command-timeout=1m", "alarm", "list"]

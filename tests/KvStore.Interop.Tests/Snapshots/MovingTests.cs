@@ -15,7 +15,7 @@ namespace KvStore.Interop.Tests;
 public sealed class MovingTests
 {
     /// <summary>
-    /// Some megabytes: etcd's file has a tree of several levels then, and the snapshot comes in many pieces.
+    /// Enough keys for some megabytes, so that etcd's B+tree has several levels and the snapshot has many chunks.
     /// </summary>
     private const int Keys = 20_000;
 
@@ -56,9 +56,9 @@ public sealed class MovingTests
                 )
             );
 
-        // The way back, with what was written here.
+        // Move the data back to etcd, including a key that KvStore wrote.
         await here.Kv.PutAsync(Put("written", "here"));
-        // etcd ignores the bucket of limits.
+        // A prefix limit adds a bucket to the snapshot, which etcd must ignore.
         await here.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Keys = 1 });
         var back = folder.Combine("ours.db");
         await RunAsync(
@@ -104,10 +104,7 @@ public sealed class MovingTests
             );
     }
 
-    /// <summary>
-    /// etcd's own clients save and restore what this server gives them; three members restored from one file are one
-    /// cluster.
-    /// </summary>
+    /// <summary>etcdctl 3.4 saves the snapshot, and kvctl restores it for each member with a revision bump.</summary>
     [Fact]
     public async Task ThreeMembers_RestoredFromOneSnapshot_AreOneClusterWithEqualData()
     {
@@ -227,7 +224,7 @@ public sealed class MovingTests
         Directory.Exists(Path.Combine(data, "member")).Should().BeFalse();
     }
 
-    /// <summary>D10, and that a second restore is refused: what etcdutl says, kvctl says.</summary>
+    /// <summary>Covers a damaged snapshot (D10), and a restore into a directory that already has data.</summary>
     [Fact]
     public async Task Restore_Refusals_AreThoseOfEtcdutl()
     {
@@ -263,7 +260,8 @@ public sealed class MovingTests
             ours.Should().Be(theirs);
         }
 
-        // A name and its address are one member. This is not compared: etcdutl resolves every name except localhost.
+        // A host name and its IP address count as the same member. Only kvctl runs here, because etcdutl does not
+        // resolve localhost.
         await RunAsync(
             Checkout.Ctl,
             "snapshot",
@@ -294,7 +292,7 @@ public sealed class MovingTests
         string[] line
     )
     {
-        // Names of directories are each program's own; those of files are shared.
+        // Each program restores into its own data directory, but both read the same snapshot files.
         var words = line.Select(
             (word, index) =>
                 word is "good" or "missing" or "bare" or "damaged" or "full" ? folder.Combine(word)
@@ -329,7 +327,7 @@ public sealed class MovingTests
             await client.Kv.TxnAsync(txn);
         }
 
-        // Versions above one, deletions before and after the compaction, keys that came back.
+        // Add overwritten keys, deletions before and after the compaction, and a deleted key that is created again.
         for (var i = 0; i < 300; i++)
             await client.Kv.PutAsync(Put($"key{i * 3:d6}", "again"));
         await client.Kv.DeleteRangeAsync(Range("key000100", "key000200"));
@@ -341,8 +339,8 @@ public sealed class MovingTests
     }
 
     /// <summary>
-    /// C12: users, roles, permissions and the switch move with their revision; passwords stay valid, and nobody else
-    /// gets in.
+    /// A snapshot carries users, roles, permissions, the auth revision and whether authentication is on. Passwords stay
+    /// valid, and other callers are still refused (C12).
     /// </summary>
     [Fact]
     public async Task Users_MoveInAndOut()

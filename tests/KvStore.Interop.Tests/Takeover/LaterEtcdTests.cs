@@ -10,8 +10,9 @@ using static KvStore.Interop.Tests.EtcdCluster;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Directories that etcd 3.6 and 3.7 wrote, which no registry has as programs. Each has 59 keys under /registry/,
-/// /leased with a lease of ten years, a compaction at revision 150, and the user alice with the role reader.
+/// Takes over stored data directories of etcd 3.6 and 3.7, because no package registry has those versions. Each
+/// directory has 59 keys under /registry/, /leased with a lease of ten years, a compaction at revision 150, and the
+/// user alice with the role reader.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LaterEtcdTests : IDisposable
@@ -107,14 +108,19 @@ public sealed class LaterEtcdTests : IDisposable
     private static RangeRequest Prefix(string prefix) =>
         new() { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = ByteString.CopyFromUtf8(prefix + "~") };
 
-    /// <summary>As long as the URL that etcd had, such as http://127.72.0.11:2380.</summary>
+    /// <summary>
+    /// Builds a peer URL of the same length as the URL in etcd's database, such as http://127.72.0.11:2380.
+    /// </summary>
     private static string PeerUrl(int member, int[] ports) =>
         string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1{member + 1}:{ports[member]:d5}");
 
     private Task<string> UnpackAsync(string release, string name) =>
         RunAsync("tar", "--no-same-owner", "-xzf", $"{Data}/etcd-{release}/{name}.tar.gz", "-C", _folder.Path);
 
-    /// <summary>Another program may use port 2380. The members are in the database, which has no checksums.</summary>
+    /// <summary>
+    /// Rewrites the peer URLs in etcd's database, because another program may use port 2380. The database has no
+    /// checksums to update.
+    /// </summary>
     private async Task MoveToPortsAsync(string member, int[] ports)
     {
         var path = _folder.Combine(member + "/member/snap/db");

@@ -14,7 +14,8 @@ public sealed class LongTakeoverComparisonTests
     private static bool IsLongRun => Environment.GetEnvironmentVariable("KVSTORE_TAKEOVERS") is not null;
 
     /// <summary>
-    /// The others wait far longer for an election. The repair is killed while it writes the new store, and done again.
+    /// The damaged member leads because the other members have a far longer election timeout. It is killed while its
+    /// repair writes the new store, and must then repeat the repair.
     /// </summary>
     [Fact]
     public async Task Leader_ThatDiffers_IsRepaired_AlsoAfterAKillDuringTheRepair()

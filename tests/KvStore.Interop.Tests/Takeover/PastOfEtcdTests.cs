@@ -8,7 +8,9 @@ using static KvStore.Interop.Tests.EtcdCluster;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Directories with a past, which real releases of etcd have made.</summary>
+/// <summary>
+/// Takes over data directories with an unusual history, such as an upgrade or a restore, that real etcd releases wrote.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PastOfEtcdTests
 {
@@ -81,7 +83,7 @@ public sealed class PastOfEtcdTests
             .Should()
             .Be("k\nv\nj\\xfc\nroot\nUser j\\xfc deleted\n");
 
-        // Only a shell can pass such bytes as an argument.
+        // Only a shell can pass an argument that is not valid UTF-8.
         Task<string> EtcdctlAsync(string lines) =>
             RunAsync(
                 "bash",

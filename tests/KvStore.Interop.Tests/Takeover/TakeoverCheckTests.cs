@@ -5,7 +5,7 @@ using static KvStore.Interop.Tests.EtcdCluster;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>`takeover check --data-dir` beside an etcd that writes to those files.</summary>
+/// <summary>Tests `takeover check --data-dir` while etcd writes to that directory.</summary>
 [Trait("Tier", "e2e")]
 public sealed class TakeoverCheckTests
 {

@@ -19,7 +19,7 @@ public sealed class TakeoverComparisonTests
     internal static readonly RangeRequest Key = new() { Key = ByteString.CopyFromUtf8("key") };
 
     /// <summary>
-    /// The initial corruption check, which kubeadm switches on, would stop that member before its repair.
+    /// The initial corruption check, which kubeadm switches on, would stop the damaged member before its repair.
     /// </summary>
     [Fact]
     public async Task Member_ThatDiffersFromAMajority_IsRepaired_AndKeepsItsOldStore()
@@ -68,7 +68,9 @@ public sealed class TakeoverComparisonTests
     internal static bool Fetched(ServerProcess member) =>
         member.Process.Errors.Contains("fetching the store", StringComparison.Ordinal);
 
-    /// <summary>The members that are behind are the first ones. They stop before the key is written.</summary>
+    /// <summary>
+    /// Returns a stopped etcd cluster with one key. The first `behind` members stopped before the key was written.
+    /// </summary>
     internal static async Task<EtcdCluster> StoppedAsync(int behind, params string[] flags)
     {
         var cluster = await StartAsync(3, _ => flags);
@@ -82,7 +84,7 @@ public sealed class TakeoverComparisonTests
             {
                 using var one = cluster.Client(user: null, member);
                 await one.Kv.RangeAsync(Key);
-                // This writes the database.
+                // Defragmentation makes etcd write the key to its database file.
                 await one.Maintenance.DefragmentAsync();
             }
 

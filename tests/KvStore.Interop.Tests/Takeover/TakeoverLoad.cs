@@ -15,7 +15,7 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
     private const long Lease = 77;
 
     /// <summary>
-    /// As a client with a short timeout does, a call is given up after this time, and the next one is sent.
+    /// The timeout of each call. The load then sends the next call, as a client with a short timeout would.
     /// </summary>
     private static readonly TimeSpan CallTime = TimeSpan.FromSeconds(2);
 
@@ -215,7 +215,7 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
         }
         catch (Exception) when (_stopWatch.IsCancellationRequested)
         {
-            // The test has seen enough.
+            // The test has stopped the watch.
         }
     }
 }

@@ -7,7 +7,9 @@ using static KvStore.Interop.Tests.EtcdCluster;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Starts on directories that etcd 3.5 wrote, their refusals, and the ways back.</summary>
+/// <summary>
+/// Tests starts on directories that etcd 3.5 wrote, the refusals of such starts, and the return to etcd.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class TakeoverStartTests
 {
@@ -111,7 +113,7 @@ public sealed class TakeoverStartTests
         (await RefusalAsync(Etcdutl, copy)).Should().Contain("failed to open database");
         (await RefusalAsync(Checkout.Ctl, database + SetAside)).Should().Contain("is outdated");
 
-        // Earlier releases left the database in its place.
+        // Earlier KvStore releases left etcd's database under its original name.
         File.Move(database + SetAside, database, overwrite: true);
         (await RefusalAsync(Checkout.Ctl, database)).Should().Contain("is outdated");
     }
@@ -161,7 +163,9 @@ public sealed class TakeoverStartTests
         (await client.Kv.PutAsync(TakeoverLoad.Put("again"))).Header.Revision.Should().Be(3);
     }
 
-    /// <summary>The learner is converted while etcd's voter runs, so it waits.</summary>
+    /// <summary>
+    /// The learner is converted to KvStore while the voter still runs etcd, so the learner must wait.
+    /// </summary>
     [Fact]
     public async Task Member_BesideEtcd_NeverStartsEmpty_AndCanGoBack()
     {
@@ -205,8 +209,8 @@ public sealed class TakeoverStartTests
     }
 
     /// <summary>
-    /// Nobody runs who could warn the two members with the wrong mount. Their log grows longer than etcd's, in the same
-    /// term.
+    /// Two members start on empty directories, as after a wrong mount, while no member runs that could warn them. Their
+    /// log grows longer than etcd's, in the same term.
     /// </summary>
     [Fact]
     public async Task ConvertedMember_BesideAMajorityOnEmptyDirectories_KeepsItsData()

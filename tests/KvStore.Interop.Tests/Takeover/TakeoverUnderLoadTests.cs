@@ -15,10 +15,12 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
 {
     private const string Converted = "converted etcd's data directory";
 
-    /// <summary>With 200 MB, the goal is 3 s. This leaves room for a busy machine.</summary>
+    /// <summary>
+    /// The longest allowed pause of writes. The goal is 3 s with 200 MB, and the rest allows for a busy machine.
+    /// </summary>
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>The lines of a start after which it may be killed.</summary>
+    /// <summary>The log lines after which the test may kill a starting member.</summary>
     private static readonly string[] Steps =
     [
         "starting KvStore",
@@ -28,13 +30,14 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     ];
 
     /// <summary>
-    /// The first round has three members. Further ones also have five, change the order, and go back to etcd.
+    /// Seed 0 has three members. Further seeds also use five members, change the order of conversion, and go back to
+    /// etcd.
     /// </summary>
     public static TheoryData<int> Seeds =>
         [.. Enumerable.Range(Number("KVSTORE_SEED", 0), Number("KVSTORE_TAKEOVERS", 1))];
 
     /// <summary>
-    /// With this much data, nothing is killed during the conversion, and the pause of the writes is checked.
+    /// The size of the data. If it is set, no member is killed while it converts, and the pause of writes is checked.
     /// </summary>
     private static int Megabytes => Number("KVSTORE_TAKEOVER_MB", 0);
 
@@ -99,7 +102,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
             (await members[^1].Maintenance.HashKvAsync(new HashKVRequest { Revision = hash.Revision }))
                 .Hash.Should()
                 .Be(hash.Value);
-            // A client that kept running would hang: etcd waits for the index in its token.
+            // Use a new client. The old client would hang, because etcd waits for the log index in that client's token.
             using var restarted = cluster.Client("writer", cluster.Members);
             await restarted.Kv.PutAsync(TakeoverLoad.Put("back"));
         }
@@ -140,7 +143,8 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// The members that `kvctl takeover check` names first, and the others in the order in which it says to stop them.
+    /// Returns the minority that `kvctl takeover check` says to convert first, and the remaining members in the advised
+    /// order.
     /// </summary>
     private static async Task<(List<int> Minority, List<int> Others)> OrderAsync(EtcdCluster cluster)
     {
@@ -201,8 +205,8 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// etcd's files are unchanged, so etcd can start alone on a copy of them. Its last write is the last one that it
-    /// knew to be committed.
+    /// Starts etcd alone on a copy of a member's etcd files, which the takeover left unchanged. Returns the revision
+    /// and hash at the last write that the member knew to be committed.
     /// </summary>
     private static async Task<(long Revision, uint Value)> LastHashOfEtcdAsync(
         EtcdCluster cluster,

@@ -4,14 +4,14 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The output of testdata/rows.sh, row by row: with etcdctl at an etcd, which is recorded
-/// (<see cref="RecordedAnswers"/>), and with kvctl at this server.
+/// The output of each row of testdata/rows.sh, for kvctl against KvStore and for etcdctl against etcd. etcdctl's output
+/// is recorded (<see cref="RecordedAnswers"/>).
 /// </summary>
 public sealed class TerminalRuns : IAsyncLifetime
 {
     private const string Mark = "=== ";
 
-    /// <summary>Some hundred commands, on a machine that others keep busy.</summary>
+    /// <summary>The timeout allows for some hundred commands on a busy machine.</summary>
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(8);
 
     private readonly TestFolder _folder = new();
@@ -56,7 +56,7 @@ public sealed class TerminalRuns : IAsyncLifetime
         using var server = ServerProcess.OneMember(program, Path.Combine(own, "data"), "--bcrypt-cost", "4");
         server.Start();
         await server.UntilReadyAsync();
-        // The same name, which both print: it is also what makes kvctl etcdctl.
+        // Both tools run under the name etcdctl, which they print. That name also makes kvctl behave as etcdctl.
         var link = Path.Combine(own, "etcdctl");
         File.CreateSymbolicLink(link, tool);
         var work = Directory.CreateDirectory(Path.Combine(own, "work")).FullName;
@@ -69,11 +69,11 @@ public sealed class TerminalRuns : IAsyncLifetime
             .ToDictionary(row => row[0], row => AsBytes(WithoutLog(row[1])));
     }
 
-    /// <summary>One char for each byte, as kept answers have it.</summary>
+    /// <summary>Converts text to the form of recorded outputs, which have one char for each UTF-8 byte.</summary>
     private static string AsBytes(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
 
     /// <summary>
-    /// etcd's client logs what it repeats; kvctl says why nobody answered, in a line of the same form.
+    /// Removes JSON log lines, in which etcd's client reports retries and kvctl reports why no server answered.
     /// </summary>
     private static string WithoutLog(string text) =>
         string.Join('\n', text.Split('\n').Where(line => !line.StartsWith("{\"level\":", StringComparison.Ordinal)));

@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Acceptance: kvctl in etcdctl's place where people and scripts meet it, on a terminal, in pipes, at signals and with
-/// closed outputs. Each row of testdata/rows.sh must print the same, byte by byte, and end with the same codes.
+/// Compares kvctl with etcdctl on a terminal, in pipes, with signals and with closed outputs. Each row of
+/// testdata/rows.sh must give the same bytes and exit codes.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class TerminalTests(TerminalRuns runs) : IClassFixture<TerminalRuns>

@@ -3,9 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One seeded sequence over two clusters of three to five members each, which come, go, are promoted and killed, with
-/// authentication on and off. KVSTORE_DIFFERENTIAL and KVSTORE_SEED as in <see cref="DifferentialTests"/>; a step is
-/// one request or one scene.
+/// Runs one seeded sequence on clusters of etcd and KvStore with three to five members. Members join, leave, are
+/// promoted and are killed, with authentication on and off. KVSTORE_DIFFERENTIAL and KVSTORE_SEED work as in
+/// <see cref="DifferentialTests"/>. A step is one request or one scenario, such as a kill.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MembersDifferentialTests(ITestOutputHelper output)
@@ -26,14 +26,14 @@ public sealed class MembersDifferentialTests(ITestOutputHelper output)
         }
         catch (TimeoutException)
         {
-            // Clusters that have parted do not come to rest: where they parted says more.
+            // Clusters that have diverged never settle, so report their differences instead of the timeout.
             mix.Comparison.Differences.AssertNone();
             throw;
         }
 
         output.WriteLine($"seed {seed}, {steps} steps: {mix.Summary}");
         mix.Comparison.Differences.AssertNone();
-        // C18: a run in which nothing was granted, or nothing refused, compares nothing.
+        // A run proves little unless enough requests were accepted and enough were refused (C18).
         mix.Comparison.Answered.Should()
             .BeGreaterThan(steps / 4, $"{mix.Comparison.Answered} of {steps} were granted");
         mix.Comparison.Refused.Should().BeGreaterThan(steps / 10, $"{mix.Comparison.Refused} of {steps} were refused");

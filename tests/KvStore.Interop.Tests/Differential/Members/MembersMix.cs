@@ -5,9 +5,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The seeded sequence: single requests through any member by any caller, and every so often a scene in which members
-/// really come, are promoted, are killed and go. The clusters are brought to rest before each request, so that nothing
-/// is left to chance.
+/// Plays the seeded sequence: single requests from random callers to random members, and regularly a scene in which a
+/// real member joins, is promoted, is killed or leaves. Both clusters settle before each request, so that answers do
+/// not depend on timing.
 /// </summary>
 internal sealed class MembersMix
 {
@@ -117,7 +117,9 @@ internal sealed class MembersMix
         return answer;
     }
 
-    /// <summary>By design 32: what only ours grants goes again, and the clusters are the same as before.</summary>
+    /// <summary>
+    /// By design 32: removes a member that only KvStore agreed to add, so that both clusters are equal again.
+    /// </summary>
     private async Task TakeBackAsync(ulong id)
     {
         var remove = MembersRequests.Remove(id);
@@ -138,8 +140,8 @@ internal sealed class MembersMix
     }
 
     /// <summary>
-    /// No scene comes again before all came. The first one finds the three founders, of which one is killed; the second
-    /// one turns authentication on for the others of the first round.
+    /// Plays the next scene. Each round has every scene once, and begins with a kill and a toggle of authentication. So
+    /// the first kill hits the three founding members, and the rest of the first round has authentication on.
     /// </summary>
     private async Task PlayAsync()
     {
@@ -166,7 +168,7 @@ internal sealed class MembersMix
         await play();
     }
 
-    /// <summary>A learner is added and starts; promoted before it started it is not ready.</summary>
+    /// <summary>Adds a learner and starts it. A promotion before the start must be refused.</summary>
     private async Task JoinLearnerAsync()
     {
         if (_clusters.Learner is not null)
@@ -234,7 +236,7 @@ internal sealed class MembersMix
         _clusters.Learner = null;
     }
 
-    /// <summary>Any voter goes, also the leader.</summary>
+    /// <summary>Removes a random voter, which may be the leader.</summary>
     private async Task RemoveAsync()
     {
         if (Voters > VotersMin)
@@ -243,7 +245,7 @@ internal sealed class MembersMix
 
     private async Task RemoveAsync(TwinMember member)
     {
-        // Not asked of itself: etcd then grants it or stops before it has answered, as the clock will have it.
+        // Ask another member: an etcd member that removes itself may stop before it answers.
         var asked = _requests.AnyVoter();
         while (asked == member)
             asked = _requests.AnyVoter();
@@ -260,7 +262,7 @@ internal sealed class MembersMix
         await _clusters.SettleAsync();
     }
 
-    /// <summary>One member is away: a quorum goes on, and lets nobody else go.</summary>
+    /// <summary>Kills a member, sends requests to the remaining members, and restarts the killed member.</summary>
     private async Task KillAsync()
     {
         await UntilHealthyAsync();
@@ -315,8 +317,8 @@ internal sealed class MembersMix
     }
 
     /// <summary>
-    /// Asks each member to add a voter with an address that is there, which changes nothing and is refused for that
-    /// reason only when all voters have been connected for long enough.
+    /// Polls each voter until it refuses a MemberAdd with the given text. The request has a peer URL that is in use, so
+    /// it changes nothing. The refusal names that cause only when all voters have been connected for long enough.
     /// </summary>
     private async Task UntilRefusedAsync(string text)
     {

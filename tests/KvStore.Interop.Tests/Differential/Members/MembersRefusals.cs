@@ -9,7 +9,9 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal static class MembersRefusals
 {
-    /// <summary>Since 3.6 a cluster with a member down grows while a quorum of the larger one is there.</summary>
+    /// <summary>
+    /// Since etcd 3.6, a member can be added while another is down, if the larger cluster still has a quorum.
+    /// </summary>
     public const int GrowsWithAMemberDown = 32;
 
     /// <summary>Refusals from checks that run only after the cluster's health check has passed.</summary>

@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Draws requests that leave the members that run where they are: keys, members that never start, refusals, the
-/// leader's place.
+/// Draws requests that neither add nor remove a running member: requests for keys, changes of members that never start,
+/// invalid requests and leader transfers.
 /// </summary>
 internal sealed class MembersRequests(Prng random, TwinClusters clusters)
 {
@@ -100,7 +100,9 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
             RangeResponse.Parser
         );
 
-    /// <summary>To a member that is up: to another one the answer is a matter of the caller's patience.</summary>
+    /// <summary>
+    /// The target is never a voter that is down, because that call would only end with the client's deadline.
+    /// </summary>
     public RandomRequest MoveLeader() =>
         MoveLeader(
             random.Below(8) switch
@@ -121,7 +123,7 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
             MoveLeaderResponse.Parser
         );
 
-    /// <summary>Learns who was added and removed. Both sides granted it.</summary>
+    /// <summary>Records a membership change that both clusters accepted.</summary>
     public void OnGranted(IMessage request, TwinAnswer answer)
     {
         switch (request)
@@ -144,10 +146,12 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
         }
     }
 
-    /// <summary>The last that was added starts now.</summary>
+    /// <summary>Takes the member that was added last off the list of members that never start.</summary>
     public void OnStarting() => _ghosts.RemoveAt(_ghosts.Count - 1);
 
-    /// <summary>Of voters that never start there is one at most, so that the quorum is never lost.</summary>
+    /// <summary>
+    /// Adds a member that never starts. At most one such member is a voter, so that the quorum is never lost.
+    /// </summary>
     private RandomRequest AddGhost()
     {
         var isLearner =
@@ -166,8 +170,8 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
     }
 
     /// <summary>
-    /// Members that run are given the addresses that they have. No addresses that do not parse (by design 16), and no
-    /// learners (by design 17).
+    /// An update of a running member repeats its current URLs. No update has an invalid URL (by design 16) or names a
+    /// learner (by design 17).
     /// </summary>
     private RandomRequest Update()
     {
@@ -208,7 +212,9 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
             ? _ghosts[random.Below(_ghosts.Count)].Urls
             : [TwinAnswers.PeerOf(AnyMember().Name)];
 
-    /// <summary>But not the learner that runs, whose promotion is a step of its own.</summary>
+    /// <summary>
+    /// Picks a voter or an absent member. It never picks the running learner, which a separate scene promotes.
+    /// </summary>
     private ulong Someone() => random.Chance(1, 3) ? AnyVoter().Number : Absent();
 
     /// <summary>Members that do not run: unknown, removed, never started.</summary>

@@ -6,9 +6,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Translates between the two clusters. A request names members by numbers and addresses of members that run as
-/// "peer:name"; each side is sent its own. Of an answer everything is shown but what is the server's own: cluster id,
-/// raft term and positions, sizes and version.
+/// Translates requests and answers for the two compared clusters. A request names members by shared numbers and URLs as
+/// "peer:name", which become each cluster's own values. Answers are compared without the cluster ID, raft term and
+/// indexes, sizes and version.
 /// </summary>
 internal sealed class TwinAnswers(MemberIds ids)
 {
@@ -16,7 +16,7 @@ internal sealed class TwinAnswers(MemberIds ids)
 
     public static string PeerOf(string name) => "peer:" + name;
 
-    /// <param name="processes">Of one member: etcd's and ours.</param>
+    /// <param name="processes">The two processes of one member: first etcd, then KvStore.</param>
     public void Know(IReadOnlyList<ServerProcess> processes)
     {
         _addresses.Add((PeerOf(processes[0].Name), [.. processes.Select(process => Url(process.PeerPort))]));
@@ -44,7 +44,7 @@ internal sealed class TwinAnswers(MemberIds ids)
             _ => message,
         };
 
-    /// <summary>The answer as text that is the same on both sides.</summary>
+    /// <summary>Formats an answer as text that must be equal for etcd and KvStore.</summary>
     public string Show(int side, IMessage request, IMessage answer)
     {
         var header = answer.Descriptor.FindFieldByName("header")?.Accessor.GetValue(answer) as ResponseHeader;
@@ -84,7 +84,8 @@ internal sealed class TwinAnswers(MemberIds ids)
         id == 0 ? "none" : ids.NumberOf(side, id).ToString(CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// The members are listed by id, which is each side's own: here by number, and whether they were in order.
+    /// Each cluster sorts members by its own IDs. This sorts them by their shared numbers, and notes if the server's
+    /// order was wrong.
     /// </summary>
     private string Show(int side, IReadOnlyList<Member> members)
     {

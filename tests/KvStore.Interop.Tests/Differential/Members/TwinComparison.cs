@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Asks the same member of both clusters the same, as a message or as JSON, compares the answers and counts the
-/// differences by design.
+/// Sends the same request to the matching members of both clusters, over gRPC or JSON. Compares the answers, and counts
+/// the intended differences.
 /// </summary>
 internal sealed class TwinComparison(Prng random, TwinAnswers answers)
 {
@@ -33,7 +33,7 @@ internal sealed class TwinComparison(Prng random, TwinAnswers answers)
 
     public string? TokenOf(int side, string caller) => _tokens.GetValueOrDefault(caller)?[side];
 
-    /// <summary>Both answers, etcd's first; null where it refused.</summary>
+    /// <summary>Returns the answers of both servers, etcd's first. A response is null if that server refused.</summary>
     public async Task<TwinAnswer> AskAsync(TwinMember member, string caller, RandomRequest request, string where)
     {
         Count(request.Path.Split('/')[^1]);
@@ -102,7 +102,9 @@ internal sealed class TwinComparison(Prng random, TwinAnswers answers)
         return answer;
     }
 
-    /// <summary>To be called once the members that an answer names are known.</summary>
+    /// <summary>
+    /// Compares the two responses. Call this only after the IDs of new members in them have been recorded.
+    /// </summary>
     public void CompareContents(RandomRequest request, TwinAnswer answer, string where)
     {
         if (!answer.IsGranted)
@@ -113,7 +115,7 @@ internal sealed class TwinComparison(Prng random, TwinAnswers answers)
             Differences.Add($"{where}: {request.Path} {request.Message}", want, got);
     }
 
-    /// <summary>By design 6 and 19: fields of 3.6.</summary>
+    /// <summary>By design 6 and 19: removes the fields that etcd added in 3.6 from an answer's JSON form.</summary>
     private static string Form(RandomRequest request, string form) =>
         request.Message switch
         {

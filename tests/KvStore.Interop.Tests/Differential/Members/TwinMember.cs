@@ -3,7 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One member of etcd's cluster and the one of ours that has its name: started, killed and asked together. 0 is etcd.
+/// A member of etcd (index 0) and the KvStore member of the same name, which are started, killed and called together.
 /// </summary>
 internal sealed class TwinMember(ulong number, ServerProcess[] processes) : IDisposable
 {
@@ -35,7 +35,7 @@ internal sealed class TwinMember(ulong number, ServerProcess[] processes) : IDis
         await Task.WhenAll(Processes.Select(process => process.KillAsync()));
     }
 
-    /// <summary>A removed member ends by itself; the two exit codes.</summary>
+    /// <summary>Waits until both processes of a removed member have exited, and returns their exit codes.</summary>
     public async Task<int[]> UntilEndedAsync(TimeSpan limit)
     {
         await Task.WhenAll(Processes.Select(process => process.Process.WaitForExitAsync(limit)));
