@@ -1,8 +1,8 @@
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Tests that run one after the other, when all others are over, of this project and of the others: gaps in a load,
-/// memory and processor time are theirs to check.
+/// The collection for tests that measure latency, memory or processor time. They run one at a time, after the other
+/// tests of all projects.
 /// </summary>
 [Trait("Machine", "quiet")]
 [CollectionDefinition(nameof(WholeMachine), DisableParallelization = true)]

@@ -168,7 +168,9 @@ public sealed class StartRulesTests
         Replacements.SuccessorId(old with { Id = id }, removedMembers: 1).Should().NotBe(id);
     }
 
-    /// <summary>The words for actions are in brackets, so that no reason to wait can contain them.</summary>
+    /// <summary>
+    /// Returns the decision as text. Actions are in brackets, so that they never match part of a reason to wait.
+    /// </summary>
     private static string Decide(string answers, string facts) =>
         StartRules.Decide(FactsOf(answers, facts), stored: null) switch
         {

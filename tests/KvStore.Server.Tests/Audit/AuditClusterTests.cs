@@ -11,9 +11,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Two users per member make random calls, and give up on some. A lease expires, and the leadership moves. Then the
-/// three trails are compared with the history from a watch. A user's name begins with that of its member, and each
-/// value names its writer.
+/// Two users per member make random calls, and cancel some. A lease expires, and the leadership moves. Then the three
+/// audit logs are compared with the history from a watch. A user's name begins with that of its member, and each value
+/// names its writer.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class AuditClusterTests
@@ -69,7 +69,7 @@ public sealed class AuditClusterTests
             .NotBeEmpty()
             .And.AllSatisfy(line => AssertCaller(line, "m2"));
 
-        // A stopping member gives up on a slow disk, but must say so.
+        // A stopping member may drop its last audit lines on a slow disk, but must then log that it did.
         var stopped = cluster.Members[0];
         await stopped.TerminateAsync();
         if (
@@ -291,7 +291,9 @@ public sealed class AuditClusterTests
         }
     }
 
-    /// <summary>All events up to the current revision, and at least up to the expiry.</summary>
+    /// <summary>
+    /// Returns all events up to the current revision, and at least up to the expiry of the leased key.
+    /// </summary>
     private static async Task<SortedDictionary<long, List<Event>>> HistoryAsync(GrpcChannel channel)
     {
         var now = RangeResponse.Parser.ParseFrom(
@@ -330,7 +332,7 @@ public sealed class AuditClusterTests
     }
 
     /// <summary>
-    /// Repeats a call that an election has failed. The answer is empty for "exists", "not found" and "not leader".
+    /// Retries a call that fails during an election. The answer is empty for "exists", "not found" and "not leader".
     /// </summary>
     private static async Task<ReadOnlyMemory<byte>> RepeatAsync(GrpcChannel channel, string method, IMessage request)
     {

@@ -94,7 +94,7 @@ public sealed class AuditFileTests : IDisposable
             SteppingTime(),
             logger
         );
-        // The names of the first two attempts are taken.
+        // Occupy the file names that the first two attempts at rotation will choose.
         foreach (var second in "12")
             await File.WriteAllTextAsync(_folder.Combine($"audit-1970-01-01T00-00-0{second}.000.log"), "old\n");
         foreach (var letter in "abcd")
@@ -136,7 +136,7 @@ public sealed class AuditFileTests : IDisposable
             .Throw<StartException>()
             .WithMessage($"--audit-log: cannot write {_folder.Combine(name)}: *{cause}*");
 
-    /// <summary>The first reading is one second after the epoch, and each further one a second later.</summary>
+    /// <summary>A clock that starts one second after the epoch, and advances by a second whenever it is read.</summary>
     private static FakeTimeProvider SteppingTime() =>
         new(DateTimeOffset.FromUnixTimeSeconds(1)) { AutoAdvanceAmount = TimeSpan.FromSeconds(1) };
 

@@ -5,7 +5,7 @@ using Serilog.Core;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>--audit-log stdout.</summary>
+/// <summary>Tests `--audit-log stdout`.</summary>
 [Trait("Tier", "e2e")]
 public sealed class AuditOutputTests
 {

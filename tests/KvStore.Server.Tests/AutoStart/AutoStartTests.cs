@@ -39,7 +39,7 @@ public sealed class AutoStartTests
         cluster.HasLog(0).Should().BeFalse();
     }
 
-    /// <summary>Its flags list nobody whom it could ask, and still allow founding.</summary>
+    /// <summary>The founder's flags list no other member to ask, and still allow founding.</summary>
     [Fact]
     public async Task WipedFounder_ThatHasSeenItsCluster_DoesNotFoundAfterARestart()
     {
@@ -85,8 +85,8 @@ public sealed class AutoStartTests
     }
 
     /// <summary>
-    /// One cluster serves all these checks, because it takes long to build. It grows from one founder to three voters
-    /// and a read replica, and all members keep the --initial-cluster that lists only the founder.
+    /// These checks share one cluster, because it takes long to build. The cluster grows from one founder to three
+    /// voters and a read replica, and all members keep the --initial-cluster that lists only the founder.
     /// </summary>
     [Fact]
     public async Task GrownCluster_WithAuthentication_ReplacesWipedMembersInTheirRoles_AndRefusesOldDirectories()
@@ -147,7 +147,9 @@ public sealed class AutoStartTests
         cluster.Logs.Should().NotContain(Replaces);
     }
 
-    /// <summary>The test's own certificate has the common name "client". No user has the name of a member's.</summary>
+    /// <summary>
+    /// Adds users for root and for the test's certificate ("client"). No user matches a member's certificate.
+    /// </summary>
     private static async Task EnableAuthenticationAsync(AutoCluster cluster)
     {
         async Task CallAsync<T>(string method, T request)
@@ -160,7 +162,7 @@ public sealed class AutoStartTests
             catch (Grpc.GrpcException repeated)
                 when (repeated.Message.Contains("already exists", StringComparison.Ordinal))
             {
-                // An attempt whose answer was lost has succeeded.
+                // An earlier attempt succeeded, but its answer was lost.
             }
         }
 

@@ -44,7 +44,9 @@ internal sealed partial class WipeRounds : IAsyncDisposable
         Serves,
         Waits,
 
-        /// <summary>It depends on the moment whether a majority still had its data.</summary>
+        /// <summary>
+        /// The cluster may serve or wait, because timing decides whether a majority still had its data.
+        /// </summary>
         Either,
     }
 
@@ -65,7 +67,7 @@ internal sealed partial class WipeRounds : IAsyncDisposable
         await WipeAsync(victim);
         var othersHaveData = All.Where(member => member != victim).All(_cluster.HasLog);
         await SettleAsync(othersHaveData ? Expected.Serves : Expected.Either);
-        // In half of the clusters, the operator forgets to remove the flag.
+        // In half of the clusters, the operator forgets to remove --allow-founding.
         _allowsFounding = _chance.Next(2) == 0;
     }
 
@@ -275,7 +277,7 @@ internal sealed partial class WipeRounds : IAsyncDisposable
     }
 
     /// <summary>
-    /// The put lasts many times the grace period, so a member that would start wrongly has the time to.
+    /// The put waits for many grace periods, which gives an empty member enough time to start wrongly.
     /// </summary>
     private async Task AssertNothingIsServedAsync()
     {

@@ -12,7 +12,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Users in a cluster of three over mutual TLS: by certificate, by token, on every member alike.</summary>
+/// <summary>
+/// Tests that all three members of a cluster over mutual TLS authenticate users alike, by certificate and by token.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class AuthClusterTests
 {
@@ -27,14 +29,14 @@ public sealed class AuthClusterTests
         var channels = cluster.Members.Select(member => cluster.Connect(member)).ToList();
         await PrepareAsync(channels[0]);
 
-        // The certificate's common name is a user, while no token is sent.
+        // Without a token, the certificate's common name identifies the user.
         await PutAsync(channels[0], "k/1", token: null);
         (await RefusalAsync(channels[0], "/etcdserverpb.KV/Put", Put("secret"), token: null)).Should().Be(Denied);
         await AssertGatewayIgnoresTheCertificateAsync(cluster);
 
         for (var i = 0; i < 10; i++)
         {
-            // #20874: given by one member, good on the next at once.
+            // A token from one member must be valid on the other members at once (etcd #20874).
             var token = await LogInAsync(channels[i % 3]);
             await PutAsync(channels[(i + 1) % 3], "secret", token);
             await PutAsync(channels[(i + 2) % 3], "secret", token);
@@ -70,7 +72,7 @@ public sealed class AuthClusterTests
         await cluster.Members[2].KillAsync();
         cluster.Members[2].Start();
         await cluster.Members[2].UntilReadyAsync();
-        // C12: what the member knew before, it knows again before it serves.
+        // A restarted member loads its users and permissions before it serves (C12).
         (await RefusalAsync(channels[2], "/etcdserverpb.KV/Put", Put("secret"), token: null)).Should().Be(Denied);
         foreach (var channel in channels)
             channel.Dispose();
@@ -144,7 +146,7 @@ public sealed class AuthClusterTests
         };
         using var http = new HttpClient(handler);
         using var channel = cluster.Connect(cluster.Members[0]);
-        // etcd's answer to a certificate with a name, whatever token comes along: it would name nobody.
+        // Like etcd, the gateway refuses a certificate with a common name, with or without a token.
         foreach (var token in new[] { null, await LogInAsync(channel) })
         {
             var (status, text) = await PostAsync(http, cluster.Members[0], token);

@@ -54,7 +54,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
             await UntilCaughtUpAsync(cluster, joiner, load);
             joiner.SnapshotsReceived().Should().Be(1, joiner.Process.Errors);
 
-            // Two minutes for a store of 2 GB.
+            // The follower stays down while 24 % of the store is overwritten: two minutes for a store of 2 GB.
             var late = followers[1];
             var backAt = load.WrittenBytes + (StoreBytes * 24 / 100);
             await late.KillAsync();
@@ -66,8 +66,8 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
     }
 
     /// <summary>
-    /// The disks have room for the tables that wait for a merge, the merge and a snapshot, and little more. Clients
-    /// write as much as was free when the member went.
+    /// The disks have room for the tables that wait for a merge, the merge and a snapshot, and little more. After a
+    /// member is killed, clients write as many bytes as the disk had free.
     /// </summary>
     [Fact(Skip = "set KVSTORE_CATCH_UP_MB", SkipUnless = nameof(IsAskedFor))]
     public async Task MemberDownForGood_DoesNotFillSmallDisks()
@@ -99,7 +99,9 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         });
     }
 
-    /// <summary>No write may fail or be lost meanwhile, and all members must end with the same data.</summary>
+    /// <summary>
+    /// Runs an action under load. No write may fail or be lost, and all members must end with the same data.
+    /// </summary>
     private async Task UnderLoadAsync(
         ProcessCluster cluster,
         long storeBytes,
@@ -134,7 +136,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         var goal = long.MaxValue;
         await UntilAsync($"catching up {member.Name}", async () =>
         {
-            // The member must have what was written when it was asked the time before.
+            // The load goes on, so the member has caught up when it reaches the load's revision at the previous poll.
             member.Process.HasExited.Should().BeFalse(member.Process.Errors);
             var earlier = goal;
             goal = load.Revision;
@@ -177,7 +179,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         _mounted.Add(path);
     }
 
-    /// <summary>The other members reach each one through its relay.</summary>
+    /// <summary>Returns flags that route a member's incoming peer traffic through its relay.</summary>
     private string[] Flags(string name, int members)
     {
         var relay = _relays[name[^1] - '1'];

@@ -6,13 +6,12 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Whose certificate is taken, as the flags say.</summary>
+/// <summary>Tests the flags that decide which client and peer certificates are accepted.</summary>
 [Trait("Tier", "e2e")]
 public sealed class CertificateFlagTests
 {
     private const string RefusedPeer = "rejected connection on peer endpoint";
 
-    /// <summary>A list of authorities alone already demands certificates.</summary>
     [Fact]
     public async Task TrustedCaFile_Alone_DemandsCertificates()
     {
@@ -69,7 +68,7 @@ public sealed class CertificateFlagTests
     }
 
     /// <summary>
-    /// A member shows the others a certificate that names another address than the one it comes from.
+    /// One member presents a peer client certificate for an IP address that it does not connect from.
     /// </summary>
     [Fact]
     public async Task PeerClientCertFile_IsShown_AndItsAddressCheckedUnlessSkipped()
@@ -102,7 +101,7 @@ public sealed class CertificateFlagTests
         (first.Process.Errors + second.Process.Errors).Should().NotContain(RefusedPeer);
     }
 
-    /// <summary>The command line of a static pod, of this and of earlier releases, and what its probes ask.</summary>
+    /// <summary>Uses the flags and probes of kubeadm's static pod, in their current and older spellings.</summary>
     [Theory]
     [InlineData("--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")]
     [InlineData("--experimental-initial-corrupt-check=true", "--experimental-watch-progress-notify-interval=5s")]

@@ -6,9 +6,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// C16: authority, member and client certificates of a running cluster are replaced under load, in the order of etcd's
-/// own guide (both authorities, then the leaves, then the new authority alone), and nobody notices. Then what was
-/// replaced is proven to count.
+/// Replaces the CA and all certificates of a cluster under load, without a failed call (C16). The order is that of
+/// etcd's guide: trust both CAs, replace the leaf certificates, then drop the old CA. The test then proves that the new
+/// files are in use.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CertificateRotationTests
@@ -68,8 +68,8 @@ public sealed class CertificateRotationTests
                 .ThrowExactlyAsync<GrpcException>();
         }
 
-        // The streams between members are older than all of this. One that starts anew proves the other two in both
-        // directions: they accept its new certificate, and it, which never saw the old authority, accepts theirs.
+        // The peer connections predate the rotation, so restart a member to force new handshakes. Its peers must accept
+        // its new certificate, and it must accept theirs without knowing the old CA.
         var restarted = cluster.Members[0];
         await restarted.KillAsync();
         restarted.Start();

@@ -43,7 +43,7 @@ internal static class ClusterQuestions
         );
 
     /// <summary>
-    /// Every acknowledged put is there at its revision, on every member, and the members' key spaces hash alike.
+    /// Asserts that every member has each acknowledged put at its revision, and that all members have the same hash.
     /// </summary>
     public static async Task AssertHoldsAsync(
         this ProcessCluster cluster,

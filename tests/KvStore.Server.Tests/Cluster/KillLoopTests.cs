@@ -15,7 +15,9 @@ public sealed class KillLoopTests(ITestOutputHelper output)
     private const int Writers = 20;
     private const int PutsPerSecond = 400;
 
-    /// <summary>After each event, so that the next one meets a cluster that works: a quarter of a second.</summary>
+    /// <summary>
+    /// The puts to wait for after each event (a quarter of a second), so that the next event hits a working cluster.
+    /// </summary>
     private const int PutsBetween = 100;
 
     private static readonly TimeSpan GapOfKilledLeader = TimeSpan.FromSeconds(3);
@@ -34,7 +36,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
 
         for (var i = 0; i < kills; i++)
         {
-            // Each second victim is the leader, so that elections are part of the test whatever the turn.
+            // Every second victim is the leader, so that the test always includes elections.
             var victim = i % 2 == 0 ? await cluster.LeaderAsync() : cluster.Members[i / 2 % 3];
             load.TakeLongestGap();
             await victim.KillAsync();

@@ -18,12 +18,12 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "soak")]
 public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
 {
-    /// <summary>Of five minutes each.</summary>
+    /// <summary>The number of periods in a run. In a run of an hour, a period lasts five minutes.</summary>
     private const int Periods = 12;
 
     /// <summary>
-    /// The means of two quarters differ by up to this factor, because each has another part of a cycle of merges and
-    /// collections.
+    /// The factor by which a member's mean memory and disk use may differ between two quarters of the run. The quarters
+    /// cover different phases of the store's merges and of garbage collection.
     /// </summary>
     private const double Spread = 1.1;
 
@@ -217,7 +217,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
             new(
                 member.Name,
                 member.OwnMemoryBytes() / 1e6,
-                // A member may delete a file while they are counted.
+                // The member may delete a file during the enumeration.
                 new DirectoryInfo(cluster.Folder(member.Name))
                     .EnumerateFiles("*", SearchOption.AllDirectories)
                     .Sum(static file => file.Exists ? file.Length : 0) / 1e6

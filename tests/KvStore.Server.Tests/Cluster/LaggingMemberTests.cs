@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// systemd starts the next member of a rolling restart when this one says READY=1: by then it must have what the others
-/// have.
+/// A member must catch up before it sends READY=1 to systemd, because a rolling restart then moves on to the next
+/// member.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LaggingMemberTests : IDisposable
@@ -82,7 +82,7 @@ public sealed class LaggingMemberTests : IDisposable
         Encoding.ASCII.GetString(said, 0, length).Should().Be("READY=1");
     }
 
-    /// <summary>The revision that the answer names.</summary>
+    /// <summary>Calls a KV method over JSON, and returns the revision in the answer's header.</summary>
     private async Task<long> AskAsync(ServerProcess member, string method, object request)
     {
         using var answer = await _http.PostAsJsonAsync(new Uri($"http://{member.Endpoint}/v3/kv/{method}"), request);

@@ -45,7 +45,7 @@ internal static class LargeReplacement
         }
     }
 
-    /// <summary>Since the member's last start.</summary>
+    /// <summary>Counts the snapshots that the member has received since its last start.</summary>
     public static int SnapshotsReceived(this ServerProcess member) =>
         member.Process.Errors.AsSpan().Count("receiving database snapshot");
 }

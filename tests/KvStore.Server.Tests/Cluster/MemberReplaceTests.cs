@@ -14,8 +14,8 @@ public sealed class MemberReplaceTests
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     /// <summary>
-    /// From the first words to the last, by name; repeated when it is done; and what it refuses. C1: the replaced one
-    /// ends by itself. C5: while its learner is there, no other one is let in.
+    /// Covers a whole replacement by name, a repeat of the finished command, and the refusals. The replaced member
+    /// exits by itself (C1). No other learner can join while the new member is a learner (C5).
     /// </summary>
     [Fact]
     public async Task Replace_EndsWithThreeVoters_AndSaysSoAgain()
@@ -113,7 +113,8 @@ public sealed class MemberReplaceTests
     }
 
     /// <summary>
-    /// Whichever member is asked, and however often: one learner, and the leader's word on how far it is.
+    /// Repeated Join calls to any member add only one learner, and every member reports the leader's view of its
+    /// progress.
     /// </summary>
     private static async Task AssertAddedOnceAsync(ProcessCluster cluster)
     {

@@ -6,7 +6,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Members that come, fall behind, lose their disk and go.</summary>
+/// <summary>Tests members that join, fall behind, lose their disk or are removed.</summary>
 [Trait("Tier", "e2e")]
 public sealed class MembershipTests
 {
@@ -16,7 +16,8 @@ public sealed class MembershipTests
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     /// <summary>
-    /// A change of members is refused so, before it is proposed, while one member is too busy to answer in a second.
+    /// The transient error for a membership change while some member is too busy to answer within a second. The change
+    /// has not been proposed then.
     /// </summary>
     private const string Unhealthy = "etcdserver: unhealthy cluster";
 
@@ -40,7 +41,7 @@ public sealed class MembershipTests
         await cluster.AssertHoldsAsync(load.Acknowledged);
     }
 
-    /// <summary>Only the leader knows how far a learner is; a member that is asked instead asks it.</summary>
+    /// <summary>Only the leader knows a learner's progress, so a follower must ask the leader.</summary>
     [Fact]
     public async Task Learner_PromotedThroughAFollower_IsAVoter()
     {
@@ -131,14 +132,16 @@ public sealed class MembershipTests
         joiner.Process.ExitCode.Should().Be(0);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
 
-        // C1: with its old data it is sent away again.
+        // A removed member that restarts with its old data is refused again (C1).
         joiner.Start();
         await joiner.Process.WaitForExitAsync(Patience);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
         (await channel.MembersAsync()).Members.Should().HaveCount(3);
     }
 
-    /// <summary>C8: it has forgotten its votes, so under its old id it must not vote.</summary>
+    /// <summary>
+    /// A member with an empty disk has forgotten its votes, so it must not vote under its old ID (C8).
+    /// </summary>
     [Fact]
     public async Task MemberWhoseDiskIsEmpty_IsRefused()
     {
@@ -161,8 +164,8 @@ public sealed class MembershipTests
     }
 
     /// <summary>
-    /// Repeats a change only after the named refusals, and only a few times, so that a refusal that stays fails the
-    /// test.
+    /// Retries a membership change only after the named refusals, and only a few times, so that a refusal that stays
+    /// fails the test.
     /// </summary>
     private static async Task<TAnswer> ChangeAsync<TRequest, TAnswer>(
         GrpcChannel channel,

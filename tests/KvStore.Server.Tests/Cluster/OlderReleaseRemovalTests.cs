@@ -5,7 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A member of an older release tells a peer that it was removed, also if that member has only been recovered. The peer
+/// A member of an older release answers "removed" even if it dropped the peer only through disaster recovery. That peer
 /// may then have the only copy of later writes.
 /// </summary>
 [Trait("Tier", "e2e")]

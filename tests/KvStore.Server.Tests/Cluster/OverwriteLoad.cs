@@ -39,7 +39,7 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
     public Task FillAsync() =>
         Parallel.ForAsync(0, _keys, new ParallelOptions { MaxDegreeOfParallelism = Writers }, async (key, stop) =>
         {
-            // Unlike the later writes, these come as fast as they can, so the member may refuse some.
+            // The initial fill is not rate-limited, so the member may refuse some puts, which are then retried.
             using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
             for (var attempt = 1; ; attempt++)
             {
@@ -64,7 +64,7 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
         ]);
     }
 
-    /// <summary>Throws if a call has failed.</summary>
+    /// <summary>Stops the load, and throws if a call has failed.</summary>
     public async Task StopAsync()
     {
         await _stop.CancelAsync();
@@ -81,7 +81,7 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
         _stop.Dispose();
     }
 
-    // The first failure stops all.
+    // Repeats a step until the load stops. A failed step stops the whole load.
     private async Task UntilStoppedAsync(Func<Task> step)
     {
         try
@@ -91,7 +91,7 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
         }
         catch (OperationCanceledException) when (_stop.IsCancellationRequested)
         {
-            // It was waiting for its turn.
+            // The load was stopped while the step waited for its scheduled time.
         }
         finally
         {

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// R4: a leader that is stopped until the others have written without it, and then continued, believes that it leads;
-/// its reads must know better.
+/// A leader that resumes after SIGSTOP still believes that it leads, although the other members have written without
+/// it. It must not serve stale reads (R4).
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PausedLeaderTests
@@ -21,7 +21,7 @@ public sealed class PausedLeaderTests
 
     private long _acknowledged;
 
-    // The revision of the last acknowledged put. Every read begun after that must see at least it.
+    // The revision of the last acknowledged put. A read that starts later must see at least this revision.
     private long _revision;
 
     [Fact]
@@ -33,14 +33,14 @@ public sealed class PausedLeaderTests
         using var toOthers = cluster.Connect(cluster.Members.Where(member => member != leader));
         var term = (await toLeader.PutAsync("counter", "0")).Header.RaftTerm;
         using var over = new CancellationTokenSource();
-        // Reads that wait in the sockets of the stopped process, and those that come just after it wakes.
+        // Some reads will wait in the sockets of the paused leader, and others will arrive just after it resumes.
         var readers = Enumerable.Range(0, Readers).Select(_ => ReadAsync(toLeader, over.Token)).ToArray();
 
         leader.Process.Signal(ChildProcess.SignalStop);
-        // Only another leader can acknowledge these.
+        // Only a new leader can acknowledge these puts.
         await CountAsync(toOthers, static () => true);
         leader.Process.Signal(ChildProcess.SignalContinue);
-        // Those that waited, and as many begun since, are answered while the counter goes on.
+        // Keep writing until the old leader has answered the waiting reads and as many new reads.
         var before = Volatile.Read(ref _answered);
         await CountAsync(toOthers, () =>
             Volatile.Read(ref _answered) > before + 2 * Readers || readers.Any(static reader => reader.IsFaulted)
@@ -51,7 +51,7 @@ public sealed class PausedLeaderTests
         (await toOthers.GetAsync("counter", Patience)).Header.RaftTerm.Should().BeGreaterThan(term);
     }
 
-    /// <summary>Counts on until so many were acknowledged and the condition holds.</summary>
+    /// <summary>Increments the counter until it has grown by Counted and the condition holds.</summary>
     private async Task CountAsync(GrpcChannel channel, Func<bool> isEnough)
     {
         using var limit = new CancellationTokenSource(Patience);
@@ -71,7 +71,8 @@ public sealed class PausedLeaderTests
             }
             catch (GrpcException)
             {
-                // No leader yet. It may still be written after the next one, so reads compare revisions, not values.
+                // There is no leader yet. The failed put may be applied after the next put, so reads compare revisions,
+                // not values.
             }
         }
     }

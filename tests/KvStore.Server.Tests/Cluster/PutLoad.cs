@@ -10,9 +10,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Writers that put keys of their own at a common rate and keep book: what was acknowledged, at which revision, and the
-/// longest time in which nobody's put was acknowledged. Loads one after the other bear names, so that their keys
-/// differ. A put that failed is never repeated: its outcome is unknown and not in the book.
+/// Writers that put unique keys at a shared rate. The load records each acknowledged put with its revision, and the
+/// longest gap between acknowledgements. The name of a run keeps the keys of successive loads apart. A failed put has
+/// an unknown outcome, and is neither retried nor recorded.
 /// </summary>
 internal sealed class PutLoad(
     GrpcChannel channel,
@@ -42,7 +42,9 @@ internal sealed class PutLoad(
     public void Start() =>
         _tasks = [.. Enumerable.Range(0, writers).Select(writer => Task.Run(() => WriteAsync(writer)))];
 
-    /// <summary>The longest gap since the last call of this method, the one still open included.</summary>
+    /// <summary>
+    /// Returns the longest gap between acknowledgements since the last call, including the current gap.
+    /// </summary>
     public TimeSpan TakeLongestGap()
     {
         var open = Stopwatch.GetElapsedTime(Interlocked.Read(ref _lastAcknowledgement));
@@ -50,7 +52,7 @@ internal sealed class PutLoad(
         return open > longest ? open : longest;
     }
 
-    /// <summary>Waits until so many more puts have been acknowledged.</summary>
+    /// <summary>Waits until the given number of further puts have been acknowledged.</summary>
     public async Task UntilAcknowledgedAsync(int more, TimeSpan limit)
     {
         var goal = _acknowledged.Count + more;

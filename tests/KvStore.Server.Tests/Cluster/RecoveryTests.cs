@@ -135,7 +135,7 @@ public sealed class RecoveryTests : IDisposable
         await StartAsync(old);
         for (var i = 0; i < 5; i++)
             await UntilPutAsync(old, "acknowledged");
-        // The third member hears how far the first one is when they connect, and stores that before it takes part.
+        // When the third member connects, it learns the first member's log position, and stores it before taking part.
         await _members[1].KillAsync();
         await StartAsync(newest);
         var (_, seen) = await GetAsync(newest);
@@ -185,7 +185,8 @@ public sealed class RecoveryTests : IDisposable
         second.ExitCode.Should().Be(1);
         second.Errors.Should().Contain("m3 has gone on without this member");
 
-        // A recovery is no removal, because the data that it leaves behind may have later writes.
+        // The member that the recovery left behind exits with 1, unlike a removed member, because its data may have
+        // later writes.
         old.Start();
         await old.Process.WaitForExitAsync(TimeSpan.FromMinutes(1));
         old.Process.ExitCode.Should().Be(1);
@@ -215,7 +216,8 @@ public sealed class RecoveryTests : IDisposable
         await StartAsync(working[1]);
         await UntilPutAsync(working[0], "still working");
 
-        // The recovered member lists no other member, so doctor knows the working part only from its metrics.
+        // The recovered member lists no other member, so doctor learns of the working members only from that member's
+        // metrics.
         await UntilDoctorSaysAsync(
             recovered,
             @"CRITICAL  ClusterSplit: .* the leader m3 on m3; revision \d and a leader on "

@@ -18,7 +18,7 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
     private const int PutsPerSecond = 400;
     private const int PutsBetween = 200;
 
-    /// <summary>The load is the clock of the kills: about the time that a replacement takes, at that rate.</summary>
+    /// <summary>A kill comes after a random number of puts, up to about as many as a whole replacement takes.</summary>
     private const int KilledAfterPutsMax = 500;
 
     private static readonly TimeSpan GapMax = TimeSpan.FromSeconds(3);
@@ -35,7 +35,7 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
         for (var round = 0; round < rounds; round++)
         {
             var victim = (ReplacementVictim)(round % 4);
-            // Each second time the leader itself is replaced.
+            // Half of the rounds replace the leader itself, and the other rounds replace a random member.
             var old = chance.Next(2) == 0 ? await cluster.LeaderAsync() : cluster.Members[chance.Next(3)];
             using var channel = cluster.Connect(cluster.Members);
             using var load = new PutLoad(
@@ -71,7 +71,7 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
         await cluster.AssertHoldsAsync(acknowledged);
         foreach (var member in replaced)
         {
-            // C1: also one that was killed and came back with its old data.
+            // Every replaced member exits by itself, even if it was killed and restarted with its old data (C1).
             await member.Process.WaitForExitAsync(Patience);
             member.Process.ExitCode.Should().Be(0);
         }

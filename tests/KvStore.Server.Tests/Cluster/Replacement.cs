@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// An operator who replaces a member: starts the new one when the command says how, starts again what was killed or
-/// ended, and repeats the command until it says that it is done.
+/// Acts as an operator who replaces a member. It starts the new member when `member replace` says so, restarts
+/// processes that were killed or exited, and repeats the command until it succeeds.
 /// </summary>
 internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, ServerProcess joiner) : IDisposable
 {
@@ -15,7 +15,7 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
     private readonly TaskCompletionSource _joinerStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
-    /// Held by who ends or starts the new member: what kills it starts it again, and not who sees that it has ended.
+    /// Held while the new member is killed or started, so that only the task that killed the member restarts it.
     /// </summary>
     private readonly SemaphoreSlim _joinerTurn = new(1);
 
@@ -23,8 +23,8 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
     private int _commands;
 
     /// <summary>
-    /// Ends when the command has said that it is done and the members that are left are ready. The old one is no member
-    /// then, and ends by itself.
+    /// Returns when the command has succeeded and the remaining members are ready. The old member has then been
+    /// removed, and exits by itself.
     /// </summary>
     public async Task<string> RunAsync(ReplacementVictim victim, PutLoad load, int killedAfterPuts)
     {
@@ -48,7 +48,7 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
         said.Should().Contain(" is replaced by ");
         var killed = await kill;
         cluster.Retire(old);
-        // Also a leader that was killed late, and may still be starting.
+        // Wait for all members, because a leader that was killed late may still be starting.
         foreach (var member in cluster.Members)
             await member.UntilReadyAsync();
         return string.Create(

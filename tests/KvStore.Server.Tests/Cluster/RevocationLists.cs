@@ -3,7 +3,9 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Revocation lists (PEM) by an authority of the moment: as in etcd, serial numbers alone decide.</summary>
+/// <summary>
+/// Creates PEM revocation lists that a throwaway CA signs. As in etcd, only the serial numbers matter.
+/// </summary>
 internal static class RevocationLists
 {
     public static string Empty => Make([]);

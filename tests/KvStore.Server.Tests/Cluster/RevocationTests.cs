@@ -113,7 +113,8 @@ public sealed class RevocationTests
     }
 
     /// <summary>
-    /// True if the server begins HTTP/2 after the handshake. It closes a refused connection without a word.
+    /// True if the server begins HTTP/2 after the handshake. The server closes a refused connection without sending
+    /// data.
     /// </summary>
     private static async Task<bool> AnswersAsync(int port, X509Certificate2 certificate)
     {

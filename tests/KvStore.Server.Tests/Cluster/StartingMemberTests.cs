@@ -19,8 +19,8 @@ public sealed class StartingMemberTests
     private static readonly Metadata WantsLeader = new() { { "hasleader", "true" } };
 
     /// <summary>
-    /// A client that watches one member with a leader required, and comes back as soon as it is let in, hears of no
-    /// lack of one.
+    /// A client whose watch requires a leader reconnects as soon as the member accepts it. It must never get "no
+    /// leader".
     /// </summary>
     [Fact]
     public async Task WatchThatWantsALeader_OnMembersThatRestart_IsOnlyEverDisconnected()
@@ -72,7 +72,7 @@ public sealed class StartingMemberTests
         (await ConnectAsync(alone)).Should().Be(SocketError.Success);
         await UntilAnsweredAsync(http, new Uri(metrics + "/health"), HttpStatusCode.OK);
 
-        // Again without a quorum: it ends in order, and soon.
+        // Restart the member without a quorum. SIGTERM must still stop it cleanly and soon.
         await second.KillAsync();
         await alone.KillAsync();
         alone.Start();
@@ -85,7 +85,7 @@ public sealed class StartingMemberTests
     }
 
     /// <summary>
-    /// A watch that was confirmed. Tries as often as the connection fails; any other refusal ends the test.
+    /// Opens a watch and waits for its confirmation. Retries failed connections, while any other error fails the test.
     /// </summary>
     private static async Task<(GrpcChannel Channel, DuplexCall<WatchRequest, WatchResponse> Watch)> WatchAsync(
         ProcessCluster cluster,

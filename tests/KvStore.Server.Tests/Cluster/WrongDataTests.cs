@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// C8, C11, C15 with real processes: directories that are emptied, copied or restored, and the last member of a
-/// cluster.
+/// Tests real members whose directories are emptied, copied or restored, and the last survivor of a cluster (C8, C11,
+/// C15).
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class WrongDataTests : IDisposable
@@ -38,7 +38,8 @@ public sealed class WrongDataTests : IDisposable
     }
 
     /// <summary>
-    /// The write is on two disks. If the emptied member could vote for the third, the write would be overwritten.
+    /// Only two members have the write, and one of them is emptied. If the emptied member could vote for the member
+    /// that lacks the write, the write would be lost.
     /// </summary>
     [Fact]
     public async Task EmptiedMember_ThatStartsBeforeTheOthers_StopsAndNoWriteIsLost()
@@ -81,7 +82,7 @@ public sealed class WrongDataTests : IDisposable
         await StartAsync(copied);
         for (var i = 0; i < 5; i++)
             await PutAsync(copied, "acknowledged");
-        // The third member hears how far the first one is when they connect, and stores that before it takes part.
+        // When the third member connects, it learns the first member's log position, and stores it before taking part.
         await other.KillAsync();
         await StartAsync(_members[2]);
         await KillAsync(copied, _members[2]);
@@ -480,7 +481,7 @@ public sealed class WrongDataTests : IDisposable
     private static GrpcChannel Connect(ServerProcess member) =>
         new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Patience });
 
-    /// <summary>A busy machine may cause an election, so the put is repeated.</summary>
+    /// <summary>A busy machine may cause an election, so the put is retried.</summary>
     private static async Task PutAsync(ServerProcess member, string value)
     {
         using var channel = Connect(member);

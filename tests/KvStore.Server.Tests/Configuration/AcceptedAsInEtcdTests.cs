@@ -94,7 +94,7 @@ public sealed class AcceptedAsInEtcdTests : IDisposable
             .NotBeNull();
     }
 
-    /// <summary>The second directory is that of a member that took over from etcd.</summary>
+    /// <summary>member/wal/kvstore is the log directory of a member that took over from etcd.</summary>
     [Theory]
     [InlineData("member/wal")]
     [InlineData("member/wal/kvstore")]
@@ -166,7 +166,9 @@ public sealed class AcceptedAsInEtcdTests : IDisposable
             .And.AllSatisfy(static warning => warning.Should().Contain("has no effect with --peer-auto-tls"));
     }
 
-    /// <summary>etcd drops this check, too, and lets every client in.</summary>
+    /// <summary>
+    /// With --auto-tls, etcd ignores the CA file and accepts every client. KvStore differs on purpose.
+    /// </summary>
     [Fact]
     public void ClientAutoTls_KeepsTheCheckOfACaFile()
     {
@@ -182,7 +184,7 @@ public sealed class AcceptedAsInEtcdTests : IDisposable
         (tls.TrustedAuthorities, tls.ClientCertificateDemanded).Should().Be((authorities, true));
     }
 
-    /// <summary>etcd starts, and lets every client in.</summary>
+    /// <summary>With these flags, etcd starts and accepts every client. KvStore differs on purpose.</summary>
     [Fact]
     public void ClientAutoTls_WithACheckButNoCaFile_IsRefused() =>
         Invoking(static () => Read("--auto-tls", "--client-cert-auth", "--listen-metrics-urls=https://127.0.0.1:1"))

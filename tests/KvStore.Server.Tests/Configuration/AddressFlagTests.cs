@@ -3,12 +3,13 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Addresses in flags: a wrong one ends the start with one line, before anything is written.</summary>
+/// <summary>
+/// Tests that an invalid address in a flag stops the start with a one-line error, before anything is written.
+/// </summary>
 public sealed class AddressFlagTests
 {
     private const string NoForm = "URL address does not have the form \"host:port\": ";
 
-    /// <summary>This member would have to dial it.</summary>
     [Theory]
     [InlineData("http://:2380", NoForm + "http://:2380")]
     [InlineData("http://::1:2380", NoForm + "http://::1:2380")]
@@ -33,7 +34,7 @@ public sealed class AddressFlagTests
     public void OtherMember_AtAnAddressThatEtcdTakes_IsTaken(string url, string written) =>
         Read($"--initial-cluster=default=http://localhost:2380,b={url}").InitialCluster["b"].Should().Equal(written);
 
-    /// <summary>etcd starts, too, and a member alone is never dialled.</summary>
+    /// <summary>etcd also starts with these URLs, and no peer ever dials a single member.</summary>
     [Theory]
     [InlineData("http://:2380")]
     [InlineData("http://localhost:0")]

@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>`kvstore check`, on an environment file with sound settings and one fault.</summary>
+/// <summary>`kvstore check`, on an environment file with valid settings and one fault.</summary>
 [Trait("Tier", "e2e")]
 public sealed class CheckTests : IDisposable
 {
@@ -172,7 +172,7 @@ public sealed class CheckTests : IDisposable
             Sound + lines.Replace("HERE", _folder.Path, StringComparison.Ordinal) + "\n"
         );
         using var output = new StringWriter();
-        // The file takes the place of the process's variables.
+        // With --env-file, the process's own environment variables are ignored.
         var code = CheckCommand.Run(
             ["--env-file", _folder.Combine("env")],
             new Dictionary<string, string> { ["ETCD_NAME"] = "shell" },

@@ -23,7 +23,7 @@ public sealed class CommandLineTests
         result.Values["name"].Should().Be("x");
     }
 
-    /// <summary>Nothing in a value means anything to System.CommandLine, which reads it.</summary>
+    /// <summary>System.CommandLine, which parses the flags, must not interpret any character of a value.</summary>
     [Theory]
     [InlineData("")]
     [InlineData("@file")]

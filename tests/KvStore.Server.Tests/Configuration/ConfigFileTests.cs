@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>etcd's configuration file: its keys, its forms of values, and that nothing else counts beside it.</summary>
+/// <summary>
+/// Tests the keys and values of etcd's configuration file, and that flags and variables are ignored if a file is given.
+/// </summary>
 public sealed class ConfigFileTests : IDisposable
 {
     private readonly TestFolder _folder = new();
@@ -188,7 +190,7 @@ public sealed class ConfigFileTests : IDisposable
         exception.Message.Should().NotContain("\n");
     }
 
-    /// <summary>As in etcd, where such files run.</summary>
+    /// <summary>etcd also starts with a file that has a duplicate key.</summary>
     [Fact]
     public void KeyThatStandsTwice_CountsWithItsLastValueAndAWarning()
     {

@@ -4,13 +4,13 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Every flag of etcd, by its three ways in: the command line, its variable, its key in the configuration file.
+/// Tests each of etcd's flags on the command line, as an environment variable and in the configuration file.
 /// </summary>
 public sealed class FlagContractTests : IDisposable
 {
     private readonly TestFolder _folder = new();
 
-    /// <summary>Name, default, key in the file.</summary>
+    /// <summary>Each flag's name, its default, and its key in the configuration file.</summary>
     public static TheoryData<string, string, string> Flags
     {
         get
@@ -34,7 +34,7 @@ public sealed class FlagContractTests : IDisposable
         ServerCommandLine.Read([$"--{name}={value}"]).Values[name].Should().Be(value);
         if (flag!.Effect != FlagEffect.Refused && name != "config-file")
             Settings.Join(ServerCommandLine.Read([]), Variables(flag, value)).TextOf(flag).Should().Be(value);
-        // etcd has some lists as lists and others as text. Here both forms are read.
+        // etcd's file takes some lists as YAML sequences and others as text. KvStore reads both forms.
         string[] forms = flag switch
         {
             ServerFlag<TimeSpan> => ["7000000000"],
@@ -81,7 +81,7 @@ public sealed class FlagContractTests : IDisposable
         File.WriteAllText(file, text);
         var content = ConfigFile.Read(file);
         var read = content.Values.GetValueOrDefault(flag.Name);
-        // Whatever the unit, it is the same time.
+        // Accept a duration of seven seconds in any unit.
         return
             flag is ServerFlag<TimeSpan>
             && GoDuration.TryParse(read ?? "", out var time)

@@ -4,7 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A member that an earlier version started with a file that it misread finds its data, or says where they are.
+/// An earlier release misread some configuration files, and so chose another data directory. The member must find that
+/// data or say where it is.
 /// </summary>
 public sealed class FormerDataDirectoryTests : IDisposable
 {

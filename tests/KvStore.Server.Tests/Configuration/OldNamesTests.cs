@@ -88,7 +88,7 @@ public sealed partial class OldNamesTests
             .BeEmpty("ServerOptions declares each flag of etcd");
     }
 
-    /// <summary>Flags of the v2 API are in no contract since etcd 3.6.</summary>
+    /// <summary>The flags of the v2 API have no row in flags.txt, because etcd 3.6 removed them.</summary>
     [Fact]
     public async Task EveryFlagOfTheProgramBeside_IsARowOfTheContract()
     {

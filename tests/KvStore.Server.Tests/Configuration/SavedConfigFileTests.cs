@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A configuration file as people, editors, spreadsheets and word processors save it. Each change to a clean file gives
-/// what the clean one gives, or a refusal that names the line and the cause: never a member with defaults, or with
+/// Tests configuration files as people, editors, spreadsheets and word processors save them. Each variant must give the
+/// clean file's settings, or an error with the line and the cause. The member must never fall back to defaults or to
 /// another data directory.
 /// </summary>
 public sealed class SavedConfigFileTests : IDisposable
@@ -312,7 +312,7 @@ public sealed class SavedConfigFileTests : IDisposable
         refusal.ExitCode.Should().Be(1);
     }
 
-    /// <summary>A directory that is there is meant, whatever its name.</summary>
+    /// <summary>A directory that exists is used under its exact name, however odd that name is.</summary>
     [Fact]
     public void DataDirectory_WithAnOddNameThatExists_IsThatOne()
     {
@@ -345,7 +345,7 @@ public sealed class SavedConfigFileTests : IDisposable
             .Equal("the configuration file's key data-dir is in lines 2 and 3; using the last one");
     }
 
-    /// <summary>Packages install such files, and etcd starts with them.</summary>
+    /// <summary>Packages install configuration files without any setting, and etcd starts with them.</summary>
     [Theory]
     [InlineData("")]
     [InlineData("# data-dir: data\n")]

@@ -224,7 +224,8 @@ public sealed class ServerOptionsTests
     }
 
     /// <summary>
-    /// etcd reads the files of clients' certificates where a listener speaks TLS; those of the members it reads always.
+    /// etcd reads --cert-file and --key-file only if a listener uses TLS, but always reads the peer certificate's
+    /// files.
     /// </summary>
     [Theory]
     [InlineData(false, "--cert-file=none")]

@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Values as people type them, and as the programs hand them on that start a member.</summary>
+/// <summary>Tests values as people type them, and as launchers such as Docker pass them on.</summary>
 public sealed class TypedValueTests
 {
     [Theory]
@@ -51,7 +51,7 @@ public sealed class TypedValueTests
             .CipherSuites.Should()
             .Equal(Read(["--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"]).CipherSuites);
 
-    /// <summary>Two schemes may share a port, and each 0 is a port of its own.</summary>
+    /// <summary>Two schemes may share a port, and each URL with port 0 gets its own port.</summary>
     [Theory]
     [InlineData("http://127.0.0.1:7,http://127.0.0.1:7", 1)]
     [InlineData("http://127.0.0.1:7,HTTP://127.0.0.1:7/", 1)]
@@ -75,7 +75,9 @@ public sealed class TypedValueTests
     public void Variable_OfNothingButQuotationMarks_IsNotSet() =>
         Read([], ("ETCD_NAME", "\"\"")).Name.Should().Be("default");
 
-    /// <summary>A member that was started with the marks has its data there.</summary>
+    /// <summary>
+    /// If the quotation marks were once taken literally, the member's data is in a directory whose name includes them.
+    /// </summary>
     [Fact]
     public void Variable_ThatNamesADirectoryWithTheMarks_IsThatDirectory() =>
         AssertIsThatDirectory($"\"kvstore-test-{Guid.NewGuid()}\"");
@@ -84,12 +86,14 @@ public sealed class TypedValueTests
     public void Variable_ThatNamesADirectoryWithACarriageReturn_IsThatDirectory() =>
         AssertIsThatDirectory($"kvstore-test-{Guid.NewGuid()}\r");
 
-    /// <summary>An earlier release has put the data there.</summary>
+    /// <summary>
+    /// An earlier release created the data directory with U+FFFD in place of bytes that were not UTF-8.
+    /// </summary>
     [Fact]
     public void Variable_ThatNamesADirectoryWithLostBytes_IsThatDirectory() =>
         AssertIsThatDirectory($"kvstore-test-{Guid.NewGuid()}\uFFFD");
 
-    /// <summary>.NET gives the program this text for "Müller" in Latin-1.</summary>
+    /// <summary>.NET decodes a Latin-1 "Müller" in arguments and variables as "M\uFFFDller".</summary>
     [Theory]
     [InlineData("data-dir", "ETCD_DATA_DIR")]
     [InlineData("wal-dir", "ETCD_WAL_DIR")]
@@ -168,8 +172,8 @@ public sealed class TypedValueTests
     }
 
     /// <summary>
-    /// People write a thousand years for "never", and a nanosecond for "at once". Either is taken, or refused before
-    /// anything starts.
+    /// People write a thousand years for "never", and a nanosecond for "at once". Each such duration must work, or be
+    /// refused before anything starts.
     /// </summary>
     [Theory]
     [InlineData("2562047h47m16.854775807s")]
@@ -204,7 +208,7 @@ public sealed class TypedValueTests
             .And.BeLessThanOrEqualTo(LongTimes.TimerMax);
     }
 
-    /// <summary>Without a number, the node decides by bytes how much of its log it keeps.</summary>
+    /// <summary>Without --snapshot-catchup-entries, the node decides by bytes how much of its log it keeps.</summary>
     [Fact]
     public void CatchUpEntries_AreLimitedOnlyByTheFlag()
     {
@@ -234,7 +238,7 @@ public sealed class TypedValueTests
             .Be("invalid value \"2562048h\" for flag -corrupt-check-time: parse error");
 
     /// <summary>
-    /// etcd reads the flags of a founding for a new member alone: after a change of address or name they are outdated.
+    /// etcd reads the --initial-* flags only for a new member. They become outdated when an address or name changes.
     /// </summary>
     [Theory]
     [InlineData("default=http://127.0.0.1:9")]

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Who is woken by an alert finds what to do.</summary>
+/// <summary>
+/// Tests the alert rules, and that each alert links to its instructions in the troubleshooting guide.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class AlertTests
 {
@@ -71,7 +73,7 @@ public sealed partial class AlertTests
         Link().Matches(Guide).Select(match => match.Groups[1].Value).Except(anchors).Should().BeEmpty();
     }
 
-    // As GitHub makes them: lower case, spaces to hyphens, other signs gone.
+    // Makes a heading's anchor as GitHub does: lower case, hyphens for spaces, and no other punctuation.
     private static string AnchorOf(string heading) =>
         OtherSign().Replace(heading.ToLowerInvariant(), "").Replace(' ', '-');
 

@@ -5,7 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// What deploy/ says about the server is true: its variables are flags, its queries name metrics that are there.
+/// Tests that the files in deploy/ set only real flags, and query only metrics that the server exposes.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class DeploymentTests(SharedHttpMember shared)

@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A member that is filled until it refuses writes: its figures say so, the alert rules see it in them, and the space
-/// comes back.
+/// Fills a member until it refuses writes. Its metrics must show that, the alerts must fire, and the space must be
+/// reclaimable.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class FullMemberTests
@@ -15,7 +15,7 @@ public sealed class FullMemberTests
     private const long Quota = 8_000_000;
 
     /// <summary>
-    /// Minutes for which Prometheus sees the same figures: longer than any rule waits, and than it looks back.
+    /// How long Prometheus sees each metrics page. This exceeds the `for` duration and the range of every rule.
     /// </summary>
     private const int StepMinutes = 30;
 
@@ -63,7 +63,7 @@ public sealed class FullMemberTests
         Line(member, "defragmenting").GetProperty("msg").GetString().Should().Be("finished defragmenting directory");
         (await AskAsync(http, member, "/v3/kv/put", Put)).Should().Contain("revision");
 
-        // Without a quota the database is as large, and no alarm is on.
+        // With the quota off, the same puts make the database equally large but raise no alarm.
         await member.TerminateAsync();
         using var unlimited = member.With("--quota-backend-bytes", "-1");
         unlimited.Start();
@@ -111,7 +111,9 @@ public sealed class FullMemberTests
         }
     }
 
-    /// <summary>Compresses to nothing: the files on disk say little about the quota.</summary>
+    /// <summary>
+    /// A put whose value compresses to almost nothing, so that the size on disk says little about the quota.
+    /// </summary>
     private static string Put { get; } = $$"""{"key":"YQ==","value":"{{Convert.ToBase64String(new byte[400_000])}}"}""";
 
     private static async Task<(int Puts, string Refusal)> FillAsync(HttpClient http, ServerProcess member)
@@ -151,8 +153,8 @@ public sealed class FullMemberTests
         );
 
     /// <summary>
-    /// Each page as Prometheus scrapes it from a cluster of one, one page after the other, and the only alerts that
-    /// fire at the end of it.
+    /// Builds a promtool test that replays the metrics pages of a single member in order, and expects exactly the given
+    /// alerts after each page.
     /// </summary>
     private static string AlertTest((MetricsPage Page, string[] Alerts)[] steps)
     {
@@ -195,7 +197,7 @@ public sealed class FullMemberTests
     }
 
     /// <summary>
-    /// Others would only take time: those that no rule asks for, and the many kinds of calls that nobody made.
+    /// Skips samples that would only slow promtool down: metrics that no rule uses, and gRPC counters that stay zero.
     /// </summary>
     private static bool MattersTo((MetricsPage Page, string[] Alerts)[] steps, string sample) =>
         Rules.Contains(sample.Split('{')[0], StringComparison.Ordinal)

@@ -7,7 +7,9 @@ namespace KvStore.Server.Tests;
 /// <summary>Runs Helm on the chart, for the namespace prod, and reads the objects that it makes.</summary>
 internal static class HelmChart
 {
-    /// <summary>Making keys is most of the time of a rendering.</summary>
+    /// <summary>
+    /// Values with which the chart generates no keys, because key generation takes most of a rendering's time.
+    /// </summary>
     public const string NoKeys = "tls.source=cert-manager,tls.issuer.name=ca";
 
     private static readonly string Folder = Path.Combine(Checkout.Root, "deploy/helm/kvstore");
@@ -24,7 +26,7 @@ internal static class HelmChart
         }
     }
 
-    /// <summary>The server's variables that a pod template gives as text.</summary>
+    /// <summary>Returns the ETCD_ variables that have literal values in a pod template.</summary>
     public static Dictionary<string, string> Flags(YamlNode owner) =>
         ((YamlSequenceNode)owner["spec"]["template"]["spec"]["containers"][0]["env"])
             .Cast<YamlMappingNode>()
@@ -52,7 +54,7 @@ internal static class HelmChart
     public static Task<ProcessResult> TemplateAsync(string release, params string[] options) =>
         ChildProcess.RunAsync(Helm, ["template", release, Folder, "--namespace=prod", .. options]);
 
-    /// <summary>The objects by kind and name.</summary>
+    /// <summary>Renders the chart, and returns its objects by "Kind/name".</summary>
     public static async Task<Dictionary<string, YamlMappingNode>> RenderAsync(string release, params string[] options)
     {
         var result = await TemplateAsync(release, options);
@@ -92,7 +94,7 @@ internal static class HelmChart
         return (Objects(string.Join("\n---\n", manifests)), (string)release["info"]!["notes"]!);
     }
 
-    /// <summary>The only job whose name begins with the task, which a hash follows in a rendered chart.</summary>
+    /// <summary>Finds a task's job by the prefix of its name, because a rendered chart appends a hash.</summary>
     public static YamlMappingNode JobOf(Dictionary<string, YamlMappingNode> objects, string task) =>
         objects.Single(pair => pair.Key.StartsWith($"Job/kvstore-{task}", StringComparison.Ordinal)).Value;
 

@@ -7,7 +7,7 @@ using static KvStore.Server.Tests.HelmChart;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// What the chart renders. All that needs a cluster, such as keeping its Secrets, is in the machines' HelmTests.
+/// Tests what the chart renders. HelmTests in tests/machines covers what needs a cluster, such as keeping Secrets.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class HelmChartTests
@@ -312,7 +312,7 @@ public sealed class HelmChartTests
             var set = objects
                 .Single(static pair => pair.Key.StartsWith("StatefulSet/", StringComparison.Ordinal))
                 .Value;
-            // Kubernetes puts the name with a hash of 11 characters into a label.
+            // Kubernetes appends 11 characters to a StatefulSet's name in a label, which may have only 63.
             set["metadata"]["name"].ToString().Length.Should().BeLessThanOrEqualTo(52);
             sets.Add(set["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"].ToString());
         }

@@ -3,16 +3,14 @@ using static KvStore.Server.Tests.HelmChart;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>
-/// What the chart makes of the objects that it finds in a cluster, when Helm installs or upgrades it.
-/// </summary>
+/// <summary>Tests how the objects that already exist in a cluster affect the chart's installation or upgrade.</summary>
 [Trait("Tier", "e2e")]
 public sealed class HelmReleaseTests
 {
     private const string Required = "requiredDuringSchedulingIgnoredDuringExecution";
     private const string Globals = "global.storageClass=fast,global.imageRegistry=registry.example";
 
-    /// <summary>The record of the cluster, as earlier charts wrote it.</summary>
+    /// <summary>The ConfigMap that records the cluster's members, as earlier charts wrote it.</summary>
     private const string Record = """
         {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kvstore-members"},
          "data": {"ETCD_INITIAL_CLUSTER_STATE": "existing", "FURTHER_MEMBERS": ",kvstore-1=a,kvstore-2=b"}}

@@ -5,8 +5,7 @@ using YamlDotNet.RepresentationModel;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The manifests start a member: their variables are read by the server's own reader, and their probes ask paths that
-/// it answers.
+/// Tests that the server accepts the variables of the Kubernetes manifests, and answers the paths of their probes.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class KubernetesTests(SharedHttpMember shared)
@@ -58,7 +57,8 @@ public sealed class KubernetesTests(SharedHttpMember shared)
     }
 
     /// <summary>
-    /// Kubernetes refuses a change of these, so `kubectl apply` would fail on a cluster of an earlier release.
+    /// Kubernetes refuses a change of these StatefulSet fields, so `kubectl apply` would fail on a cluster of an
+    /// earlier release.
     /// </summary>
     [Fact]
     public void ImmutableFields_AreTheReleasedOnes()
@@ -89,9 +89,7 @@ public sealed class KubernetesTests(SharedHttpMember shared)
             .Equal("kvstore-peers True", "kvstore False");
     }
 
-    /// <summary>
-    /// The whole environment of pod 1, as the kubelet puts it together, makes the options of that member.
-    /// </summary>
+    /// <summary>Builds the environment of pod 1 as the kubelet would, and reads the member's options from it.</summary>
     [Fact]
     public async Task Environment_MakesTheMembersOptions()
     {
@@ -152,7 +150,7 @@ public sealed class KubernetesTests(SharedHttpMember shared)
             ? FieldOf(field["fieldPath"].ToString())
             : ResourceOf(source["resourceFieldRef"]["resource"].ToString());
 
-    /// <summary>As the kubelet tells it: a whole number of bytes.</summary>
+    /// <summary>Returns the memory limit as the kubelet passes it to a container, in bytes.</summary>
     private static string ResourceOf(string path)
     {
         path.Should().Be("limits.memory");

@@ -12,7 +12,7 @@ namespace KvStore.Server.Tests;
 /// </summary>
 internal sealed partial class LocalPods : IDisposable
 {
-    /// <summary>The three members, and a job.</summary>
+    /// <summary>There is one pod for each of the three members, and one for a job.</summary>
     private const int Pods = 4;
 
     /// <summary>A job starts kvctl about twenty times, perhaps on a busy machine.</summary>

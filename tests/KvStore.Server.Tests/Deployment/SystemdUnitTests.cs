@@ -3,14 +3,17 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The unit says what the member needs; systemd itself reads it where it is installed.</summary>
+/// <summary>
+/// Tests that the systemd unit has the directives that a member needs, and that systemd-analyze accepts it.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SystemdUnitTests
 {
     private const string Analyzer = "/usr/bin/systemd-analyze";
 
     /// <summary>
-    /// Tenths of `systemd-analyze security`'s level; 20 and less is its own "OK". A directive lost shows.
+    /// The highest allowed exposure level of `systemd-analyze security`, in tenths. systemd rates this level as "OK".
+    /// The limit detects a lost hardening directive.
     /// </summary>
     private const int ExposureMax = 20;
 
@@ -35,7 +38,7 @@ public sealed class SystemdUnitTests
             "NoNewPrivileges=true",
         ];
         needed.Except(lines).Should().BeEmpty();
-        // The runtime makes the code of callbacks as it runs: with this directive it does not start.
+        // .NET generates the code of callbacks at run time, so the server cannot start with MemoryDenyWriteExecute.
         lines.Should().NotContain("MemoryDenyWriteExecute=true");
     }
 
@@ -44,7 +47,7 @@ public sealed class SystemdUnitTests
     {
         Assert.SkipUnless(File.Exists(Analyzer), "needs " + Analyzer);
         using var folder = new TestFolder();
-        // Nothing is installed here: the program is the one of the checkout.
+        // kvstore is not installed on this machine, so a copy of the unit names the checkout's program.
         var unit = folder.Combine("kvstore.service");
         await File.WriteAllTextAsync(
             unit,

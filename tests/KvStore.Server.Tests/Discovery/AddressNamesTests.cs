@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The names of a member's address, by which its certificate is checked.</summary>
+/// <summary>
+/// Tests the reverse lookup of a peer's IP address. The peer's certificate is checked against the names found.
+/// </summary>
 public sealed class AddressNamesTests : IDisposable
 {
     private readonly NameServer _dns = new();

@@ -6,7 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Members that find each other in a cluster that runs (--discovery-token), which is one of ours or etcd's.
+/// Tests --discovery-token, with which new members find each other through a running cluster of KvStore or etcd.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RegistryDiscoveryTests
@@ -68,7 +68,7 @@ public sealed class RegistryDiscoveryTests
     [Fact]
     public async Task SizeThatIsNone_EndsTheStart()
     {
-        // TOB-014
+        // TOB-014: the cluster size from the discovery service must be validated.
         using var folder = new TestFolder();
         using var service = await StartServiceAsync("ours", folder);
         using var registry = new KvClient(service.Endpoint);
@@ -130,7 +130,8 @@ public sealed class RegistryDiscoveryTests
     }
 
     /// <summary>
-    /// A service that demands certificates; a member that does not check the service's own still shows its.
+    /// The discovery service requires client certificates. A member presents its own even if it does not verify the
+    /// service.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -187,7 +188,7 @@ public sealed class RegistryDiscoveryTests
         return service;
     }
 
-    /// <summary>A member that knows the service only.</summary>
+    /// <summary>Creates a member whose flags name the discovery service but no peers.</summary>
     private static ServerProcess Member(TestFolder folder, string name, ServerProcess service)
     {
         var ports = FreePorts.Take(2);

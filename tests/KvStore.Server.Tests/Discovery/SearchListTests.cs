@@ -38,7 +38,7 @@ public sealed class SearchListTests
             .Should()
             .Equal(domain is null ? ["x"] : ["x." + domain, "x"]);
 
-    /// <summary>Kubernetes' names are found only so.</summary>
+    /// <summary>The short service names of Kubernetes resolve only through the search list.</summary>
     [Fact]
     public async Task Records_OfAShortName_AreFound()
     {
@@ -51,7 +51,9 @@ public sealed class SearchListTests
         names.Asked.Should().Be(2);
     }
 
-    /// <summary>Two rounds, and one of them for the next domain.</summary>
+    /// <summary>
+    /// The name server refuses both attempts for the first search domain, so the lookup must go on to the next domain.
+    /// </summary>
     [Fact]
     public async Task Domain_ThatTheServerRefuses_IsNotTheLast()
     {

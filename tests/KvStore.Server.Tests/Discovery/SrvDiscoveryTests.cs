@@ -121,7 +121,9 @@ public sealed class SrvDiscoveryTests : IDisposable
         (refusing.Asked, _names.Asked).Should().Be((1, 1));
     }
 
-    /// <summary>A name server may be starting like the member. Two names, each asked twice, are one attempt.</summary>
+    /// <summary>
+    /// The name server may still be starting. One attempt has four queries: two names, each asked twice.
+    /// </summary>
     [Fact]
     public async Task NameServer_ThatRefusesAtFirst_IsAskedAgain()
     {

@@ -4,12 +4,13 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A process without descriptors cannot write its log: connections meet their limit first, and the log says so.
+/// A member without free file descriptors cannot write its log. So it must refuse connections before the descriptors
+/// run out, and must log that it does.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DescriptorTests(ITestOutputHelper output)
 {
-    /// <summary>The hard limit of the member. The soft one is set lower, and the member raises it.</summary>
+    /// <summary>The member's hard limit of open files. The soft limit starts lower, and the member raises it.</summary>
     private const int Limit = 1024;
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
@@ -42,7 +43,7 @@ public sealed class DescriptorTests(ITestOutputHelper output)
             );
             (Limit - refused).Should().BeInRange(64, Limit - 400);
             await CallAsync(first, 3);
-            // The alert FileDescriptorsLow needs these two, because less than 80 % of the descriptors are open.
+            // The alert FileDescriptorsLow needs these two metrics, because less than 80 % of the descriptors are open.
             var page = await http.GetStringAsync(new Uri($"{metrics}/metrics"));
             page.Should()
                 .ContainAll(

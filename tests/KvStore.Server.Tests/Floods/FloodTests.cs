@@ -20,9 +20,8 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     private const int PartBytes = 16 * 1024;
 
     /// <summary>
-    /// Memory beyond that of a warm member. The dearest were seen to cost 350 MiB: calls that are reset, most of it
-    /// garbage that the collector has not looked at yet, and answers that nobody takes. Resets that only the limit of
-    /// streams bounds cost 940 MiB.
+    /// How much a flood may add to a warm member's memory. The costliest floods took 350 MiB: reset calls (mostly
+    /// uncollected garbage) and unread answers. Resets that only the stream limit bounds took 940 MiB.
     /// </summary>
     private const long GrownBytesMax = 512L << 20;
 
@@ -32,7 +31,7 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     /// </summary>
     private const long GrownBytesOfDroppedMax = 150L << 20;
 
-    /// <summary>Processor time in a quarter of a second.</summary>
+    /// <summary>The most processor time that an idle server may use in a quarter of a second.</summary>
     private static readonly TimeSpan IdleMax = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The call timeout of etcd's clients.</summary>
@@ -69,8 +68,8 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     }
 
     /// <summary>
-    /// Sends its frames on one connection after the other: it reconnects when the server closes one. Answers are read
-    /// and dropped; the last one stays open.
+    /// Sends a flood's frames, and reconnects whenever the server closes the connection. Answers are read and dropped.
+    /// The last connection is returned open.
     /// </summary>
     private static async Task<(long Sent, Http2Wire? Last)> FloodAsync(int port, Flood flood)
     {
@@ -111,8 +110,7 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     }
 
     /// <summary>
-    /// Nothing that the flood left goes on working: soon there is a quarter of a second in which the server hardly
-    /// does.
+    /// Asserts that the flood left no work behind: the server must soon be almost idle for a quarter of a second.
     /// </summary>
     private async Task AssertIdleAsync(FloodedMember member)
     {

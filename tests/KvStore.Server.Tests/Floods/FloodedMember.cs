@@ -5,7 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A member in a process of its own, warm, with its figures: what floods are measured against.</summary>
+/// <summary>A warmed-up member process on which the memory and processor cost of floods is measured.</summary>
 internal sealed class FloodedMember : IDisposable
 {
     public const string Range = "/etcdserverpb.KV/Range";
@@ -25,7 +25,7 @@ internal sealed class FloodedMember : IDisposable
         var member = new FloodedMember();
         member.Server.Start();
         await member.Server.UntilReadyAsync();
-        // Compiled code, pools and the first collections are no part of a flood.
+        // Warm the member up, so that JIT compilation, pools and the first collections do not count as a flood's cost.
         using var wire = await Http2Wire.ConnectAsync(member.Server.ClientPort);
         await wire.SendAsync(Http2Wire.Hello);
         for (var stream = 1; stream < 1000; stream += 2)

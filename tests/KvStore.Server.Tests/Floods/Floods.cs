@@ -4,13 +4,13 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The known ways to make an HTTP/2 server work or hold for nothing.</summary>
+/// <summary>The known attacks that make an HTTP/2 server waste processor time or memory.</summary>
 internal static class Floods
 {
     private const int Many = 15_000;
 
     /// <summary>
-    /// Frames that are looked at and dropped cost a microsecond or two here; a call that is begun costs tens.
+    /// Limits of processor time, in microseconds. A dropped frame costs one or two, and a started call costs tens.
     /// </summary>
     private const double Cheap = 20;
 
@@ -22,7 +22,9 @@ internal static class Floods
         .. Enumerable.Range(0, 100).SelectMany(_ => Http2Wire.Literal("x-filler", new string('a', 100))),
     ];
 
-    /// <summary>A table entry of 4,000 bytes, named in one byte four hundred times (RFC 7541, section 7.3).</summary>
+    /// <summary>
+    /// An HPACK bomb: a table entry of 4,000 bytes, and 400 one-byte references to it (RFC 7541, section 7.3).
+    /// </summary>
     private static readonly byte[] _bomb =
     [
         .. _openRange,
@@ -44,18 +46,18 @@ internal static class Floods
     public static IReadOnlyDictionary<string, Flood> All { get; } =
         new Dictionary<string, Flood>(StringComparer.Ordinal)
         {
-            // CVE-2023-44487
+            // CVE-2023-44487: the client opens streams and resets them at once.
             ["RapidReset"] = new(
                 5000,
                 OfACall,
                 turn => [.. Open(turn), .. Http2Wire.Frame(Http2Frame.ResetStream, 0, Stream(turn), [0, 0, 0, 8])],
                 Fills: true
             ),
-            // The same, where the server is made to reset: a window that grows by nothing.
+            // Like RapidReset, but a window update of zero makes the server reset each stream.
             ["MadeYouReset"] = new(5000, OfACall, turn =>
                 [.. Open(turn), .. Http2Wire.Frame(Http2Frame.WindowUpdate, 0, Stream(turn), [0, 0, 0, 0])]
             ),
-            // CVE-2023-45288, with fields and without
+            // CVE-2023-45288: endless CONTINUATION frames, with and without header fields.
             ["Continuation"] = Flood.Of(
                 500,
                 OfACall,
@@ -87,7 +89,7 @@ internal static class Floods
                 Http2Wire.Frame(Http2Frame.Data, 0, 1, [])
             ),
             ["UnknownFrames"] = Flood.Of(Many, Cheap, Http2Wire.Frame(0x77, 0, 0, new byte[100])),
-            // 15,000 calls whose answers of 16 KB nobody takes: the windows are nothing.
+            // 15,000 calls whose answers of 16 KB cannot be sent, because the client's flow-control windows are zero.
             ["AnswersNobodyTakes"] = new(
                 500,
                 2 * OfACall,
@@ -97,7 +99,7 @@ internal static class Floods
                         : Http2Wire.Call(Stream(turn), FloodedMember.Range, _rangeOfLarge),
                 Fills: true
             ),
-            // 15,000 calls that say they will send 64 KB and stop after one.
+            // 15,000 calls that announce a message of 64 KB, and stop after 1 KB.
             ["RequestsThatNeverEnd"] = new(
                 500,
                 2 * OfACall,

@@ -14,13 +14,15 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
 {
     private const int OnEachPort = 500;
 
-    /// <summary>Beyond a member that just started. 40 MiB were seen.</summary>
+    /// <summary>
+    /// How much the flood may add to the memory of a newly started member. The measured growth was 40 MiB.
+    /// </summary>
     private const long GrownBytesMax = 256L << 20;
 
     /// <summary>The number of a member's descriptors that are not connections varies slightly.</summary>
     private const int OtherDescriptors = 20;
 
-    /// <summary>A handshake has ten seconds.</summary>
+    /// <summary>The timeout is far longer than the ten seconds that a member allows for a handshake.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     /// <summary>The first bytes of a ClientHello: 512 bytes are announced, and nothing more comes.</summary>
@@ -59,11 +61,13 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
                     }
                     catch (SocketException)
                     {
-                        // Refused at once: noise, and more than may shake hands at a time on the port of peers.
+                        // The member at once closes connections that send garbage, or that exceed the peer port's limit
+                        // of handshakes.
                     }
                 }
 
-                // A busy machine takes so long for the second port that the first has closed what it held.
+                // Measure after each port. On a busy machine, the first port's handshakes time out while the second
+                // port is flooded.
                 var now = ProcessFigures.Of(member.Process.Id);
                 await PutAsync(cluster);
                 // The kernel completes connections before the member accepts them. The put's connection was accepted

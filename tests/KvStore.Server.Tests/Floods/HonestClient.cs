@@ -6,11 +6,13 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Calls, waits for the answer and calls again, on a thread and a socket of its own, until told to stop.
+/// A normal client that makes one call after another, on its own thread and socket, until it is stopped.
 /// </summary>
 internal sealed class HonestClient : IDisposable
 {
-    /// <summary>Between two calls: it shows that the server answers, and must not be the load itself.</summary>
+    /// <summary>
+    /// The delay between two calls. This client only checks that the server answers, and must not add load.
+    /// </summary>
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(5);
 
     private readonly int _port;
@@ -36,11 +38,13 @@ internal sealed class HonestClient : IDisposable
 
     public void Start() => _thread.Start();
 
-    /// <summary>Or until it failed, which <see cref="Stop"/> says.</summary>
+    /// <summary>
+    /// Waits until the client has made the given number of calls, or has failed. <see cref="Stop"/> reports a failure.
+    /// </summary>
     public Task UntilCallsAsync(int calls) =>
         Until.TrueAsync(() => Calls >= calls || _failure is not null, Timeout.InfiniteTimeSpan, interval: _pause);
 
-    /// <summary>Throws what ended the client before.</summary>
+    /// <summary>Stops the client, and throws if one of its calls has failed.</summary>
     public void Stop()
     {
         _stop.Set();

@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Ten thousand clients at once, as a large fleet has them: each calls once and stays, a thousand of them watch. Goal:
-/// everybody is answered, a connection costs little, and what it cost is given back.
+/// Connects ten thousand clients, as in a large fleet. Each makes one call and stays connected, and a thousand watch.
+/// All must be answered, each connection must cost little memory, and that memory must be released afterwards.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]
@@ -113,7 +113,10 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
         );
     }
 
-    /// <summary>Nobody calls meanwhile: what a member under load holds is not what connections cost.</summary>
+    /// <summary>
+    /// Waits until the member has released the connections' memory. No calls run meanwhile, because load takes memory
+    /// too.
+    /// </summary>
     private async Task UntilGivenBackAsync(
         FloodedMember member,
         ProcessFigures before,

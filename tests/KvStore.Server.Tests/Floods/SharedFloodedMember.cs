@@ -1,6 +1,6 @@
 namespace KvStore.Server.Tests;
 
-/// <summary>One member for all floods of which nothing stays.</summary>
+/// <summary>A member that is shared by all floods that leave nothing in its memory.</summary>
 public sealed class SharedFloodedMember : IAsyncLifetime
 {
     private FloodedMember? _member;

@@ -8,7 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The kind of a file of settings, and its content. Values are read, but no file or host that they name is opened.
+/// Fuzzes the readers of settings files. An input is a file's kind and its content. No file or host that a value names
+/// is opened.
 /// </summary>
 public sealed class SettingsTarget : FuzzTarget, IDisposable
 {
@@ -106,7 +107,7 @@ public sealed class SettingsTarget : FuzzTarget, IDisposable
         return true;
     }
 
-    /// <summary>Each value must be written so that it is read as the same.</summary>
+    /// <summary>Checks that the values of an environment file survive being written and read again.</summary>
     private static bool ReadVariables(EnvironmentFile file)
     {
         foreach (var (name, value) in file.Values.Take(5))
@@ -134,7 +135,7 @@ public sealed class SettingsTarget : FuzzTarget, IDisposable
     private string Saved(byte[] content)
     {
         var path = Path.Combine(_folder.Path, "settings");
-        // Some file systems sync a file that is overwritten.
+        // Delete the old file first, because some file systems do a slow sync when a file is overwritten.
         File.Delete(path);
         File.WriteAllBytes(path, content);
         return path;

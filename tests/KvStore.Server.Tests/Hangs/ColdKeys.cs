@@ -9,7 +9,9 @@ internal static class ColdKeys
 {
     public static string Name(int number) => FormattableString.Invariant($"cold/{number:d4}");
 
-    /// <summary>Writes them through the first channel. Then every member moves them from memory to its files.</summary>
+    /// <summary>
+    /// Writes the keys through the first channel, and makes every member flush them from memory to its files.
+    /// </summary>
     public static async Task WriteAsync(int count, params GrpcChannel[] members)
     {
         await Task.WhenAll(

@@ -5,7 +5,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A member that is only busy does not count as sick. KVSTORE_LOAD_MINUTES=10 runs it.</summary>
+/// <summary>
+/// Tests that a member that is only busy does not count as unhealthy. Set KVSTORE_LOAD_MINUTES=10 to run the test.
+/// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
 public sealed class FullLoadTests(ITestOutputHelper output)
@@ -13,7 +15,7 @@ public sealed class FullLoadTests(ITestOutputHelper output)
     private const int CallersOfAMember = 128;
     private const int Keys = 200_000;
 
-    /// <summary>Keeps the store below its quota, and adds sweeps and merges to the load.</summary>
+    /// <summary>Regular compaction keeps the store below its quota, and adds sweeps and merges to the load.</summary>
     private static readonly TimeSpan CompactInterval = TimeSpan.FromSeconds(10);
 
     private long _answers;

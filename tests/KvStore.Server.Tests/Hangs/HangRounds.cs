@@ -5,7 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The log, the store or the process of a member hangs, while every member has a client. The clients of the sound
+/// The log, the store or the process of a member hangs, while every member has a client. The clients of the healthy
 /// members lose no lease and wait at most 3 s for any answer. No watch has a gap, and all members end equal.
 /// </summary>
 internal sealed class HangRounds(ITestOutputHelper output)
@@ -80,8 +80,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
         using var over = new CancellationTokenSource();
         var running = Task.WhenAll(clients.Select(client => client.RunAsync(over.Token)));
 
-        // The worst moment: the leases are at their oldest, and the renewals go to a leader that has just begun to
-        // hang.
+        // Start the hang at the worst moment: just before the leases are renewed, so that the renewals meet the hang.
         await Task.Delay(MemberClient.RenewInterval * 0.9);
         var begun = BeginAsync(victim, part, cluster.Members.First(member => member != victim));
         await Task.Delay(hang);
@@ -91,7 +90,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
         victim.Server.Process.Signal(ChildProcess.SignalContinue);
         await begun;
 
-        // The return of the member must not hurt the others either.
+        // Keep the clients running while the member recovers, because its recovery must not delay them either.
         await cluster.UntilSoundAsync();
         await over.CancelAsync();
         await running.WaitAsync(Patience);
@@ -109,8 +108,8 @@ internal sealed class HangRounds(ITestOutputHelper output)
                 return Task.CompletedTask;
             case Part.Store:
                 victim.Disk.HangStore();
-                // To apply this, every member must read a value from its files. Whether the call succeeds does not
-                // matter.
+                // To apply this transaction, every member must read a value from its files. Whether the call succeeds
+                // does not matter.
                 var cold = ByteString.CopyFromUtf8(ColdKeys.Name(++_coldKey));
                 var txn = new TxnRequest
                 {
@@ -167,7 +166,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
             static pair => pair.ModRevision,
             StringComparer.Ordinal
         );
-        // A put that was refused with an unknown outcome may have been applied after its repetition.
+        // A key may have a later revision: an attempt with an unknown outcome may have been applied after its retry.
         _acknowledged.Where(put => stored.GetValueOrDefault(put.Key) < put.Value).Should().BeEmpty();
     }
 }

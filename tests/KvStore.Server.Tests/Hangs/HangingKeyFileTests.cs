@@ -8,7 +8,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Files of certificates and keys whose opening never returns, not even after they were replaced.</summary>
+/// <summary>
+/// Tests certificate and key files for which open() hangs forever, even after the file has been replaced.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class HangingKeyFileTests : IDisposable
 {
@@ -30,7 +32,7 @@ public sealed class HangingKeyFileTests : IDisposable
 
         await HangingDisk.HangOpeningAsync(own);
 
-        // More handshakes than the thread pool can get threads for.
+        // Start more handshakes than the thread pool has threads, so that handshakes that block would exhaust the pool.
         var shown = await Task.WhenAll(
             Enumerable.Range(0, Environment.ProcessorCount + 100).Select(_ => ShownCertificateAsync())
         );

@@ -5,12 +5,12 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary><see cref="HangRounds"/> with the leader alone, and a hang of all disks together.</summary>
+/// <summary>Runs <see cref="HangRounds"/> on the leader only, and tests a hang of all members' disks at once.</summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]
 public sealed class HangingMemberTests(ITestOutputHelper output)
 {
-    /// <summary>Longer than a lease, and than a client may wait.</summary>
+    /// <summary>The hang outlasts both a lease's TTL and the longest wait that is allowed for a client.</summary>
     private static readonly TimeSpan ShortHang = TimeSpan.FromSeconds(3.5);
 
     [Fact]
@@ -35,7 +35,8 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
             member.Disk.HangLog();
         var put = leader.Channel.PutAsync("a", "slow");
 
-        // A member that sent its clients away would end its watches within three seconds.
+        // Wait until the hang has lasted 4 s. A member that wrongly evicted its clients would have ended their watches
+        // by then.
         await Until.TrueAsync(
             async () =>
             {

@@ -76,7 +76,7 @@ public sealed class HangingStoreTests
             .Leader.Should()
             .NotBe(0);
         (await MetricsPage.ReadAsync(http, member))["kvstore_store_files_size_in_bytes"].Should().BePositive();
-        // A check reads one pair at random. Those that meet the fresh one pass.
+        // /readyz reads a random key, and passes if that key is still in memory. So only some checks fail.
         using var timeout = new CancellationTokenSource(Patience);
         while (await ReadinessAsync(http, member) == HttpStatusCode.OK)
             timeout.Token.ThrowIfCancellationRequested();

@@ -8,7 +8,7 @@ namespace KvStore.Server.Tests;
 
 /// <summary>
 /// A client that stays with one member. It renews a lease of 3 s, writes, reads, and waits for the events of its
-/// writes. A refused call is repeated, and counts as one wait until it succeeds.
+/// writes. A refused call is retried, and counts as one wait until it succeeds.
 /// </summary>
 internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
 {

@@ -14,11 +14,12 @@ public sealed class StopLimitTests
     private static readonly TimeSpan Stated = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// For a machine that does not run the process, or this test, at once. Without the limit, the process never ends.
+    /// Extra time for scheduling delays on a busy machine. It hides no fault: without the stop limit, the process never
+    /// exits.
     /// </summary>
     private static readonly TimeSpan Slack = TimeSpan.FromSeconds(2);
 
-    // One test, so that all wait for the limit at the same time.
+    // The three cases share one test, so that they wait for the stop limit at the same time.
     [Fact]
     public Task Process_WhileAFileHangs_EndsAtTheLimit() =>
         Task.WhenAll(
@@ -52,7 +53,7 @@ public sealed class StopLimitTests
         using var folder = new TestFolder();
         using var disk = await HangingDisk.CreateAsync();
         var lines = folder.Combine("lines.log");
-        // Every call is slow by this measure, and is logged.
+        // With a threshold of 1 ns, every call is logged as slow.
         using var member = ServerProcess
             .OneMember("sh", folder.Combine("data"), "--log-level", "debug", "--warning-unary-request-duration", "1ns")
             .With(output == "file" ? ["--log-outputs", lines] : [])

@@ -11,7 +11,7 @@ public sealed class AuthSetupTests
     private readonly FakeTimeProvider _clock = new();
     private readonly Lines _lines = new();
 
-    /// <summary>Guessing passwords needs no rights: it must not fill the log, and must be seen there.</summary>
+    /// <summary>Anybody can guess passwords, so failed logins must show in the log without flooding it.</summary>
     [Fact]
     public void RefusedLogIns_AreToldAtAPace()
     {

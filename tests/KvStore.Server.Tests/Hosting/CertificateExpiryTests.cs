@@ -140,7 +140,7 @@ public sealed class CertificateExpiryTests
             );
     }
 
-    /// <summary>Writes a key, and a self-signed certificate for each end.</summary>
+    /// <summary>Writes a key, and a self-signed certificate for each expiry time.</summary>
     private static string Write(string path, params DateTimeOffset[] ends)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>How the connections of clients end, and when they do not.</summary>
+/// <summary>Tests when and how the server closes client connections.</summary>
 public sealed class ConnectionEndTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
@@ -24,7 +24,7 @@ public sealed class ConnectionEndTests : IAsyncLifetime
     {
         ServerUrl[] endpoints = [ServerUrl.Parse("listen-client-urls", "http://127.0.0.1:0")];
         _sockets.Bind("listen-client-urls", endpoints);
-        // A call that stays open, as a watch does.
+        // The listener keeps every call open, as it would a watch.
         var options = new ListenerOptions
         {
             Urls = endpoints,
@@ -51,7 +51,7 @@ public sealed class ConnectionEndTests : IAsyncLifetime
         _sockets.Dispose();
     }
 
-    /// <summary>As node's `socket.end()` does: a reset would make an error of it there.</summary>
+    /// <summary>Node.js half-closes like this in `socket.end()`, and would report a TCP reset as an error.</summary>
     [Fact]
     public async Task ClientThatEndsItsSideWithACallOpen_SeesTheEndAndNoReset()
     {
@@ -60,13 +60,11 @@ public sealed class ConnectionEndTests : IAsyncLifetime
         var buffer = new byte[4096];
         while (await client.Client.ReceiveAsync(buffer).WaitAsync(Patience) > 0)
         {
-            // what the server still says
+            // Discard the server's remaining bytes.
         }
     }
 
-    /// <summary>
-    /// Nobody else notices a client that is gone without a word, since connections without calls are kept.
-    /// </summary>
+    /// <summary>Idle connections have no timeout, so only TCP keep-alive detects a client that has vanished.</summary>
     [Fact]
     public async Task ConnectionOfAClient_IsProbedByTheKernel()
     {

@@ -5,7 +5,7 @@ namespace KvStore.Server.Tests;
 public sealed class DescriptorBudgetTests
 {
     /// <summary>
-    /// Many shells and containers set 1,024, soft and hard. Three hundred clients are an ordinary cluster.
+    /// Many shells and containers limit open files to 1,024, soft and hard. An ordinary cluster has 300 clients.
     /// </summary>
     [Theory]
     [InlineData(1024, 300)]

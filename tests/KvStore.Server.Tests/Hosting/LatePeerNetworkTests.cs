@@ -11,8 +11,7 @@ public sealed class LatePeerNetworkTests
     private readonly Recorded _real = new();
 
     /// <summary>
-    /// C1: a restarted member names those that were removed before the transport exists; it must refuse them all the
-    /// same.
+    /// A restarted member reports removed peers before the transport exists. The transport must still refuse them (C1).
     /// </summary>
     [Fact]
     public void WhatWasSaidEarly_IsSaidToTheRealNetwork()

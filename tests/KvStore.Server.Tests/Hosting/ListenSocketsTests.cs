@@ -4,7 +4,7 @@ namespace KvStore.Server.Tests;
 
 public sealed class ListenSocketsTests
 {
-    /// <summary>Any port that is free, for clients and for members: two of them, as in etcd.</summary>
+    /// <summary>As in etcd, the client listener and the peer listener each get their own free port.</summary>
     [Fact]
     public void PortZero_OfTwoListeners_IsAPortForEach()
     {

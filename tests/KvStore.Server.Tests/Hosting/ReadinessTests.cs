@@ -63,8 +63,8 @@ public sealed class ReadinessTests
     }
 
     /// <summary>
-    /// A member that has a leader, or still applies its log, will be ready soon: clients must go on to another one
-    /// meanwhile.
+    /// A member that has a leader, or still applies its log, will be ready soon: until then, clients must try another
+    /// member.
     /// </summary>
     [Fact]
     public async Task Member_IsStrandedOnlyWithoutALeaderAndWithItsLogApplied()
@@ -89,7 +89,9 @@ public sealed class ReadinessTests
         looks.Should().BeGreaterThan(30);
     }
 
-    /// <summary>A suspension under which the member takes entries does not end the wait.</summary>
+    /// <summary>
+    /// A suspended member that still accepts log entries is not stranded, so the wait for readiness goes on.
+    /// </summary>
     [Fact]
     public async Task NonVoter_ThatTakesNoEntries_IsStrandedAlthoughItHasALeader()
     {

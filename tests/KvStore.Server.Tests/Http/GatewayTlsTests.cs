@@ -8,7 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// CVE-2018-16886: over JSON nobody is who his certificate says, and is told so instead of being let in.
+/// CVE-2018-16886: over JSON, a client certificate never identifies a user, and the gateway refuses it with the reason.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class GatewayTlsTests
@@ -33,7 +33,7 @@ public sealed class GatewayTlsTests
         }
 
         (await PostAsync(http, member, "/v3/auth/enable", "{}")).Status.Should().Be(HttpStatusCode.OK);
-        // The same certificate is the user "client" over gRPC, and nobody over JSON.
+        // The same certificate identifies the user "client" over gRPC, but no user over JSON.
         using var channel = cluster.Connect(member);
         var list = await channel.UnaryAsync(
             "/etcdserverpb.Auth/UserList",
@@ -62,7 +62,7 @@ public sealed class GatewayTlsTests
     internal static HttpClient Client(ProcessCluster cluster)
     {
         var tls = cluster.ClientTls();
-        // The handler owns both for as long as the test lives.
+        // The certificates are not disposed, because the handler uses them until the test ends.
         var certificate = X509Certificate2.CreateFromPemFile(tls.CertificateFile!, tls.KeyFile);
         var handler = new SocketsHttpHandler
         {

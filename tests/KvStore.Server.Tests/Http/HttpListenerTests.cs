@@ -11,7 +11,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Which port serves what, and who may ask over plain HTTP.</summary>
+/// <summary>Tests which protocols and paths each port serves, and which hosts and origins plain HTTP accepts.</summary>
 [Trait("Tier", "e2e")]
 public sealed class HttpListenerTests(SharedHttpMember shared)
 {
@@ -57,7 +57,8 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
     }
 
     /// <summary>
-    /// CVE-2018-1099 and CVE-2018-5702: a name that is not ours is refused, but only over clear-text HTTP.
+    /// CVE-2018-1099 and CVE-2018-5702: a Host header that is not on the allowed list is refused, but only over plain
+    /// HTTP.
     /// </summary>
     [Fact]
     public async Task HostList_RefusesOtherNames_AndNeverGrpc()
@@ -89,7 +90,7 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
     [InlineData("~store.example", HttpStatusCode.MisdirectedRequest)]
     public async Task HostList_JudgesTheValueAsItWasSent(string host, HttpStatusCode expected)
     {
-        // HttpClient would add a second Host header to a value that it does not understand.
+        // Use a raw socket, because HttpClient would add a second Host header if it cannot parse the value.
         using var client = new TcpClient();
         await client.ConnectAsync(IPAddress.Loopback, shared.Server.ClientPort);
         var request = $"GET /version HTTP/1.1\r\nHost: {host}\r\n\r\n";
@@ -169,8 +170,8 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
     }
 
     /// <summary>
-    /// The guard of the clients' port counts calls; a port without calls once stood still for 5 s after each 256
-    /// requests.
+    /// The client port's flood guard counts gRPC calls. On a port without such calls, it must not stall the connection
+    /// for 5 s after every 256 requests.
     /// </summary>
     [Fact]
     public async Task ManyRequestsOnOneHttp2Connection_WithoutCalls_AreAnsweredWithoutAPause()
@@ -225,7 +226,8 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
 }
 
 /// <summary>
-/// One member, with every flag of its HTTP side that lets the others' effect be seen, for all tests that only ask.
+/// One member that all read-only HTTP tests share. It has every HTTP flag that does not hide the effect of another
+/// flag.
 /// </summary>
 public sealed class SharedHttpMember : IAsyncLifetime
 {

@@ -9,8 +9,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A company's whole collection of authorities in the file of trusted ones: what a client's handshake costs the server
-/// then.
+/// Measures the server's cost of a TLS handshake when the trusted CA file has a company's thousands of CAs.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
@@ -18,10 +17,13 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
     private const int Authorities = 2500;
     private const int Handshakes = 20;
 
-    /// <summary>Copying all of them takes 160 ms; without that 15 were seen.</summary>
+    /// <summary>
+    /// The limit of processor time per handshake. The measured time is 15 ms, or 160 ms if each handshake copies all
+    /// CAs.
+    /// </summary>
     private static readonly TimeSpan EachMax = TimeSpan.FromMilliseconds(60);
 
-    /// <summary>Reading the file takes its time on a busy machine, and the first handshake waits for it.</summary>
+    /// <summary>The first handshake waits until the large CA file is read, which is slow on a busy machine.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     [Fact]
@@ -30,7 +32,7 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
         using var cluster = await ProcessCluster.StartWithTlsAsync(1);
         var member = cluster.Members[0];
         await File.AppendAllTextAsync(Path.Combine(cluster.Certificates, "ca.crt"), Others());
-        // The first one reads the file, and the next ones find code that is compiled.
+        // Warm up: the first handshake loads the CA file, and the following ones get the code compiled.
         await ShakeHandsAsync(cluster, Handshakes);
         var before = ProcessFigures.Of(member.Process.Id);
         await ShakeHandsAsync(cluster, Handshakes);
@@ -41,7 +43,7 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
 
     private static async Task ShakeHandsAsync(ProcessCluster cluster, int times)
     {
-        // The client need not know the others: reading them would take it longer than the rest of the test.
+        // The client skips verification, because loading the large CA file would take longer than the rest of the test.
         var tls = cluster.ClientTls() with { CaFile = null, InsecureSkipVerify = true };
         for (var i = 0; i < times; i++)
         {
@@ -58,7 +60,10 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>One authority under many names: nobody checks what a trusted one says of itself.</summary>
+    /// <summary>
+    /// Returns copies of one CA under different names. Their signatures are invalid, but a trusted root's is never
+    /// checked.
+    /// </summary>
     private static string Others()
     {
         const string Name = "authority-0000";

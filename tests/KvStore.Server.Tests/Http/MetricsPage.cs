@@ -22,7 +22,7 @@ internal sealed class MetricsPage
         }
     }
 
-    /// <summary>Names and kinds.</summary>
+    /// <summary>The type of each metric family, by the family's name.</summary>
     public Dictionary<string, string> Families { get; } = new(StringComparer.Ordinal);
 
     public IEnumerable<string> Samples => _samples.Keys;

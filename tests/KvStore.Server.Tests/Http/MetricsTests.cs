@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Every family is there and moves when what it counts happens (TOB-010); etcd's dashboard and alerts find their
-/// series.
+/// Tests that every metric family exists and changes with the event that it counts (TOB-010), and that etcd's dashboard
+/// and alerts find their series.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MetricsTests
@@ -14,8 +14,8 @@ public sealed class MetricsTests
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// An act of a client over the JSON gateway, and the samples that must have grown after it, by how much (0: by
-    /// anything).
+    /// Requests to the JSON gateway, each with the samples that it must change and by how much. Zero means any
+    /// increase.
     /// </summary>
     private static readonly (string Path, string Body, (string Sample, double By)[] Grown)[] Acts =
     [
@@ -171,7 +171,7 @@ public sealed class MetricsTests
             foreach (var (sample, by) in grown)
             {
                 var moved = after[sample] - before[sample];
-                // A fraction stands for "not at all", since zero stands for "somehow".
+                // An expected change of zero means any increase, so a fraction stands for no change.
                 (
                     by == 0 ? moved > 0
                     : Math.Abs(by) < 1 ? moved == 0
@@ -192,7 +192,9 @@ public sealed class MetricsTests
             await member.UntilLoggedAsync($"\"msg\":\"{message}\"");
     }
 
-    /// <summary>Those that show a state or need time: a watch, a compaction, a lease that ends, the process.</summary>
+    /// <summary>
+    /// Covers the metrics that show a state or change later: watches, compactions, lease expiry and the process.
+    /// </summary>
     [Fact]
     public async Task States_AreShown()
     {
@@ -328,7 +330,8 @@ public sealed class MetricsTests
             );
             var calm = await MetricsPage.ReadAsync(http, members[0]);
             Sum(calm, "etcd_network_disconnected_peers_total{").Should().Be(0);
-            // Its counter is seen moving in KvStore.Grpc.Tests; here are its series.
+            // Only check that the failure counter has a series for each peer. KvStore.Grpc.Tests checks that it
+            // increases.
             (
                 calm.Samples.Count(sample =>
                     sample.StartsWith("etcd_network_peer_received_failures_total{From=", StringComparison.Ordinal)
@@ -377,7 +380,6 @@ public sealed class MetricsTests
         }
     }
 
-    /// <summary>A member that stood still has sent its heartbeats late.</summary>
     [Fact]
     public async Task Heartbeats_OfALeaderThatStoodStill_AreCountedAsLate()
     {
@@ -407,14 +409,14 @@ public sealed class MetricsTests
             .ThrowAsync<OperationCanceledException>();
         member.Process.Signal(ChildProcess.SignalContinue);
         await UntilAsync(http, member, page => page["etcd_server_heartbeat_send_failures_total"] > 0);
-        // Support scripts count this line of etcd.
+        // Support scripts for etcd count this log line.
         await UntilAsync(http, member, _ =>
             member.Process.Errors.Contains("failed to send out heartbeat on time", StringComparison.Ordinal)
         );
     }
 
     /// <summary>
-    /// A client that watches a long history and reads nothing: its watcher lags, and what was sent to it is on its way.
+    /// The client watches a long history and reads nothing, so its watcher lags and events stay pending.
     /// </summary>
     [Fact]
     public async Task Watcher_WhoseClientDoesNotRead_IsSeenLagging()

@@ -136,7 +136,7 @@ public sealed class ClusterLogTests
         member.Process.Errors.Should().NotContainAny("secret", "$2");
     }
 
-    /// <summary>Waits for the line, which must be there only once.</summary>
+    /// <summary>Waits for a log line with the given message and detail, which must appear only once.</summary>
     private static async Task<string> LineAsync(ServerProcess member, string message, string detail = "")
     {
         await member.UntilLoggedAsync($"\"msg\":\"{message}\"");
@@ -159,7 +159,8 @@ public sealed class ClusterLogTests
     }
 
     /// <summary>
-    /// A learner may not have caught up yet, and two voters on a busy machine may lose their leader for a moment.
+    /// Retries a change. A learner may not have caught up yet, and two voters on a busy machine may lose their leader
+    /// for a moment.
     /// </summary>
     private static async Task RepeatAsync(Func<Task> change)
     {

@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A periodic check that finds nothing leaves a trace, so that an operator sees that it runs.</summary>
+/// <summary>
+/// Tests that a corruption check that finds nothing is still reported, so that an operator can see that it runs.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CorruptionCheckLogTests
 {

@@ -10,7 +10,7 @@ using Serilog.Events;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Alerts and runbooks made for etcd search its log lines: where the event is the same, so is the line.
+/// Tests that KvStore logs etcd's line for the same event, because alerts and runbooks search for those lines.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class EtcdLineTests : ILogEventSink
@@ -41,7 +41,8 @@ public sealed class EtcdLineTests : ILogEventSink
     }
 
     /// <summary>
-    /// The start script of a widely used image waits for these lines, and then replaces the member's data.
+    /// The start script of a widely used image waits for the "ID mismatch" log lines, and then replaces the member's
+    /// data.
     /// </summary>
     [Fact]
     public void Peers_WithOtherIds()

@@ -85,7 +85,8 @@ public sealed class LogFileTests : IDisposable
     }
 
     /// <summary>
-    /// Something stands where the full file is to go: it goes on, and tries again when it has grown by as much.
+    /// A directory occupies the name for the rotated file. Logging continues, and rotation is retried when the file has
+    /// grown by its size limit again.
     /// </summary>
     [Fact]
     public void FullFile_ThatCannotGiveWay_GoesOn()

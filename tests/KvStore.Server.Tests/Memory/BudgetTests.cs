@@ -28,7 +28,8 @@ public sealed class BudgetTests
     }
 
     /// <summary>
-    /// The writes come through the large member. The small one never refuses an entry; it raises the alarm.
+    /// The member with the large budget receives the writes. The small member never refuses a log entry, but raises the
+    /// alarm.
     /// </summary>
     [Fact]
     public async Task KeysBeyondTheSmallestBudget_RaiseTheAlarm_AndCanAllBeDeleted()
@@ -67,7 +68,7 @@ public sealed class BudgetTests
             await PutAsync(channel, $"k{key}", value);
         var whole = await RangeAsync(channel, All("k"));
 
-        // The log now has more than the heap, and the store lacks its end.
+        // Restart with a heap that is smaller than the log. After the kill, the member must replay the end of that log.
         await cluster.Members[0].KillAsync();
         cluster.Substitute(cluster.Members[0].With($"--memory-bytes={64 * Mebi}")).Start();
         await cluster.Members[0].UntilReadyAsync();
@@ -87,7 +88,7 @@ public sealed class BudgetTests
         cluster.AssertAllLive();
     }
 
-    /// <summary>Together, their last events are larger than the heap.</summary>
+    /// <summary>If each watcher kept its last event, these events together would exceed the heap.</summary>
     [Fact]
     public async Task IdleWatchers_KeepNoEvents()
     {
@@ -116,7 +117,7 @@ public sealed class BudgetTests
         watches.ForEach(static watch => watch.Dispose());
     }
 
-    /// <summary>Two fit at a time.</summary>
+    /// <summary>The member's memory admits only two of these writes at a time.</summary>
     [Fact]
     public async Task LargeWrites_WaitForTheirTurn()
     {
@@ -133,7 +134,7 @@ public sealed class BudgetTests
     /// <summary>Adds keys until a write is refused for lack of space, and returns their number.</summary>
     internal static async Task<long> FillAsync(GrpcChannel channel, int keyBytes)
     {
-        // At a pace, as the alarm of another member takes a tick.
+        // Pace the writes, because another member needs a tick to raise its alarm.
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(keyBytes / 20));
         for (var keys = 0; keys < 1_000_000 && await pace.WaitForNextTickAsync(); keys += 100)
         {
@@ -157,7 +158,9 @@ public sealed class BudgetTests
         throw new InvalidOperationException("no write was refused");
     }
 
-    /// <summary>The manual's way back: delete, compact, disarm.</summary>
+    /// <summary>
+    /// Recovers from the NOSPACE alarm as the manual says: deletes the keys, compacts, and disarms the alarm.
+    /// </summary>
     internal static async Task EmptyAsync(GrpcChannel channel, long keys)
     {
         var delete = new DeleteRangeRequest { Key = Bytes("key/"), RangeEnd = Bytes("key0") };

@@ -77,7 +77,8 @@ public sealed class ContainerTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// The fixed seed has snapshots and slow watchers read large values while they are written, outside the heap.
+    /// With the fixed seed, snapshots and slow watchers read large values while they are written. That takes memory
+    /// outside the heap.
     /// </summary>
     [Theory(Skip = Skipped, SkipUnless = nameof(IsAskedFor))]
     [InlineData(128, 1, 1688136543)]
@@ -121,7 +122,7 @@ public sealed class ContainerTests(ITestOutputHelper output)
         );
         var channel = cluster.Connect(0);
         await cluster.Members[2].KillAsync();
-        // More than the log keeps with that flag, so that the member gets a snapshot.
+        // Write more entries than --snapshot-catchup-entries keeps, so that the killed member needs a snapshot.
         for (var key = 0; key < 200; key++)
             await EventuallyAsync(() => PutAsync(channel, $"large/{key}", Noise(1_000_000, key)));
         var keys = await BudgetTests.FillAsync(channel, keyBytes: 20);
@@ -146,7 +147,7 @@ public sealed class ContainerTests(ITestOutputHelper output)
     private static async Task<DuplexCall<WatchRequest, WatchResponse>> WatchAsync(GrpcChannel channel, int key)
     {
         var call = channel.Duplex<WatchRequest, WatchResponse>(FloodedMember.Watch, WatchResponse.Parser);
-        // Each watch has one key, and ten have all.
+        // The first ten watches cover all keys, and every other watch covers one key.
         var all = All("/registry/");
         var create =
             key < 10
@@ -184,7 +185,7 @@ public sealed class ContainerTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>A page of 500 keys each second; every tenth list has all keys in one response.</summary>
+    /// <summary>Lists a page of 500 keys each second. Every tenth list fetches all keys in one response.</summary>
     private async Task ListAsync(GrpcChannel channel, Stopwatch time)
     {
         using var pace = new PeriodicTimer(TimeSpan.FromSeconds(1));

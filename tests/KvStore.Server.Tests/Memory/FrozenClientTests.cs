@@ -6,8 +6,8 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A frozen client has asked for several times the heap, and reads nothing from its socket. Others must still get large
-/// answers.
+/// A frozen client has asked for several times the heap, and reads nothing from its socket. Other clients must still
+/// get large answers.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class FrozenClientTests
@@ -69,7 +69,7 @@ public sealed class FrozenClientTests
         var channel = cluster.Connect(0);
         try
         {
-            // The first may overtake the others.
+            // Ask twice, because the first call may overtake the frozen client's calls.
             await AskAsync();
             var response = await AskAsync();
             await cluster.Members[0].UntilLoggedAsync("too many requests; refused or ended a call");

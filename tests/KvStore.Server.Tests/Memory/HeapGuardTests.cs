@@ -2,7 +2,9 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Which collections are asked for when a heap is nearly full, and when an array does not fit.</summary>
+/// <summary>
+/// Tests which garbage collections HeapGuard requests when the heap is nearly full, and when an array does not fit.
+/// </summary>
 public sealed class HeapGuardTests
 {
     private const int ArrayBytes = 1 << 20;

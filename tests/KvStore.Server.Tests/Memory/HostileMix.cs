@@ -72,7 +72,9 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
         );
     }
 
-    /// <summary>Runs so many kinds at once, each for a round. Every kind has a turn before one is repeated.</summary>
+    /// <summary>
+    /// Runs several kinds of load at once in each round. Every kind runs once before any kind is repeated.
+    /// </summary>
     public async Task RunAsync(int seed, int atOnce, int rounds, TimeSpan roundTime)
     {
         var chance = new Random(seed);
@@ -103,7 +105,8 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
     }
 
     /// <summary>
-    /// On a fast machine, the versions of one round fill the memory for keys. The manual's steps must then help.
+    /// Ends a round with a put. On a fast machine, one round can fill the memory for keys. The manual's remedy (delete,
+    /// compact, disarm) must then work.
     /// </summary>
     private async Task<PutResponse> EndRoundAsync(GrpcChannel channel)
     {
@@ -176,7 +179,9 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             );
         });
 
-    /// <summary>The transaction is sent while the puts that make its values large are on their way.</summary>
+    /// <summary>
+    /// Sends a transaction that rewrites keys while the puts that make their values large are still in flight.
+    /// </summary>
     private Task RewriteGrowingValuesAsync(Round round) => RepeatAsync(round, "rewrite", 1, async (channel, _) =>
         {
             await Task.WhenAll(
@@ -190,7 +195,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             ]);
         });
 
-    /// <summary>Leases with many keys expire together, and a watcher wants the values that they had.</summary>
+    /// <summary>Leases with many keys expire together, and a watcher wants the previous values of those keys.</summary>
     private Task EndLeasesAsync(Round round) =>
         Task.WhenAll(RepeatAsync(round, "lease", 4, static async (channel, chance) =>
             {
@@ -220,7 +225,10 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
                 }
             ));
 
-    /// <summary>No two ranges of a connection are the same, and each has all of the keys.</summary>
+    /// <summary>
+    /// Deletes keys under many watchers. Each watcher of a connection has a different range that covers all of these
+    /// keys.
+    /// </summary>
     private Task DeleteUnderManyWatchersAsync(Round round) =>
         Task.WhenAll(
             HoldAsync(round, connections: 2, streams: 400, static (stream, _) =>
@@ -239,7 +247,9 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             })
         );
 
-    /// <summary>These calls end at once, but their requests never do.</summary>
+    /// <summary>
+    /// Opens calls that the server ends at once, but never closes the client's side of their streams.
+    /// </summary>
     private Task LeaveStreamsOpenAsync(Round round) =>
         HoldAsync(round, connections: 8, streams: 4000, static (stream, chance) =>
             chance.Next(2) == 0
@@ -247,7 +257,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
                 : Http2Wire.Call(stream, FloodedMember.Range, FloodedMember.RangeOfKey, isLast: false)
         );
 
-    /// <summary>Just too small to wait for a turn.</summary>
+    /// <summary>Sends many puts that are just below the size at which a write must wait for memory.</summary>
     private Task WriteManyAsync(Round round) =>
         RepeatAsync(round, "many", 300, static (channel, chance) =>
             PutAsync(channel, $"large/m{chance.Next(100)}", UnsafeByteOperations.UnsafeWrap(Value.Memory[..32_000]))
@@ -332,7 +342,9 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             ];
         });
 
-    /// <summary>Large puts, half puts, ranges and watches over HTTP/1.1, whose responses are not read.</summary>
+    /// <summary>
+    /// Sends large puts, truncated puts, ranges and watches over HTTP/1.1, and never reads the responses.
+    /// </summary>
     private Task UseJsonAsync(Round round)
     {
         const string Keys = """{"key":"bGFyZ2Uv","range_end":"bGFyZ2Uw"}""";

@@ -8,7 +8,7 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Requests whose application needs much more memory than they have bytes. In the log, they would end every member.
+/// Tests small requests that take much memory to apply. Once in the log, such a request would crash every member.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LargeEffectTests
@@ -79,7 +79,8 @@ public sealed class LargeEffectTests
     }
 
     /// <summary>
-    /// This budget keeps no memory for the deletion of all keys. An expiry is applied like a revocation.
+    /// A budget of 272 MiB reserves no memory for deleting all keys at once. The test revokes the lease, which also
+    /// covers expiry, because both are applied alike.
     /// </summary>
     [Fact]
     public async Task KeysOfOneLease_RaiseTheAlarm_WhileTheLeaseCanStillEnd()
@@ -128,13 +129,16 @@ public sealed class LargeEffectTests
                 RequestPut = new() { Key = Bytes($"{prefix}{key}"), IgnoreValue = true },
             });
 
-    /// <summary>Puts a hundred keys.</summary>
+    /// <summary>Builds a transaction that puts a hundred keys with the lease.</summary>
     internal static TxnRequest Attach(long lease, int first, int keyBytes) => Of(100, key => new()
             {
                 RequestPut = new() { Key = Bytes($"leased/{first + key}".PadRight(keyBytes, '.')), Lease = lease },
             });
 
-    /// <summary>Three levels of this width. --max-txn-ops limits only the sum of the widths.</summary>
+    /// <summary>
+    /// Builds a transaction with three nested levels of the given width. --max-txn-ops limits only the sum of the
+    /// widths.
+    /// </summary>
     internal static TxnRequest ManyPuts(int width) =>
         Of(width, first =>
             new()

@@ -19,7 +19,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
     private const string FullCollections = "dotnet_gc_collections_total{gc_heap_generation=\"gen2\"}";
     private const string Paused = "dotnet_gc_pause_time_seconds_total";
 
-    /// <summary>The most that a transaction may have.</summary>
+    /// <summary>The most operations that a transaction may have by default.</summary>
     private const int PutsAtOnce = 128;
 
     private const int KeysInGroup = 100_000;
@@ -77,7 +77,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
     private static async Task<ulong> TermAsync(GrpcChannel channel) =>
         (await PutAsync(channel, "term", Bytes(""))).Header.RaftTerm;
 
-    /// <summary>These lines say whether an election came from the disk, the store or the heap.</summary>
+    /// <summary>Returns the log lines that show whether the disk, the store or the heap caused an election.</summary>
     private static string Stalls(ServerProcess member) =>
         string.Join(
             '\n',
@@ -96,8 +96,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Returns the number of keys. Each has 100 bytes. They come as fast as they can, so a write may time out, and is
-    /// then repeated.
+    /// Writes keys of 100 bytes at full speed, and returns their number. A write that times out is retried.
     /// </summary>
     private static async Task<long> FillAsync(GrpcChannel[] channels, Func<bool> isFull)
     {
@@ -128,7 +127,9 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         return keys;
     }
 
-    /// <summary>Returns the number of lists. No call may fail.</summary>
+    /// <summary>
+    /// Makes garbage with sorted lists and large puts, and returns the number of lists. No call may fail.
+    /// </summary>
     private static async Task<int> MakeGarbageAsync(GrpcChannel channel, long keys, Func<bool> isOver)
     {
         var lists = 0;
@@ -145,7 +146,8 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Scrapes a member five times a second. No pause is longer than the sum of those between two scrapes.
+    /// Scrapes a member five times a second. The total GC pause time between two scrapes is an upper bound for any
+    /// single pause.
     /// </summary>
     private sealed class Meter(HttpClient http, ServerProcess member)
     {
@@ -155,7 +157,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
 
         public MetricsPage? Page { get; private set; }
 
-        /// <summary>Of the whole heap, since the last report.</summary>
+        /// <summary>The number of full garbage collections since the last report.</summary>
         public double Collections => (Page?[FullCollections] ?? 0) - _collectionsBefore;
 
         public async Task RunUntilAsync(Task load)

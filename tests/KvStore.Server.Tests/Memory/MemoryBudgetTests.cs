@@ -7,7 +7,8 @@ namespace KvStore.Server.Tests;
 public sealed class MemoryBudgetTests
 {
     /// <summary>
-    /// All in MiB, as in the manual. From 1 GiB on, the first three parts are those of earlier releases.
+    /// Sizes are in MiB, as in the manual. From 1 GiB on, the cache, the buffer and the heap are as in earlier
+    /// releases.
     /// </summary>
     [Theory]
     [InlineData(64, 4, 2, 38, 12)]
@@ -25,8 +26,8 @@ public sealed class MemoryBudgetTests
     }
 
     /// <summary>
-    /// In MiB. The runtime's limit stays below three quarters of a container, which `DOTNET_GCHeapHardLimit` stands
-    /// for.
+    /// Sizes are in MiB. The heap's hard limit stays below the runtime's default for a container (three quarters of
+    /// it), which `DOTNET_GCHeapHardLimit` stands for.
     /// </summary>
     [Theory]
     [InlineData(64, 44, 48)]
@@ -125,7 +126,7 @@ public sealed class MemoryBudgetTests
             .ReceiveBufferBytes.Should()
             .Be(expected);
 
-    /// <summary>All in MiB. A budget of 256 allows a larger deletion than one of 270.</summary>
+    /// <summary>Sizes are in MiB. A budget of 256 allows a larger deletion than one of 270.</summary>
     [Theory]
     [InlineData(270, 256, 120)]
     [InlineData(256, 270, 120)]
@@ -138,7 +139,7 @@ public sealed class MemoryBudgetTests
         (entries.DeletionBytesMax >> 20).Should().Be(expected);
     }
 
-    /// <summary>All in MiB, with the heaps of 1 GiB and 128 MiB.</summary>
+    /// <summary>Sizes are in MiB. The heaps of 608 and 76 MiB belong to budgets of 1 GiB and 128 MiB.</summary>
     [Theory]
     [InlineData(608, 16, 5, 60, 0)]
     [InlineData(608, 2, 5, 60, 4)]

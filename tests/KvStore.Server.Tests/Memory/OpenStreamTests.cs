@@ -4,11 +4,14 @@ using static KvStore.Server.Tests.SmallCluster;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>What a connection holds although none of its calls runs.</summary>
+/// <summary>Tests the memory that a connection holds while none of its calls is running.</summary>
 [Trait("Tier", "e2e")]
 public sealed class OpenStreamTests
 {
-    /// <summary>The web server keeps each stream for five seconds. All of them need more than the heap.</summary>
+    /// <summary>
+    /// Kestrel keeps each unfinished stream for five seconds, and 4,000 such streams need more memory than the heap
+    /// has.
+    /// </summary>
     [Fact]
     public async Task StreamsThatTheClientNeverEnds_Count()
     {
@@ -35,15 +38,15 @@ public sealed class OpenStreamTests
         var port = cluster.Members[0].ClientPort;
         await PutAsync(channel, "key", Noise(60_000));
         using var wire = await Http2Wire.ConnectAsync(port);
-        // They fit into one connection's share of the memory. If some had to wait, the member would end the stalled
-        // ones after five seconds.
+        // These 25 answers fit into one connection's share of the memory. If some had to wait for memory, the member
+        // would end the stalled calls after five seconds.
         var calls = Enumerable
             .Range(0, 25)
             .SelectMany(static call => Http2Wire.Call((2 * call) + 1, FloodedMember.Range, FloodedMember.RangeOfKey));
 
         await wire.SendAsync([.. Http2Wire.Hello, .. calls], TestContext.Current.CancellationToken);
 
-        // The buffer is full when many other calls have passed, and it has not grown.
+        // The socket's send buffer counts as full once it has not grown during 50 other calls.
         var unsent = 0L;
         var same = 0;
         for (var turn = 0; same < 50 && turn < 10_000; turn++)

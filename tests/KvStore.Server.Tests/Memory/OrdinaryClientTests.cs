@@ -8,7 +8,7 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Clients that keep to the limits of the manual are served, although others use the member's memory.
+/// Clients that keep to the limits of the manual are served, although other clients use the member's memory.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class OrdinaryClientTests
@@ -48,7 +48,10 @@ public sealed class OrdinaryClientTests
         }
     }
 
-    /// <summary>The size of such a request is known only after it was decompressed. Two fit at a time.</summary>
+    /// <summary>
+    /// The size of a compressed request is known only after decompression. The memory admits two of these writes at a
+    /// time.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(40_000)]

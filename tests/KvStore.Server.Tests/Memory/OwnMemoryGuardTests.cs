@@ -71,8 +71,8 @@ public sealed class OwnMemoryGuardTests
     [Fact]
     public void OwnMemory_LeavesOutThePagesOfFiles()
     {
-        // .NET's libraries alone are some megabytes of files. Other tests allocate and free meanwhile, so one look may
-        // be off.
+        // The mapped files of .NET's libraries alone take some megabytes. Use the median, because other tests allocate
+        // and free memory meanwhile.
         Enumerable
             .Range(0, 100)
             .Select(static _ => Environment.WorkingSet - OwnMemoryGuard.OfProcess())

@@ -7,8 +7,8 @@ namespace KvStore.Server.Tests;
 public sealed class PeerMetricsTests
 {
     /// <summary>
-    /// etcd counts a member among those it knows, and shows removed ones as 0: the series is there on a single member,
-    /// too.
+    /// etcd counts a member among its own known peers, and shows removed members as 0. So a single member has the
+    /// series too.
     /// </summary>
     [Fact]
     public void KnownPeers_OfASingleMember_AreItselfAndThoseThatWereRemoved()

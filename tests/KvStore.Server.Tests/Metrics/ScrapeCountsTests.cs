@@ -13,7 +13,9 @@ public sealed class ScrapeCountsTests
         Samples(scrapes).Should().Equal("1", "1", "1", "0");
     }
 
-    /// <summary>In flight, and answered with 200, 500 and 503.</summary>
+    /// <summary>
+    /// Returns the counts of scrapes that are in flight, and that were answered with 200, 500 and 503.
+    /// </summary>
     private static string[] Samples(ScrapeCounts scrapes)
     {
         var lines = scrapes.Answer(static _ => { }).Split('\n');

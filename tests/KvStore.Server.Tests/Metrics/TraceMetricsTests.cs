@@ -5,7 +5,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Snapshots as the lanes tell of them, whichever way they go and end.</summary>
+/// <summary>
+/// Tests the metrics that come from trace events: snapshots by direction and outcome, and the duration of commands.
+/// </summary>
 public sealed class TraceMetricsTests : ITraceSink
 {
     private readonly List<TraceKind> _handedOn = [];

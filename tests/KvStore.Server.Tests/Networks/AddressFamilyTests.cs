@@ -52,8 +52,8 @@ public sealed class AddressFamilyTests : IDisposable
     }
 
     /// <summary>
-    /// Go's clients send the zone, and send it again after some dozens of calls. Here another zone forces that on the
-    /// same connection.
+    /// Go's clients send the IPv6 zone in the authority, and resend that header after some dozens of calls. The test
+    /// forces a resend on the same connection by changing the zone.
     /// </summary>
     [Fact]
     public async Task Zone_InTheAuthority_IsAcceptedOverTls_InEveryRequest()
@@ -74,7 +74,10 @@ public sealed class AddressFamilyTests : IDisposable
             .Be("2 200 1,2 200 0,2 200 0,\n");
     }
 
-    /// <summary>Both ways gave IPv6 to releases in which 0.0.0.0 was only IPv4.</summary>
+    /// <summary>
+    /// In earlier releases, 0.0.0.0 was IPv4 only, so operators added IPv6 with a second listen URL or a gateway. Both
+    /// setups must keep working.
+    /// </summary>
     [Fact]
     public async Task AnyAddress_BesideAnotherListenerOfIpv6_StaysOnIpv4()
     {
@@ -90,7 +93,7 @@ public sealed class AddressFamilyTests : IDisposable
             .HaveCount(2, "only the port of the other program is a surprise");
     }
 
-    /// <summary>The variable has the effect of a kernel without IPv6.</summary>
+    /// <summary>DOTNET_SYSTEM_NET_DISABLEIPV6=1 simulates a kernel without IPv6.</summary>
     [Theory]
     [InlineData("0.0.0.0", "0")]
     [InlineData("0.0.0.0", "1")]
@@ -129,7 +132,8 @@ public sealed class AddressFamilyTests : IDisposable
     }
 
     /// <summary>
-    /// The first address is nearer to the client's, so the resolver keeps it first. What is sent there vanishes.
+    /// Packets to fd00::8 are dropped. The resolver returns that address first, because it is closer to the client's
+    /// address.
     /// </summary>
     [Fact]
     public async Task Name_WhoseFirstAddressIsSilent_IsReachedAtTheNext()

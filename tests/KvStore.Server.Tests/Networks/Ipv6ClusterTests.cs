@@ -15,7 +15,8 @@ public sealed class Ipv6ClusterTests : IDisposable
     private readonly Ipv6Room _room = new();
 
     /// <summary>
-    /// The blocks of the administrator's machine run as they are written. The test stands in for apt and systemd.
+    /// The manual's command blocks for the administrator's machine run unchanged. The test stands in for apt and
+    /// systemd.
     /// </summary>
     [Theory]
     [InlineData("fd00::{0}")]
@@ -74,7 +75,7 @@ public sealed class Ipv6ClusterTests : IDisposable
                     + string.Join(',', Three.Select(static other => $"m{other}=http://[fd00::{other}]:2380")),
             ];
         await _room.OpenAsync();
-        // Without this address, Go concludes that one socket cannot take both families.
+        // Without 127.0.0.1, Go concludes that one socket cannot accept both IPv4 and IPv6.
         foreach (var n in Three)
             await _room.ShellAsync(n, "ip address add 127.0.0.1/8 dev lo");
         var members = Three.ToDictionary(static n => n, n => _room.Start(n, Checkout.Etcd, Flags(n)));

@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Real members, of which one is not at its peer URL, or has that of a removed member.</summary>
+/// <summary>
+/// Tests clusters in which a member is unreachable at its peer URL, or reuses the peer URL of a removed member.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PeerAddressClusterTests
 {
@@ -54,7 +56,7 @@ public sealed class PeerAddressClusterTests
                 $"PeerUrlUnreachable: m3: m1, m2 cannot connect to its peer URL https://127.0.0.1:{closed.PeerPort}"
             );
 
-        // Only the leader renews leases, so this is a call to the closed member.
+        // Only the leader renews leases, so the renewal must be forwarded to the member whose peer port is closed.
         var id = (await channel.MembersAsync()).Members.Single(member => member.Name == closed.Name).ID;
         await RetryAsync(cluster, only: null, "move-leader", $"{id:x}");
         (await cluster.LeaderAsync()).Should().BeSameAs(closed);
@@ -125,7 +127,7 @@ public sealed class PeerAddressClusterTests
         using var successor = old.With("--data-dir", cluster.Folder("successor"), "--initial-cluster-state=existing");
         successor.Start();
         await successor.UntilReadyAsync();
-        // The others try every address once a second, and have now found this one.
+        // The other members dial every peer once a second. Wait until both have connected to the new member.
         var added = (await channel.MembersAsync()).Members.Single(member => member.Name == old.Name).ID;
         foreach (var other in cluster.Members.Take(2))
             await other.UntilLoggedAsync($"\"peer became active\",\"peer-id\":\"{added:x}\"");

@@ -17,7 +17,7 @@ internal sealed class SiteClient
     private readonly ChildProcess _watcher;
     private readonly ChildProcess[] _holders;
 
-    /// <summary>Its lease and its lock end after ten seconds without a renewal.</summary>
+    /// <summary>Starts the application. Its lease and its lock end after ten seconds without a renewal.</summary>
     public SiteClient(SiteRoom room, int machine, string endpoints, string name)
     {
         (_room, _machine, _prefix, _use) = (room, machine, $"/{name}/", $"export KVCTL_ENDPOINTS={endpoints}\n");
@@ -46,7 +46,7 @@ internal sealed class SiteClient
     private string[][] Acknowledged =>
         [.. _writer.Output.Split('\n').SkipLast(1).Select(static line => line.Split(' '))];
 
-    /// <summary>Waits until it has its lease and its lock, and has made ten more writes.</summary>
+    /// <summary>Waits until the application has its lease and its lock, and has made ten more writes.</summary>
     public async Task UntilWritingAsync()
     {
         var wanted = Acknowledged.Length + 10;

@@ -25,7 +25,7 @@ internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] mach
     public static string EndpointsOf(params IEnumerable<int> members) =>
         string.Join(',', members.Select(static member => $"https://{AddressOf(member)}:2379"));
 
-    /// <summary>Zero heals the cut.</summary>
+    /// <summary>Cuts a site off from the network. Site 0 restores all links.</summary>
     public Task CutAsync(int site) => TellAsync($"{site}");
 
     public Task<string> BlockAsync(int machine, string name, string variables = "") =>
@@ -42,7 +42,9 @@ internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] mach
             """
         );
 
-    /// <summary>Makes the folder, and starts the members with the zone and the priority of their site.</summary>
+    /// <summary>
+    /// Creates the cluster's folder with kvctl, and starts the members with the zone and the priority of their site.
+    /// </summary>
     public async Task FoundAsync(int[] members, Func<int, int> priorityOfSite)
     {
         await OpenAsync();
@@ -75,7 +77,9 @@ internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] mach
             )
         ).UntilReadyAsync();
 
-    /// <summary>Starts commands that run until the room ends. Their output is that of the process.</summary>
+    /// <summary>
+    /// Starts shell commands that keep running until the machines are disposed, and returns their process.
+    /// </summary>
     public ChildProcess Keep(int machine, string commands) =>
         Start(
             machine,
@@ -83,7 +87,7 @@ internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] mach
             ["-c", $"PATH={Path.GetDirectoryName(Checkout.Ctl)}:$PATH; . cluster/kvctl.env\n{commands}"]
         ).Process;
 
-    /// <summary>Repeats a condition for two minutes at most.</summary>
+    /// <summary>Polls a shell condition until it holds, for at most two minutes.</summary>
     public Task UntilAsync(int machine, string condition) =>
         ShellAsync(
             machine,

@@ -56,7 +56,7 @@ public sealed class SiteTests(ITestOutputHelper output)
                 .ToList();
             await Task.WhenAll(clients.Select(static client => client.UntilWritingAsync()));
             await room.CutAsync(site);
-            // Longer than the leases live.
+            // Keep the site cut off for longer than the leases' TTL of ten seconds.
             await Task.Delay(TimeSpan.FromSeconds(12));
             var pause = (await Task.WhenAll(clients.Select(static client => client.FinishAsync()))).Max();
             output.WriteLine($"without site {site}, writes paused for {pause.TotalSeconds:0.0} s");
@@ -68,7 +68,9 @@ public sealed class SiteTests(ITestOutputHelper output)
         await UntilLedAtAsync(room, 11, 12);
     }
 
-    /// <summary>Each time, the link works for longer than a leader waits before it hands over.</summary>
+    /// <summary>
+    /// Between two cuts, the link stays up long enough for a leader to hand over to the preferred site.
+    /// </summary>
     [Fact]
     public async Task LinkOfThePreferredSite_ThatFlaps_CausesAtMostTwoVoluntaryChanges()
     {
@@ -199,7 +201,7 @@ public sealed class SiteTests(ITestOutputHelper output)
             $"KVCTL_ENDPOINTS={EndpointsOf(members)} kvctl endpoint status | cut -d, -f9 | grep true"
         );
 
-    /// <summary>An API server that knows only the replicas.</summary>
+    /// <summary>Starts a Kubernetes API server whose only endpoints are the read replicas.</summary>
     private static async Task<ChildProcess> StartKubernetesAsync(SiteRoom room)
     {
         var server = room.Keep(
@@ -222,7 +224,7 @@ public sealed class SiteTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// The version 0 makes the API server answer from its cache, which only a working watch keeps up to date.
+    /// resourceVersion=0 makes the API server answer from its cache, which only a working watch keeps up to date.
     /// </summary>
     private static async Task ExpectKubernetesAsync(SiteRoom room, ChildProcess server)
     {

@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The administrator's folder and one member over TLS, both on this machine. Blocks run in a shell without options.
-/// Only their paths and ports are adapted.
+/// The administrator's folder and one member over TLS, both on this machine. The manual's command blocks run in a shell
+/// without <c>set -e</c>, and only their paths and ports are adapted.
 /// </summary>
 internal sealed partial class LocalMachine : IDisposable
 {
@@ -70,7 +70,10 @@ internal sealed partial class LocalMachine : IDisposable
 
     public Task<ProcessResult> AttemptAsync(string commands) => RunAsync($"set -euo pipefail\n{commands}");
 
-    /// <summary>Runs commands in a shell without options, with this machine's folder for those of a member.</summary>
+    /// <summary>
+    /// Runs commands as a reader would paste them, without <c>set -e</c>. A member's paths are mapped into the test's
+    /// folder.
+    /// </summary>
     public Task<ProcessResult> PasteAsync(string commands) => RunAsync(Adapt(commands));
 
     /// <summary>Stops the member for the time of a procedure.</summary>

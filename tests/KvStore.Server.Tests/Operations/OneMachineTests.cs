@@ -34,7 +34,7 @@ public sealed class OneMachineTests : IDisposable
     }
 
     /// <summary>
-    /// The member itself has sent a record that is longer than its place, so the file's hash is right.
+    /// The backup has an invalid record but a correct hash, as if the member itself had sent bad data.
     /// </summary>
     [Fact]
     public async Task Backup_ThatNoRestoreAccepts_IsNotKept()
@@ -42,7 +42,7 @@ public sealed class OneMachineTests : IDisposable
         await _machine.StartAsync();
         await _machine.ShellAsync("kvctl put spoiled value; kvctl snapshot save spoiled.db");
         var file = await File.ReadAllBytesAsync(_machine.PathOf("spoiled.db"));
-        // The key is created after its last change. Only --verify notices that.
+        // Set the key's create revision above its mod revision. Only --verify notices that.
         var beforeCreation = "\n\aspoiled\u0010"u8.ToArray();
         file[file.AsSpan().IndexOf(beforeCreation) + beforeCreation.Length] = 0x7f;
         SHA256.HashData(file.AsSpan(..^SHA256.HashSizeInBytes), file.AsSpan(^SHA256.HashSizeInBytes..));

@@ -48,7 +48,9 @@ public sealed partial class OperationsGuideTests
             .ContainAll(create, "apt-get install ./kvstore_", "kvctl member install ", start[2]);
     }
 
-    /// <summary>The page on the takeover is not one of the guide's pages.</summary>
+    /// <summary>
+    /// The takeover playbook is checked separately, because OperationsGuide does not include takeover.md.
+    /// </summary>
     [Fact]
     public void EveryPlaybook_IsOnThePageOfItsTask_WithTheVariablesOfItsManual()
     {

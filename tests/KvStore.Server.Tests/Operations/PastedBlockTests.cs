@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Readers paste the blocks of these pages into a shell without <c>set -e</c>. Here no program runs: each call is only
-/// noted.
+/// Tests that the manual's blocks for Kubernetes stop at a failure when pasted into a shell without <c>set -e</c>.
+/// Programs are not run; their calls are only recorded.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class PastedBlockTests
@@ -13,7 +13,10 @@ public sealed partial class PastedBlockTests
     private const string Kubernetes = "docs/reference/manifests.md",
         Helm = "docs/operate/kubernetes.md";
 
-    /// <summary>Call number FAILING fails. <c>kubectl get</c> only asks, and finds nothing.</summary>
+    /// <summary>
+    /// Shell stubs that record each call, and fail call number $FAILING. <c>kubectl get</c> is not recorded, and finds
+    /// nothing.
+    /// </summary>
     private const string StandIns = """
         PATH=/nonexistent
         : > calls
@@ -37,7 +40,9 @@ public sealed partial class PastedBlockTests
             await FailEachCommandAsync(block, "VERSION=1 REVISION=1 COUNT=5");
     }
 
-    /// <summary>The page's other blocks have one command or one pipeline, or only set variables.</summary>
+    /// <summary>
+    /// The other blocks of kubeadm.md need no test: they have one command or one pipeline, or only set variables.
+    /// </summary>
     [Theory]
     [InlineData("install")]
     [InlineData("check")]

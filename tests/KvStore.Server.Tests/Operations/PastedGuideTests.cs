@@ -3,7 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Readers paste the guide into a shell without <c>set -e</c>. Here no program runs: each call is only noted.
+/// Readers paste the guide into a shell without <c>set -e</c>. Its blocks must still stop at a failure. Programs are
+/// not run; their calls are only recorded.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PastedGuideTests : IDisposable
@@ -13,7 +14,10 @@ public sealed class PastedGuideTests : IDisposable
         SUM=s INITIAL_CLUSTER=i KVCTL_ENDPOINTS=e
         """;
 
-    /// <summary>Call number FAILING fails. Questions are not noted, and get fixed answers; every file exists.</summary>
+    /// <summary>
+    /// Shell stubs that record each call, and fail call number $FAILING. Read-only commands are not recorded, and get
+    /// fixed answers. Every file test succeeds.
+    /// </summary>
     private const string StandIns = """
         PATH=/nonexistent
         test() { :; }
@@ -29,7 +33,7 @@ public sealed class PastedGuideTests : IDisposable
         for script in /usr/share/kvstore/{backup,move}.sh; do eval "$script() { command_not_found_handle $script \"\$@\"; }"; done
         """;
 
-    /// <summary>These only ask, or set variables, or write one file.</summary>
+    /// <summary>The blocks that need no test, because they only read, set variables, or write one file.</summary>
     private static readonly string[] NotPasted =
     [
         "health",
@@ -63,8 +67,8 @@ public sealed class PastedGuideTests : IDisposable
     }
 
     /// <summary>
-    /// A member without a majority stays in the state "activating". So does one that systemd is about to restart, but
-    /// without a process.
+    /// systemd shows "activating" both for a member without a majority, and for a member that waits for a restart and
+    /// has no process.
     /// </summary>
     [Theory]
     [InlineData("active", 4711, false)]

@@ -25,7 +25,7 @@ public sealed class RestoreTests : IDisposable
         var seen = 0L;
         foreach (var (restore, backup) in new[] { (Guide, "old.db"), (Kubernetes, "new.db"), (Guide, "old.db") })
         {
-            // The new backup has no write after the raised revision.
+            // The new backup is taken right after a restore, with no write since the revision bump.
             if (backup == "new.db")
                 await _machine.ShellAsync("kvctl snapshot save new.db");
             await _machine.WhileStoppedAsync(async () =>

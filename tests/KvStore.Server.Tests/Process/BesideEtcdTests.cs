@@ -5,7 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The same words and files given to etcd and to this server: both start, or both refuse with the same text and exit
+/// Gives etcd and KvStore the same flags and files. Both must start, or both must refuse with the same text and exit
 /// code.
 /// </summary>
 [Trait("Tier", "e2e")]
@@ -57,7 +57,6 @@ public sealed class BesideEtcdTests
         ours.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries).Should().ContainSingle(line => line[0] != '{');
     }
 
-    /// <summary>Odd, and taken: etcd starts with each of them.</summary>
     [Theory]
     [InlineData(
         "--quota-backend-bytes=-5 --max-request-bytes=99999999999 --max-txn-ops=99999999999 --max-concurrent-streams=0 --grpc-keepalive-interval=-1s --grpc-keepalive-timeout=1ms"
@@ -137,7 +136,7 @@ public sealed class BesideEtcdTests
                 experimental-watch-progress-notify-interval: 5000000000
                 """
             );
-            // The flags are wrong and stand beside a file: neither looks at them.
+            // The flags are invalid, but both servers ignore flags when a configuration file is given.
             using var member = new ServerProcess(
                 program,
                 "from-file",
@@ -152,7 +151,9 @@ public sealed class BesideEtcdTests
         }
     }
 
-    /// <summary>The reason alone: the first line for people, or the error of the line in the log.</summary>
+    /// <summary>
+    /// Extracts why a start failed: the first plain-text line, or the "error" field of a JSON log line.
+    /// </summary>
     private static string ReasonOf(string errors)
     {
         foreach (var line in errors.Split('\n', StringSplitOptions.RemoveEmptyEntries))

@@ -8,7 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// M19, with RocksDB: a member is killed while it writes, compacts, defragments and sends snapshots, all at once.
+/// Kills a member while it writes to RocksDB, compacts, defragments and sends snapshots, all at once (M19).
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BusyDefragmentationTests

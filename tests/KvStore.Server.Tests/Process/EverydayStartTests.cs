@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Starts, restarts and signals as scripts and unit files make them that were written for etcd.</summary>
+/// <summary>
+/// Tests starts, restarts and signals as they come from scripts and unit files that were written for etcd.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class EverydayStartTests
 {
@@ -13,11 +15,12 @@ public sealed class EverydayStartTests
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// USR1, ALRM, USR2, XCPU, XFSZ, VTALRM, PROF, IO and PWR end a process by default, and no program written in Go.
+    /// USR1, ALRM, USR2, XCPU, XFSZ, VTALRM, PROF, IO and PWR end a process by default, but Go programs such as etcd
+    /// ignore them.
     /// </summary>
     private static readonly int[] _harmless = [10, 14, 12, 24, FileSizeSignal, 26, 27, 29, 30];
 
-    /// <summary>The flags of the founding stay in the unit file when the member's address or name changes.</summary>
+    /// <summary>The old --initial-cluster stays in the unit file when the member's address or name changes.</summary>
     [Fact]
     public async Task Restart_WithAnotherAddressOrName_IgnoresTheOldInitialCluster()
     {
@@ -50,7 +53,7 @@ public sealed class EverydayStartTests
     public async Task Member_WhoseTimesAreAllForEver_ServesAUser()
     {
         using var folder = new TestFolder();
-        // The archive's interval has a highest value.
+        // The archive's interval is left out, because it has an upper limit.
         var times = ServerOptions
             .Flags.All.OfType<ServerFlag<TimeSpan>>()
             .Except([ServerOptions.ArchiveIntervalFlag])
@@ -73,7 +76,7 @@ public sealed class EverydayStartTests
     }
 
     /// <summary>
-    /// A shell lets what it starts with "&amp;" ignore interrupts; scripts end their members by one all the same.
+    /// A shell starts background jobs with SIGINT ignored, but scripts still stop their members with that signal.
     /// </summary>
     [Fact]
     public async Task Signals_MeanWhatTheyMeanToEtcd()
@@ -93,7 +96,7 @@ public sealed class EverydayStartTests
         member.Process.Errors.Should().ContainAll("closed the member", "closed etcd server");
     }
 
-    /// <summary>As on etcd: by the first byte of a connection.</summary>
+    /// <summary>Like etcd, the server tells HTTP from HTTPS by the first byte of a connection.</summary>
     [Fact]
     public async Task OnePort_ServesHttpAndHttps()
     {
@@ -138,8 +141,8 @@ public sealed class EverydayStartTests
     }
 
     /// <summary>
-    /// An operator who tries this server on the only copy of a cluster's data keeps that copy, and reads how to move
-    /// it.
+    /// An operator may try KvStore on the only copy of etcd's data. A refused start must leave that data unchanged, and
+    /// say what to do.
     /// </summary>
     [Fact]
     public async Task DataDirectoryOfEtcd_IsNamedAndLeftAsItIs()

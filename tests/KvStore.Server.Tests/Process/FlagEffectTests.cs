@@ -14,7 +14,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class FlagEffectTests
 {
-    // Of HTTP/2 (RFC 9113, 6): kinds of frames, and the setting for the number of streams.
+    // HTTP/2's frame types, and the ID of its setting for the stream limit (RFC 9113, section 6).
     private const byte SettingsFrame = 4,
         PingFrame = 6,
         GoAwayFrame = 7,
@@ -123,7 +123,7 @@ public sealed class FlagEffectTests
         using var lines = new StreamReader(await stream.Content.ReadAsStreamAsync());
         using var limit = new CancellationTokenSource(Patience);
         (await lines.ReadLineAsync(limit.Token)).Should().Contain("\"created\":true");
-        // Nothing was written since: only the interval can bring another line.
+        // Nothing was written since the watch began, so the next line must be a periodic progress notification.
         (await lines.ReadLineAsync(limit.Token)).Should().Contain("\"revision\":\"8\"");
     }
 
@@ -157,7 +157,7 @@ public sealed class FlagEffectTests
             .Range(0, settings.Length / 6)
             .Single(i => settings[(i * 6) + 1] == MaxConcurrentStreams);
         System.Buffers.Binary.BinaryPrimitives.ReadInt32BigEndian(settings.AsSpan((streams * 6) + 2)).Should().Be(7);
-        // Silent, so pinged; the ping is not answered, so closed.
+        // The server pings the silent client, and closes the connection when the ping gets no answer.
         await UntilFrameAsync(silent.GetStream(), PingFrame, limit.Token);
         await Awaiting(() => UntilFrameAsync(silent.GetStream(), NoFrame, limit.Token))
             .Should()
@@ -177,7 +177,7 @@ public sealed class FlagEffectTests
             .EndWith("too_many_pings");
     }
 
-    /// <summary>JSON lines with level, time and message first, unless asked for lines of text.</summary>
+    /// <summary>A JSON log line begins with level, time and message. The console format gives plain text.</summary>
     [Theory]
     [InlineData("json")]
     [InlineData("console")]
@@ -222,7 +222,6 @@ public sealed class FlagEffectTests
         await Awaiting(() => SpokenAsync(member, SslProtocols.Tls12)).Should().ThrowAsync<Exception>();
     }
 
-    /// <summary>localhost, IPv6, everywhere, and a socket in the file system.</summary>
     [Theory]
     [InlineData("http://localhost:{0}", "127.0.0.1")]
     [InlineData("http://[::1]:{0}", "::1")]
@@ -254,7 +253,6 @@ public sealed class FlagEffectTests
         (await http.GetStringAsync(new Uri("http://member/health"))).Should().Contain("\"health\":\"true\"");
     }
 
-    /// <summary>The others are lost for good: one goes on alone with what it has.</summary>
     [Fact]
     public async Task ForceNewCluster_LeavesOneMemberWithItsData()
     {
@@ -294,7 +292,7 @@ public sealed class FlagEffectTests
         }
     }
 
-    /// <summary>A connection with the preface and empty settings sent.</summary>
+    /// <summary>Opens a connection, and sends the HTTP/2 preface and an empty SETTINGS frame.</summary>
     private static async Task<TcpClient> HelloAsync(ServerProcess member, CancellationToken limit)
     {
         var client = new TcpClient();

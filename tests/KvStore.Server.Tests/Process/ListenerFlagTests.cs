@@ -128,7 +128,7 @@ public sealed class ListenerFlagTests
     {
         using var socket = new TcpClient();
         await socket.ConnectAsync("127.0.0.1", member.ClientPort);
-        // Nobody vouches for a self-signed certificate: that there is one is all to ask for.
+        // A self-signed certificate cannot be verified, so accept any certificate.
         await using var ssl = new SslStream(socket.GetStream(), leaveInnerStreamOpen: false, (_, certificate, _, _) =>
             certificate is not null
         );

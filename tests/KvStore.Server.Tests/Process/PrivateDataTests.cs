@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// CVE-2020-15113: etcd used a directory that existed with the permissions that it had. Every directory that a member
-/// creates is private, too, so its data stays closed if the data directory is opened later.
+/// CVE-2020-15113: etcd kept the permissions of a data directory that already existed. A member also makes its
+/// subdirectories private, so that its data stays protected if the data directory's permissions are widened later.
 /// </summary>
 [UnsupportedOSPlatform("windows")]
 [Trait("Tier", "e2e")]

@@ -7,7 +7,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ResidencyTests
 {
-    /// <summary>StartAsInEtcdTests has the case of a limit that is too low.</summary>
+    /// <summary>StartAsInEtcdTests covers a limit of locked memory that is too low.</summary>
     [Fact]
     public async Task MemoryLock_WithinTheLimit_IsTaken()
     {
@@ -29,7 +29,9 @@ public sealed class ResidencyTests
         long.Parse(locked, CultureInfo.InvariantCulture).Should().BeGreaterThan(0, "no memory is locked");
     }
 
-    /// <summary>The shares in use: the heap's is read back from the runtime.</summary>
+    /// <summary>
+    /// The member logs how it divides --memory-bytes. It reads the heap's share back from the runtime.
+    /// </summary>
     [Fact]
     public async Task Memory_Named_IsSharedOut()
     {
@@ -48,7 +50,7 @@ public sealed class ResidencyTests
             );
     }
 
-    /// <summary>The runtime derives such a limit from a container of 128 MiB.</summary>
+    /// <summary>The heap limit of 0x6000000 (96 MiB) is what the runtime sets in a container of 128 MiB.</summary>
     [Fact]
     public async Task HeapLimit_OfTheRuntime_GivesTheBudget()
     {

@@ -73,7 +73,7 @@ public sealed class SigningKeyTests
         await ReadAsync(channel, await LogInAsync(channel));
     }
 
-    /// <summary>A member with the public key only takes tokens that others have signed, and signs none.</summary>
+    /// <summary>A member that has only the public key can verify tokens, but cannot issue any.</summary>
     [Fact]
     public async Task PublicKeyAlone_SignsNothing()
     {

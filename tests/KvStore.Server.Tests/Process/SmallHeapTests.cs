@@ -16,7 +16,7 @@ public sealed class SmallHeapTests
     public async Task Writes_WithResponsesBeyondTheHeap_AreNeverRefusedOnceApplied_AndTheMemberServes()
     {
         using var folder = new TestFolder();
-        // Hexadecimal. A native program ignores the value if it begins with 0x.
+        // The heap limit is hexadecimal. It has no 0x prefix, because a native program would then ignore it.
         using var member = ServerProcess
             .OneMember("/usr/bin/env", folder.Combine("data"), "--unsafe-no-fsync")
             .Behind("DOTNET_GCHeapHardLimit=8000000", Checkout.Server);

@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Users, volumes and command lines with which etcd runs, with the real programs.</summary>
+/// <summary>Tests that the real programs run with the same Unix users, volumes and command lines as etcd.</summary>
 [UnsupportedOSPlatform("windows")]
 [Trait("Tier", "e2e")]
 public sealed class StartAsInEtcdTests : IDisposable
@@ -11,8 +11,8 @@ public sealed class StartAsInEtcdTests : IDisposable
     private const UnixFileMode Private = (UnixFileMode)0b111_000_000;
 
     /// <summary>
-    /// The words before a program, for env. The user has no name and no home, as in a pod. It may read all files,
-    /// because the checkout may be in root's home.
+    /// Arguments for env that run a program as a user without a name or a home, as in a pod. The user may read all
+    /// files, because the checkout may be in root's home.
     /// </summary>
     private static readonly string[] _asStranger =
     [
@@ -162,8 +162,8 @@ public sealed class StartAsInEtcdTests : IDisposable
     }
 
     /// <summary>
-    /// A start script keeps the data of a member that reports a connection. The others still know the removed member
-    /// for a minute.
+    /// A start script keeps a member's data if the log reports a peer connection. A removed member must not log one,
+    /// although its peers still know it for a minute.
     /// </summary>
     [Fact]
     public async Task MemberThatWasRemovedWhileDown_NeverReportsAConnection()
@@ -203,7 +203,7 @@ public sealed class StartAsInEtcdTests : IDisposable
             Timeout = _patience,
         };
 
-    /// <summary>As Kubernetes' emptyDir: it belongs to root, and everybody may write to it.</summary>
+    /// <summary>Creates a directory like Kubernetes' emptyDir: owned by root and writable by all.</summary>
     private string Volume(string name)
     {
         var path = Directory.CreateDirectory(_folder.Combine(name)).FullName;

@@ -41,7 +41,9 @@ public sealed class StartRefusalTests
         (result.ExitCode, result.Errors).Should().Be((1, "standard output: No space left on device\n"));
     }
 
-    /// <summary>Nothing was written: a start with another port is a first start.</summary>
+    /// <summary>
+    /// The refused start must write nothing, so that a start with another port is still a first start.
+    /// </summary>
     [Theory]
     [InlineData("--listen-client-urls")]
     [InlineData("--listen-peer-urls")]
@@ -62,7 +64,8 @@ public sealed class StartRefusalTests
     }
 
     /// <summary>
-    /// Two of its own listeners on one port: neither listens yet, and the kernel would let both be bound.
+    /// The member must detect the conflict itself, because the kernel lets two sockets bind one port until one of them
+    /// listens.
     /// </summary>
     [Theory]
     [InlineData("127.0.0.1")]
@@ -85,7 +88,6 @@ public sealed class StartRefusalTests
         Directory.GetFileSystemEntries(folder.Path).Should().BeEmpty();
     }
 
-    /// <summary>A log that goes elsewhere holds the reason too; the terminal still shows it.</summary>
     [Fact]
     public async Task LogInAFile_HoldsTheReason_AndTheTerminalShowsIt()
     {
@@ -191,7 +193,10 @@ public sealed class StartRefusalTests
         AssertRefusal(await EndAsync(member), folder.Combine("data"));
     }
 
-    /// <summary>C8: also as a member that would ask the others first who it is.</summary>
+    /// <summary>
+    /// A missing log is also refused with the state "existing", in which a new member would ask its peers for its ID
+    /// (C8).
+    /// </summary>
     [Theory]
     [InlineData("new")]
     [InlineData("existing")]
@@ -257,7 +262,7 @@ public sealed class StartRefusalTests
     {
         process.ExitCode.Should().Be(1, $"exit code {process.ExitCode}:\n{process.Errors}");
         process.Errors.Should().NotContain("   at ");
-        // Everything is the log's, and the reason its last word: nothing was opened, so nothing is closed or stopped.
+        // The last log record must give the reason. The member was never opened, so no shutdown lines may follow.
         using var record = JsonDocument.Parse(process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries)[^1]);
         record.RootElement.GetProperty("level").GetString().Should().Be("fatal");
         process.Errors.Should().NotContain("closed the member");

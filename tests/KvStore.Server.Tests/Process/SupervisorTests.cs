@@ -7,7 +7,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The process as supervisors and harnesses meet it.</summary>
+/// <summary>
+/// Tests the server's process as supervisors and test harnesses use it: environment, signals, output and exit codes.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SupervisorTests
 {
@@ -34,8 +36,8 @@ public sealed class SupervisorTests
         using var folder = new TestFolder();
         using var plain = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         var words = string.Join(' ', plain.Arguments.Select(word => $"'{word}'"));
-        // script gives its command a terminal of its own and copies what appears there. A shell that runs the tests in
-        // the background has its children ignore SIGINT; an interactive shell does not.
+        // `script` runs the server on a pseudo-terminal and copies its output. `env` restores SIGINT, which is ignored
+        // if a shell runs the tests in the background.
         using var terminal = ChildProcess.Start(
             "script",
             ["-qefc", $"exec env --default-signal=INT TERM=xterm {Checkout.Server} {words}", "/dev/null"]
@@ -45,7 +47,7 @@ public sealed class SupervisorTests
             Patience
         );
         (await plain.IsHealthyAsync()).Should().BeTrue();
-        // Ctrl-C, as typed.
+        // Type Ctrl-C.
         await terminal.Input.WriteAsync('\u0003');
         await terminal.Input.FlushAsync();
         await terminal.WaitForExitAsync(Patience);
@@ -60,7 +62,8 @@ public sealed class SupervisorTests
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         member.Start();
         await member.UntilReadyAsync(Patience);
-        // A terminal's Ctrl-C and a script that stops its children come together; the second is no reason to hurry.
+        // SIGINT from a terminal and SIGTERM from a script may arrive together. The second signal must not cut the
+        // shutdown short.
         member.Process.Signal(ChildProcess.SignalInterrupt);
         member.Process.Signal(ChildProcess.SignalTerminate);
         await member.Process.WaitForExitAsync(Patience);
@@ -88,7 +91,7 @@ public sealed class SupervisorTests
             "existing"
         );
         joiner.Start();
-        // It has asked, and hears nothing.
+        // Wait until the joining member has connected to the peer that never answers.
         using var question = await silent.AcceptTcpClientAsync().WaitAsync(Patience);
         joiner.Process.Signal(ChildProcess.SignalTerminate);
         await joiner.Process.WaitForExitAsync(Patience);
@@ -118,8 +121,8 @@ public sealed class SupervisorTests
     }
 
     /// <summary>
-    /// D6: a limit on the size of files stands for a full disk. The operator reads what failed where, and no trace of
-    /// the program.
+    /// A file size limit simulates a full disk. The log must say what failed and in which file, without a stack trace
+    /// (D6).
     /// </summary>
     [Fact]
     public async Task DiskThatTakesNoMore_EndsTheProcessWithOneRecord()
@@ -177,7 +180,7 @@ public sealed class SupervisorTests
     {
         var result = await ChildProcess.RunAsync(Checkout.Server, [flag], limit: Patience);
         result.ExitCode.Should().Be(0);
-        // controller-runtime looks for this one before it passes it.
+        // controller-runtime looks for --unsafe-no-fsync in the help before it passes that flag.
         result.Output.Should().Contain("--unsafe-no-fsync");
         result.Output.Should().Contain("  --name 'default'");
     }

@@ -4,7 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// D10: a member whose files were emptied under it still knows its keys, but has nothing to answer with.
+/// Truncates the store's files under a running member, which then still knows its keys but cannot read their values
+/// (D10).
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class UnreadableStoreTests
@@ -26,12 +27,12 @@ public sealed class UnreadableStoreTests
         await member.UntilReadyAsync(Patience);
         using (var channel = new GrpcChannel("http://" + member.Endpoint))
         {
-            // More than the blocks of a table that a start reads.
+            // Write enough data that a start does not read all blocks of the table file.
             for (var i = 0; i < 20; i++)
                 await channel.PutAsync("k" + i, new string('v', 20_000));
         }
 
-        // Its end writes the store to its files, and its start holds none of them in memory.
+        // A clean stop flushes the store to its files, and the restarted member has none of the values cached.
         member.Process.Signal(ChildProcess.SignalTerminate);
         await member.Process.WaitForExitAsync(Patience);
         var log = folder.Combine("log");
@@ -47,8 +48,8 @@ public sealed class UnreadableStoreTests
         foreach (var table in Directory.GetFiles(folder.Combine("data"), "*.sst", SearchOption.AllDirectories))
             await File.WriteAllBytesAsync(table, []);
 
-        // The process ends without an answer. If its last lines take over a second, the check first says that the store
-        // does not answer.
+        // The process exits without answering /readyz. If its last log lines take over a second, /readyz first reports
+        // that the store does not answer.
         await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz")))
             .Should()
             .ThrowExactlyAsync<HttpRequestException>();
@@ -64,7 +65,10 @@ public sealed class UnreadableStoreTests
             (await File.ReadAllTextAsync(log)).Should().Contain(Reason);
     }
 
-    /// <summary>Needs no log line, and does not bring the store's blocks into memory as a health check would.</summary>
+    /// <summary>
+    /// Polls /metrics until the member leads. This works at any log level and, unlike a health check, caches no blocks
+    /// of the store.
+    /// </summary>
     private static async Task UntilLeadingAsync(HttpClient http, ServerProcess member)
     {
         using var timeout = new CancellationTokenSource(Patience);

@@ -22,7 +22,7 @@ internal sealed class SpanCollector : IAsyncDisposable
 
     private SpanCollector(WebApplication app) => _app = app;
 
-    /// <summary>host:port.</summary>
+    /// <summary>The collector's address, as host:port.</summary>
     public string Address =>
         new Uri(
             _app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.First()
@@ -42,7 +42,9 @@ internal sealed class SpanCollector : IAsyncDisposable
         return collector;
     }
 
-    /// <summary>Waits for a message with all these texts in it; one character per byte.</summary>
+    /// <summary>
+    /// Waits for an exported message that contains all of the texts. Messages are decoded with one character per byte.
+    /// </summary>
     public async Task<string> MessageWithAsync(TimeSpan limit, params string[] texts)
     {
         using var patience = new CancellationTokenSource(limit);
@@ -74,7 +76,7 @@ internal sealed class SpanCollector : IAsyncDisposable
         _messages.Enqueue(Encoding.Latin1.GetString(body.ToArray()));
         http.Response.ContentType = "application/grpc";
         http.Response.DeclareTrailer("grpc-status");
-        await http.Response.Body.WriteAsync(new byte[5]); // an empty message in its frame
+        await http.Response.Body.WriteAsync(new byte[5]); // An empty gRPC message is five zero bytes.
         http.Response.AppendTrailer("grpc-status", "0");
         Interlocked
             .Exchange(ref _arrived, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))

@@ -45,7 +45,8 @@ public sealed class TracingTests
     }
 
     /// <summary>
-    /// The rate is for those who bring no decision: with 0 nobody of them has a span, with a million all have.
+    /// The sampling rate applies to calls without a parent trace. Rate 0 samples none of them, and a million samples
+    /// all.
     /// </summary>
     [Fact]
     public async Task Call_WithoutAParent_IsSampledAtTheRate()
@@ -55,14 +56,14 @@ public sealed class TracingTests
         using (var none = await StartAsync(folder, collector))
         {
             await PutAsync(none, "unseen");
-            await none.TerminateAsync(); // sends what is left
+            await none.TerminateAsync(); // A clean stop exports any pending spans.
         }
 
         using var all = await StartAsync(folder, collector, "--distributed-tracing-sampling-rate", "1000000");
         await PutAsync(all, "seen");
 
         var message = await collector.MessageWithAsync(Patience, "etcdserverpb.KV/Put");
-        // One span: its name, and its attribute rpc.method.
+        // A single span has the method twice: in its name, and in its attribute rpc.method.
         (message.Split("etcdserverpb.KV/Put").Length - 1).Should().Be(2);
     }
 
