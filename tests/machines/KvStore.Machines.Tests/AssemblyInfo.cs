@@ -1,2 +1,3 @@
-// Each class has machines of its own, which often wait: for elections, for timers, for a learner to catch up.
+// Classes run in parallel, because each has its own machines, which often wait: for elections, for timers, for a
+// learner to catch up.
 [assembly: Xunit.v3.Parallelization(MaxThreads = 4)]

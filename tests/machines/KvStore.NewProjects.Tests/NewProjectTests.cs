@@ -3,8 +3,8 @@ using KvStore.Testing;
 namespace KvStore.NewProjects.Tests;
 
 /// <summary>
-/// The programs of docs/develop/client.md in new projects, each with a member of its own, which is killed. Needs
-/// `./build.sh pack`, but no container.
+/// Builds the programs of docs/develop/client.md in new projects. Each test has its own member, which it may kill. The
+/// tests need `./build.sh pack`, but no container.
 /// </summary>
 public sealed class NewProjectTests : PageScenarios, IClassFixture<UserFolder>, IAsyncLifetime
 {
@@ -21,7 +21,7 @@ public sealed class NewProjectTests : PageScenarios, IClassFixture<UserFolder>, 
     public async Task Program10_PassesItsTests()
     {
         await _projects.SaveAsync(10);
-        // The template brings one test of its own.
+        // The count of three includes one test from the project template.
         (await _projects.RunAsync("dotnet test test")).Should().MatchRegex(@"Failed: +0, Passed: +3,");
     }
 

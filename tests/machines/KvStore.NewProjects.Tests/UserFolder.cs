@@ -13,7 +13,7 @@ public sealed class UserFolder : IAsyncLifetime
 
     private readonly TestFolder _folder = new();
 
-    // The first block of the page makes the packages, which build.sh has done.
+    // Skip the first block of client.md, which builds the packages, because build.sh has already built them.
     public async ValueTask InitializeAsync() => await RunAsync(string.Concat(ClientPage.Commands.Skip(1)));
 
     public ValueTask DisposeAsync()
@@ -52,7 +52,8 @@ public sealed class UserFolder : IAsyncLifetime
             ["VERSION"] = Path.GetFileNameWithoutExtension(Directory.GetFiles(Packages, Package + "*.nupkg").Single())[
                 Package.Length..
             ],
-            // The user's cache may have other packages of the same version, made from uncommitted changes.
+            // Use an empty NuGet cache. The user's cache may have other packages of the same version, made from
+            // uncommitted changes.
             ["NUGET_PACKAGES"] = _folder.Combine("cache"),
             ["MSBUILDDISABLENODEREUSE"] = "1",
             ["DOTNET_CLI_UI_LANGUAGE"] = "en",

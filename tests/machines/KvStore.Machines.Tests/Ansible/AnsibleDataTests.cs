@@ -1,6 +1,8 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>The playbooks create, backup and restore. docs/internals/testing/ansible.md lists the cases.</summary>
+/// <summary>
+/// Tests the playbooks `create`, `backup` and `restore`. docs/internals/testing/ansible.md lists the cases.
+/// </summary>
 public sealed class AnsibleDataTests(Releases releases)
 {
     private const string Good = "BACKUP=good.db";
@@ -50,7 +52,7 @@ public sealed class AnsibleDataTests(Releases releases)
         );
         await room.FailAsync("backup", "etcdserver: permission denied");
 
-        // This kvctl kills the playbook when it has a snapshot, but has not verified it.
+        // A wrapper around kvctl kills the playbook after the snapshot is saved and before it is verified.
         await room.SetAsync("kvstore_backup_keep: 1");
         await room.SaveAsync(
             "kvctl",
@@ -76,7 +78,8 @@ public sealed class AnsibleDataTests(Releases releases)
         await room.RefuseAsync("restore", "member2 still runs", Good);
         await room.SetHostsAsync(1, 2, 3);
 
-        // One machine fails its check, and the administrator's default strategy would let the others go on.
+        // One machine fails its check. The other machines must stop too, even with Ansible's "free" strategy as the
+        // default.
         await room[3].ShellAsync("echo ETCD_FORCE_NEW_CLUSTER=true >> /etc/kvstore/kvstore.env");
         await room.RefuseAsync("restore", "ETCD_FORCE_NEW_CLUSTER", $"{Good} ANSIBLE_STRATEGY=free");
         await room.ExpectMembersAsync(1, 2, 3);
@@ -85,7 +88,7 @@ public sealed class AnsibleDataTests(Releases releases)
         await room.RefuseAsync("restore", "the machine of member3 cannot be reached", Good);
     }
 
-    /// <summary>A bare machine takes the place of the lost one.</summary>
+    /// <summary>Restores the cluster with a fresh machine in place of the lost machine.</summary>
     private static async Task RestoreAsync(AnsibleRoom room)
     {
         await room.AddServerAsync(4);

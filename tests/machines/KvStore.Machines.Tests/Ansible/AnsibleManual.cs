@@ -12,8 +12,8 @@ internal static partial class AnsibleManual
         .ToLookup(block => block.Groups[1].Value, block => block.Groups[2].Value, StringComparer.Ordinal);
 
     /// <summary>
-    /// Pages that repeat a block must have the same. The playbook takeover has none: it runs like create, as the manual
-    /// says.
+    /// Returns a named block, which must be identical on all pages that have it. The playbook `takeover` has no block,
+    /// because the manual says to run it like `create`.
     /// </summary>
     public static string Block(string name) =>
         name == "takeover"

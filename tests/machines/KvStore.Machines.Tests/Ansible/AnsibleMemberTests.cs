@@ -1,6 +1,8 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>The playbooks add, remove and replace. docs/internals/testing/ansible.md lists the cases.</summary>
+/// <summary>
+/// Tests the playbooks `add`, `remove` and `replace`. docs/internals/testing/ansible.md lists the cases.
+/// </summary>
 public sealed class AnsibleMemberTests(Releases releases)
 {
     [Fact]
@@ -47,7 +49,7 @@ public sealed class AnsibleMemberTests(Releases releases)
         await room.RefuseAsync("remove", "would have no majority", "OLD=member2");
     }
 
-    /// <summary>The machine of the removed member takes the place of the lost one.</summary>
+    /// <summary>Replaces the lost member1, and reuses the machine of the removed member3 for that.</summary>
     private static async Task ReplaceAsync(AnsibleRoom room)
     {
         const string Exchange = "OLD=member1 NEW=member3";
@@ -69,9 +71,7 @@ public sealed class AnsibleMemberTests(Releases releases)
         await room.ExpectMembersAsync(2, 3, 4);
     }
 
-    /// <summary>
-    /// The other way round: replace gets a member that runs and leads, and remove one whose machine is lost.
-    /// </summary>
+    /// <summary>Runs `replace` on a running leader, and `remove` on a member whose machine is lost.</summary>
     private static async Task MoveAndShrinkAsync(AnsibleRoom room)
     {
         await room.AddServerAsync(1);

@@ -2,13 +2,17 @@ using System.Globalization;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The playbooks configure, upgrade and renew. docs/internals/testing/ansible.md lists the cases.</summary>
+/// <summary>
+/// Tests the playbooks `configure`, `upgrade` and `renew`. docs/internals/testing/ansible.md lists the cases.
+/// </summary>
 public sealed class AnsibleRollingTests(Releases releases)
 {
     private const string Settings = "cat /etc/kvstore/kvstore.env";
     private const string Verbose = "ANSIBLE_VERBOSITY=4";
 
-    /// <summary>Prints the installed release, and fails unless it is whole and runs.</summary>
+    /// <summary>
+    /// Prints the installed package's version. Fails unless the package is intact and the member runs its program.
+    /// </summary>
     private const string RunningRelease = $$"""
         [ /proc/$({{AnsibleRoom.Process}})/exe -ef /usr/bin/kvstore ]
         dpkg --verify kvstore
@@ -66,7 +70,7 @@ public sealed class AnsibleRollingTests(Releases releases)
         await room.SetAsync("kvstore_settings: {PLANTED: 1}");
         await ExpectPutBackAsync(room, "configure", Settings);
 
-        // This leaves a member down. The next run has other settings, and must begin with that member.
+        // The interrupted run leaves a member down. The next run has other settings, and must begin with that member.
         await room.InterruptAsync("configure", "Change the member", result: "fatal");
         await room.SetAsync(
             $$"""
@@ -94,7 +98,7 @@ public sealed class AnsibleRollingTests(Releases releases)
 
     private static async Task UpgradeAsync(AnsibleRoom room)
     {
-        // The program of broken.deb passes the check, and then does not start.
+        // The program of broken.deb passes `kvstore check`, and then does not start.
         await room.ShellAsync(
             """
             head -c 5000000 /releases/new.deb > cut.deb
@@ -139,7 +143,7 @@ public sealed class AnsibleRollingTests(Releases releases)
         );
         await room.FailAsync("renew", "the file is of another cluster");
 
-        // A client that does not accept the new certificate.
+        // The playbook's client trusts another CA, so it rejects the new certificate and the playbook must roll back.
         await room.SetAsync(
             "{kvstore_timeout: 1, kvstore_client: {cacert: foreign/ca.crt, cert: cluster/root.crt, key: cluster/root.key}}"
         );
@@ -166,7 +170,9 @@ public sealed class AnsibleRollingTests(Releases releases)
         await room.ExpectMembersAsync(1, 2, 3);
     }
 
-    /// <summary>The playbook must restart only one member, and leave all in their old state.</summary>
+    /// <summary>
+    /// Runs a playbook that must fail and roll back. Only one member may restart, and all must end in their old state.
+    /// </summary>
     private static async Task ExpectPutBackAsync(AnsibleRoom room, string playbook, string state, string variables = "")
     {
         var before = await room.OnEachAsync(state);
@@ -182,7 +188,7 @@ public sealed class AnsibleRollingTests(Releases releases)
     }
 
     /// <summary>
-    /// Each of these members must have served again before the next stopped. The machines have one clock.
+    /// Asserts that each member was serving again before the next member stopped. The machines share one clock.
     /// </summary>
     private static async Task ExpectRestartsInTurnAsync(AnsibleRoom room, params int[] numbers)
     {

@@ -8,7 +8,7 @@ namespace KvStore.Machines.Tests;
 /// </summary>
 internal sealed class AnsibleRoom : IAsyncDisposable
 {
-    /// <summary>A command that prints the number of the member's process, or 0.</summary>
+    /// <summary>A command that prints the member's process ID, or 0.</summary>
     public const string Process = "systemctl show -P MainPID kvstore";
 
     private const string Session = """
@@ -19,8 +19,8 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         """;
 
     /// <summary>
-    /// Only to save processor time: no compression, no search for Python, no busy waiting, and one connection to each
-    /// server.
+    /// Ansible settings that only save processor time: no compression, no search for Python, no busy waiting, and one
+    /// connection to each server.
     /// </summary>
     private const string Frugality = """
         [defaults]
@@ -30,7 +30,10 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         ssh_args = -o ControlMaster=auto -o ControlPersist=30m
         """;
 
-    /// <summary>Notes the key of each put that is acknowledged. It knows every address that a member may get.</summary>
+    /// <summary>
+    /// A script that writes keys and records each acknowledged key. Its endpoints include every address that a member
+    /// may get.
+    /// </summary>
     private const string Writer = """
         export KVCTL_ENDPOINTS=$(echo https://10.0.0.{1..4}:2379 | tr ' ' ,) KVCTL_DIAL_TIMEOUT=5s KVCTL_COMMAND_TIMEOUT=5s
         until [ -e stop-writing ]; do
@@ -56,7 +59,7 @@ internal sealed class AnsibleRoom : IAsyncDisposable
     public async Task OpenAsync(Releases releases, params int[] servers)
     {
         _administrator = await Machine.StartAsync(Image, $"--volume={await releases.FolderAsync()}:/releases:ro");
-        // A bridge without a hardware address of its own takes that of a port, and changes it when servers come and go.
+        // Fix the bridge's MAC address. Otherwise it borrows a port's address, which changes as servers come and go.
         await SetUpNetworkAsync(
             Administrator,
             "link add room address 02:00:00:00:00:64 type bridge",
@@ -120,13 +123,13 @@ internal sealed class AnsibleRoom : IAsyncDisposable
             """
         );
 
-    /// <summary>Sets variables of the group, in place of those of the last call.</summary>
+    /// <summary>Writes the inventory's group variables, and replaces any earlier ones.</summary>
     public Task SetAsync(string yaml = "{}") => SaveAsync("group_vars/kvstore.yml", yaml);
 
     public Task SaveAsync(string file, string text) => ShellAsync($"cat > {file} <<'END'\n{text}\nEND");
 
     /// <summary>
-    /// Runs a playbook to its end, and returns its output. <paramref name="variables"/> are those of the shell.
+    /// Runs a playbook to its end, and returns its output. <paramref name="variables"/> sets shell variables.
     /// </summary>
     public Task<string> PlayAsync(string name, string variables = "") => ShellAsync(Command(name, variables));
 
@@ -160,7 +163,9 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         (await OnEachAsync(Process)).Should().Equal(processes);
     }
 
-    /// <summary>Kills a playbook, which works on one host at a time, at the first such result of the task.</summary>
+    /// <summary>
+    /// Runs a playbook on one host at a time, and kills it when the given task first reports the given result.
+    /// </summary>
     public async Task InterruptAsync(string name, string task, string variables = "", string result = "changed")
     {
         await SaveAsync("play.sh", Command(name, variables));
@@ -188,7 +193,10 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         await UntilAsync("[ ! -e stop-writing ]");
     }
 
-    /// <summary>These servers, and no others, must be voters, take writes, and have every acknowledged one.</summary>
+    /// <summary>
+    /// Asserts that exactly the given servers are voters, that writes go on, and that each server has every
+    /// acknowledged write.
+    /// </summary>
     public async Task ExpectMembersAsync(params int[] numbers)
     {
         await UntilAsync("now=$(wc -l < acknowledged); [ $now -ge ${goal:=$((now + 1))} ]");
@@ -212,7 +220,9 @@ internal sealed class AnsibleRoom : IAsyncDisposable
     public Task MoveLeaderAsync(int number) =>
         ShellAsync($"kvctl move-leader $(kvctl member list | grep member{number} | cut -d, -f1)");
 
-    /// <summary>A member with the setting PLANTED passes every check, and then does not start.</summary>
+    /// <summary>
+    /// Adds a systemd drop-in with which a member that has the setting PLANTED passes every check but fails to start.
+    /// </summary>
     public Task PlantFailingStartAsync() =>
         OnEachAsync(
             """

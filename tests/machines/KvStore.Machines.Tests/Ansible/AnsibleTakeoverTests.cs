@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The playbook takeover. docs/internals/testing/ansible.md lists the cases.</summary>
+/// <summary>Tests the playbook `takeover`. docs/internals/testing/ansible.md lists the cases.</summary>
 public sealed class AnsibleTakeoverTests(Releases releases)
 {
     [Fact]
@@ -54,7 +54,7 @@ public sealed class AnsibleTakeoverTests(Releases releases)
         await StartAsKubesprayAsync(room);
         await room.StartWriterAsync();
 
-        // Root can read this file, but the unit hides its folder.
+        // Root can read /root/ca.crt, but the systemd unit hides /root from the service.
         await room[2].ShellAsync("cp /etc/ssl/etcd/ssl/ca.crt /root");
         await room.SetAsync(
             "kvstore_settings: {ETCD_TRUSTED_CA_FILE: \"{{ '/root' if inventory_hostname == 'member2' else '/etc/ssl/etcd/ssl' }}/ca.crt\"}"
@@ -78,8 +78,8 @@ public sealed class AnsibleTakeoverTests(Releases releases)
     }
 
     /// <summary>
-    /// etcd runs as root, but the folders of its data and its certificates are open only to the user etcd. Members use
-    /// TLS too.
+    /// Starts etcd as Kubespray does: as root and with peer TLS, but with folders of data and certificates that only
+    /// the user etcd may open.
     /// </summary>
     private static async Task StartAsKubesprayAsync(AnsibleRoom room)
     {
@@ -134,7 +134,8 @@ public sealed class AnsibleTakeoverTests(Releases releases)
     }
 
     /// <summary>
-    /// Debian's unit of etcd, with TLS for clients. Some of its settings are variables, and some are flags.
+    /// Starts etcd from Debian's systemd unit, with TLS for clients. Some of its settings are variables, and some are
+    /// flags.
     /// </summary>
     private static async Task StartEtcdAsync(AnsibleRoom room)
     {

@@ -80,7 +80,7 @@ public sealed class ComposeTests : IAsyncLifetime
         (await AttemptAsync("on etcd1 etcdctl get a")).Errors.Should().Contain("user name is empty");
     }
 
-    /// <summary>What the page warns of.</summary>
+    /// <summary>docs/operate/compose.md warns that ETCD_ROOT_PASSWORD has no effect on a new volume.</summary>
     [Fact]
     public async Task BitnamisStyle_OnANewVolume_IgnoresThePassword()
     {
@@ -106,11 +106,11 @@ public sealed class ComposeTests : IAsyncLifetime
         await ShellAsync("docker compose up -d");
     }
 
-    // podman-compose ends with 0 even if a command fails, so only the output tells.
+    // podman-compose exits with 0 even if a command fails, so check the output instead.
     private async Task BackUpAsync(string variables) =>
         (await ShellAsync(variables + Blocks["backup"])).Should().Contain("Snapshot saved");
 
-    /// <summary>Steps 2 and 3 of "Keep the data".</summary>
+    /// <summary>Runs steps 2 and 3 of "Keep the data" in docs/operate/compose.md.</summary>
     private async Task ReplaceAsync(string variables, string file)
     {
         await File.WriteAllTextAsync(_folder.Combine("compose.yaml"), file);

@@ -8,7 +8,9 @@ namespace KvStore.Machines.Tests;
 /// </summary>
 public sealed class DeveloperTests : IAsyncLifetime
 {
-    /// <summary>The SDK's package would bring ICU; this machine has only the SDK's folder.</summary>
+    /// <summary>
+    /// The SDK's environment. Globalization is invariant, because this machine has only the SDK's folder and no ICU.
+    /// </summary>
     private static readonly string[] Variables =
     [
         "--env=PATH=/usr/bin:/usr/sbin:/usr/share/dotnet:/root/.dotnet/tools",

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The image that stands in for etcd's, used as manifests and compose files use that one.</summary>
+/// <summary>Tests the drop-in replacement for etcd's image, used as manifests and compose files use etcd's.</summary>
 public sealed class EtcdImageTests : IAsyncLifetime
 {
     private readonly string _name = Podman.NewName();
@@ -12,7 +12,8 @@ public sealed class EtcdImageTests : IAsyncLifetime
     public async ValueTask DisposeAsync() => await Podman.RemoveAsync(_name);
 
     /// <summary>
-    /// An entry point would come before a compose file's command, and a variable would stand beside its flags.
+    /// The image must have no entry point, which would precede a compose file's command, and no variable that would mix
+    /// with that command's flags.
     /// </summary>
     [Fact]
     public async Task Settings_AreThoseOfEtcdsImage()
@@ -43,8 +44,8 @@ public sealed class EtcdImageTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// As a pod with fsGroup: a numeric user without a name, on a volume of root, with the command and variables of a
-    /// manifest.
+    /// Runs the image like a pod with fsGroup: as a numeric user without a name, on a volume of root, with the command
+    /// and variables of a manifest.
     /// </summary>
     [Fact]
     public async Task AsAnyUser_OnAVolumeOfRoot_Serves()

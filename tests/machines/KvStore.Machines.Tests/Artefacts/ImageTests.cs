@@ -69,7 +69,7 @@ public sealed class ImageTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Runs the commands at the top of the file. Only the published ports are changed, to free ones on loopback.
+    /// Runs the commands at the top of compose.yaml. Only the published ports are changed, to free ones on loopback.
     /// </summary>
     [Fact]
     public async Task Compose_StartsThreeMembersWithTls()

@@ -24,7 +24,7 @@ internal static class Release
     /// <summary>The image that stands in for etcd's.</summary>
     public static string EtcdImage => "localhost/kvstore-etcd:" + Version;
 
-    /// <summary>The option that shows a container the files in /release.</summary>
+    /// <summary>The podman option that mounts the release's files at /release.</summary>
     public static string Mount => $"--volume={Folder}:/release:ro";
 
     /// <summary>The systems to install on, by their names in prepare.sh.</summary>

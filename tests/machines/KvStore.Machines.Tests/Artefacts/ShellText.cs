@@ -23,7 +23,9 @@ internal static class ShellText
     public static string PutAndGet(string kvctl = "kvctl") =>
         $"export ETCDCTL_DIAL_TIMEOUT=1m ETCDCTL_COMMAND_TIMEOUT=1m; {Until(kvctl + " endpoint health")}; {kvctl} put a b; {kvctl} get a";
 
-    /// <summary>The blocks of a page that have a name behind their language, by that name.</summary>
+    /// <summary>
+    /// Returns a page's named code blocks by name. A block's name follows its language in the opening fence.
+    /// </summary>
     public static Dictionary<string, string> BlocksOf(string page) =>
         Regex
             .Matches(

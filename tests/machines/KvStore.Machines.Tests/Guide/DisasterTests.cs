@@ -33,13 +33,13 @@ public sealed class DisasterTests(Releases releases)
         await RestoreAsync(room);
     }
 
-    /// <summary>Leaves one backup, and member 1 stopped.</summary>
+    /// <summary>Tests failed and successful backups. Leaves one backup behind, and member 1 stopped.</summary>
     private static async Task BackUpAsync(MachineRoom room)
     {
         (await room.FailBlockAsync("backup", "KVCTL_CERT=cluster/client.crt KVCTL_KEY=cluster/client.key"))
             .Should()
             .Contain("no member gave a snapshot");
-        // Each download is killed before its end. Then the script is killed before it names its file.
+        // First kill each download midway. Then kill the script just before it renames the finished file.
         (await room.FailBlockAsync("backup", MachineRoom.Killing("kvctl")))
             .Should()
             .Contain("no member gave a snapshot");
@@ -62,7 +62,7 @@ public sealed class DisasterTests(Releases releases)
         var line = await room.PrepareRestoreAsync("backups/*.db", 1, 2);
         (await room.FailBlockAsync("restore", line, on: 2)).Should().Contain("a running member uses");
 
-        // Killed before the exchange, and then with a damaged file.
+        // Kill a restore before it swaps the data directories, and then try a restore from a damaged file.
         await room.KillBlockAsync("restore", line, on: 1, calls: MachineRoom.Exchange, count: 2);
         await room.SendAsync("damaged.db", 1, "backup.db");
         await room.FailBlockAsync("restore-check", line, on: 1);
@@ -70,7 +70,7 @@ public sealed class DisasterTests(Releases releases)
         await room.RunBlockAsync("start", on: 1);
         await room.UntilHealthyAsync();
 
-        // Killed after the exchange, and then taken back as the page says.
+        // Kill a restore after it has swapped the data directories, repeat it, and then undo it as the manual says.
         await room.RunBlockAsync("stop", on: 2);
         await room.KillBlockAsync("restore", line, on: 2, path: "/var/lib/kvstore/data/restoring");
         await room.RunBlockAsync("restore", line, on: 2);
@@ -85,12 +85,12 @@ public sealed class DisasterTests(Releases releases)
         await room.ShellAsync(LoseData, on: 3);
         await room.FailAsync("kvctl --command-timeout 1s put never there");
 
-        // Step 2 on a machine without data, where a refused start has left its empty directory.
+        // The recovery must fail on a machine without data, where a refused start has left an empty directory.
         await room.ShellAsync("install -d -o kvstore -m 700 /var/lib/kvstore/data", on: 2);
         await room.FailBlockAsync("quorum-lost", on: 2);
         await room.ClearAsync(2);
 
-        // The chosen machine. Its member was restarted, and is not ready without a majority.
+        // Recover on the surviving machine. Its member is restarted first, and cannot become ready without a majority.
         await room.ShellAsync("systemctl stop kvstore; systemctl start --no-block kvstore", on: 1);
         await room.UntilAsync("[ $(systemctl show -P MainPID kvstore) != 0 ]", on: 1);
         (await room.FailBlockAsync("clear-machine", on: 1)).Should().Be("activating\n");
@@ -101,7 +101,7 @@ public sealed class DisasterTests(Releases releases)
         await room.RunBlockAsync("quorum-lost", on: 1);
         await room.AddMemberAsync(2);
         await room.AddMemberAsync(3);
-        // The next start does not make a cluster of one again.
+        // A restart of the recovered member must not make a single-member cluster again.
         await room.RunBlockAsync("start-again", on: 1);
         (await room.VotersAsync()).Should().Be("member1 member2 member3");
     }
@@ -122,7 +122,7 @@ public sealed class DisasterTests(Releases releases)
             .Should()
             .BeEmpty();
 
-        // Again from the same file. Member 4 is forgotten at first, and keeps running with its old data.
+        // Restore the same backup again. Member 4 is forgotten at first, and keeps running with its old data.
         const string Revision = "kvctl get k -w fields | sed -n 's/^\"Revision\" : //p'";
         var seen = (await room.ShellAsync($"kvctl put later again > /dev/null; {Revision}")).Trim();
         var line = await room.PrepareRestoreAsync("backups/*.db", 1, 2, 4);

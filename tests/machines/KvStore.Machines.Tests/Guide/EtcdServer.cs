@@ -3,7 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// etcd 3.5 where the guide expects it, with a CA of its own, authentication, 2,000 keys, and a key with a lease.
+/// Runs etcd 3.5 at the address that the guide uses, with a CA of its own, authentication, 2,000 keys, and a key with a
+/// lease.
 /// </summary>
 internal static class EtcdServer
 {

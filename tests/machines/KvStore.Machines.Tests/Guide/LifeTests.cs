@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The first start, and the tasks of every day.</summary>
+/// <summary>Runs the guide's first start of a cluster, and its everyday tasks.</summary>
 public sealed class LifeTests(Releases releases)
 {
     [Fact]
@@ -74,8 +74,8 @@ public sealed class LifeTests(Releases releases)
         await room.SendMemberFileAsync(2);
         await room.ShellAsync("systemd-run --unit other --socket-property ListenStream=2379 sleep infinity", on: 2);
         (await room.FailBlockAsync("first-start", on: 2)).Should().Contain("address already in use");
-        // The socket goes first. A writer's connection would otherwise start its service again, which then keeps the
-        // port.
+        // Stop the socket unit first. A writer's connection would otherwise start its service again, which then keeps
+        // the port.
         await room.ShellAsync("systemctl stop other.socket; systemctl stop 'other.*'", on: 2);
         await room.ShellAsync(
             "cmp /etc/kvstore/kvstore.env /usr/share/kvstore/kvstore.env; [ ! -e /etc/kvstore/certs ]",
@@ -103,7 +103,7 @@ public sealed class LifeTests(Releases releases)
             """ROOT_PASSWORD=first; kvctl() { [ $1 != auth ] || kill -KILL $$; command kvctl "$@"; }"""
         );
         (await room.FailBlockAsync("auth-enable", "ROOT_PASSWORD=first")).Should().Contain("already exists");
-        // The page says to run the last two commands alone.
+        // After an interrupted run, the manual says to run only the block's last two commands.
         await room.ShellAsync(OperationsGuide.Block("auth-enable").Split('\n', 2)[1]);
     }
 
@@ -135,7 +135,8 @@ public sealed class LifeTests(Releases releases)
             .Should()
             .Contain("8589934592");
 
-        // The check only warns of a directory that the unit makes read-only.
+        // `member configure` only warns of a log directory that the systemd unit makes read-only, so the restart then
+        // fails.
         await room.ShellAsync(
             "install -d -o kvstore /srv/log; kvctl member configure ETCD_LOG_OUTPUTS=/srv/log/kvstore.log 2>&1 | grep ReadWritePaths",
             on: 2
@@ -160,7 +161,8 @@ public sealed class LifeTests(Releases releases)
             .Should()
             .Be("ok: member1 would start with its data in /var/lib/kvstore/data\n");
 
-        // The check names an invalid value as it has read it, so that can be compared with what systemd reads.
+        // `kvstore check` must parse an environment file as systemd does. Its error for an invalid value shows what it
+        // parsed.
         foreach (var value in new[] { "a # b", "\"a \\\" \\n\" 'b \\' c\"d\\ e  ", "a\\\nb" })
         {
             var read = await room.ShellAsync(

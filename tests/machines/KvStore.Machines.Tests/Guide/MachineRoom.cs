@@ -4,8 +4,8 @@ namespace KvStore.Machines.Tests;
 
 /// <summary>
 /// An administrator's machine and servers. Their network has the guide's addresses and no route to anywhere else: it is
-/// a bridge inside the administrator's machine. So rooms run side by side, and blocks run without any change. Files
-/// travel through the shared folder /post.
+/// a bridge inside the administrator's machine. So several tests can run at once, and the guide's blocks run unchanged.
+/// Files travel through the shared folder /post.
 /// </summary>
 internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
 {
@@ -13,7 +13,8 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     public const int Admin = 100;
 
     /// <summary>
-    /// Begins every command. kvctl's limits of 2 and 5 s are too short for a host that runs twenty machines.
+    /// The shell preamble of every command. kvctl's default timeouts of 2 and 5 s are too short for a host that runs
+    /// twenty machines.
     /// </summary>
     public const string Session = """
         export KVCTL_DIAL_TIMEOUT=10s KVCTL_COMMAND_TIMEOUT=40s
@@ -21,10 +22,12 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
 
         """;
 
-    /// <summary>Exchanges two directories. kvctl's first such call is a trial.</summary>
+    /// <summary>
+    /// The system call that swaps two directories. kvctl first makes a trial call, so the second call is the real swap.
+    /// </summary>
     public const string Exchange = "renameat2";
 
-    /// <summary>For a block that waits for a member that is down.</summary>
+    /// <summary>Short kvctl timeouts, for a block that would otherwise wait long for a member that is down.</summary>
     public const string Impatient = "KVCTL_DIAL_TIMEOUT=5s KVCTL_COMMAND_TIMEOUT=5s";
 
     private const string Renames = "?rename,?renameat";
@@ -134,7 +137,9 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
         await RunBlockAsync("clear-machine", on: number);
     }
 
-    /// <summary>Steps 1 and 2 of a restore. Returns the line for the members.</summary>
+    /// <summary>
+    /// Runs steps 1 and 2 of the guide's restore. Returns the line of shell variables that each member's steps need.
+    /// </summary>
     public async Task<string> PrepareRestoreAsync(string backup, params int[] numbers)
     {
         var line = await RunBlockAsync("restore-bump", $"BACKUP=$(ls {backup})");
@@ -153,7 +158,9 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
         await UntilHealthyAsync();
     }
 
-    /// <summary>Steps 3 to 5 of a restore.</summary>
+    /// <summary>
+    /// Runs steps 3 to 5 of the guide's restore: stops the members, restores their data, and starts them.
+    /// </summary>
     public async Task ExchangeDataAsync(string line, params int[] numbers)
     {
         await Task.WhenAll(numbers.Select(number => RunBlockAsync("stop", on: number)));
@@ -168,12 +175,13 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
         await ShellAsync($"rm -rf {name}; mv /post/to{number} {name}", number);
     }
 
-    /// <summary>Gives a server the file of a member; without a name, its own.</summary>
+    /// <summary>Copies a .member file to a server. By default, it is the file of that server's own member.</summary>
     public Task SendMemberFileAsync(int number, string? name = null) =>
         SendAsync($"cluster/{name ?? $"member{number}"}.member", number, "given.member");
 
     /// <summary>
-    /// Pastes a block of the guide into a shell without options. It must succeed. Returns its standard output.
+    /// Pastes a block of the guide into a shell without <c>set -e</c>. The block must succeed. Returns its standard
+    /// output.
     /// </summary>
     public Task<string> RunBlockAsync(string name, string variables = "", int on = Admin) =>
         ShellAsync(Pasted(name, variables), on);
@@ -184,10 +192,10 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
 
     /// <summary>Runs a block whose first kvctl is killed just before one of its system calls.</summary>
     /// <param name="name">The block.</param>
-    /// <param name="variables">Its variables.</param>
+    /// <param name="variables">The shell variables that the block needs.</param>
     /// <param name="on">The machine.</param>
     /// <param name="calls">The system calls to count.</param>
-    /// <param name="count">The number of the call.</param>
+    /// <param name="count">Which of the counted calls triggers the kill, starting at 1.</param>
     /// <param name="path">If given, only calls with this path count.</param>
     public async Task KillBlockAsync(
         string name,

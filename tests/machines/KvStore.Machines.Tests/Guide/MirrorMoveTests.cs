@@ -20,7 +20,7 @@ public sealed class MirrorMoveTests(Releases releases)
 
         (await room.FailBlockAsync("mirror-switch")).Should().Contain("there are still leases");
         await room.ShellAsync("/usr/share/kvstore/move.sh revoke-leases etcd");
-        // The first run ends between the two mirrors.
+        // Kill the switch after it has stopped the forward mirror, and before it starts the reverse mirror.
         (await room.FailBlockAsync("mirror-switch", "systemd-run() { kill -KILL $$; }; export -f systemd-run"))
             .Should()
             .Contain("both have the same");

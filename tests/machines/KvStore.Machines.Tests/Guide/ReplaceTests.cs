@@ -16,7 +16,7 @@ public sealed class ReplaceTests(Releases releases)
             .Should()
             .Contain("no member has the name member33");
 
-        // No machine has the first address.
+        // The first attempt has a mistyped address, which no machine has.
         await room.RunBlockAsync("replace-member", "OLD=member3 NEW=member4 ADDRESS=10.0.0.44");
         (await room.FailBlockAsync("remove-member", "OLD=member3")).Should().Contain("member4 is to replace member3");
         await room.RunBlockAsync("remove-member", "OLD=member4");

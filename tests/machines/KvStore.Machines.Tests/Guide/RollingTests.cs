@@ -109,7 +109,7 @@ public sealed class RollingTests(Releases releases)
         await room.RunBlockAsync("new-ca-trust");
         await InstallAsync(room, 1, 2);
 
-        // Member 3 is down during the change.
+        // Member 3 is down during the change of the CA.
         await room.RunBlockAsync("stop", on: 3);
         await room.FailBlockAsync("upgrade-prepare", MachineRoom.Impatient);
         (await room.FailBlockAsync("new-ca-finish")).Should().Contain("still those of the old CA");

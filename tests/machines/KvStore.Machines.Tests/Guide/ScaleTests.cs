@@ -26,7 +26,8 @@ public sealed class ScaleTests(Releases releases)
         (await room.VotersAsync()).Should().Be("member1 member2 member3 member4 member5");
         (await room.ShellAsync("cat /etc/kvstore/kvstore.env", on: 5)).Should().Contain("ETCD_MAX_TXN_OPS=500");
 
-        // Five survive the loss of two. These can be removed, but no third.
+        // Five members survive the loss of two. The two stopped members can then be removed, but a running member
+        // cannot.
         await room.RunBlockAsync("stop", on: 4);
         await room.RunBlockAsync("stop", on: 5);
         (await room.FailBlockAsync("remove-member", "OLD=member3")).Should().Contain("unhealthy cluster");

@@ -18,11 +18,11 @@ public sealed class SnapshotMoveTests(Releases releases)
             "from-etcd",
             $"{MachineRoom.Impatient} MOVE_ETCD_CERT=cluster/root.crt MOVE_ETCD_KEY=cluster/root.key"
         );
-        // move.sh starts kvctl through env.
+        // move.sh starts kvctl through env, so the kill must wrap env.
         await room.FailBlockAsync("from-etcd", MachineRoom.Killing("env"));
         (await room.ShellAsync("ls from-etcd*")).Should().Be("from-etcd.db.part\n");
 
-        // The check notices clients that were stopped too late.
+        // The writers are stopped only after the snapshot, so the comparison must find missing keys.
         await room.RunBlockAsync("from-etcd");
         await writers.StopAsync();
         await room.RestoreAsync("from-etcd.db", 1, 2, 3);

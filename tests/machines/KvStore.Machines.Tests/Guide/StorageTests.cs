@@ -66,7 +66,7 @@ public sealed class StorageTests(Releases releases)
         await room.RunBlockAsync("space-again");
         (await room.ShellAsync("kvctl alarm list; kvctl put k < value")).Should().Be("OK\n");
 
-        // The other way out is a higher quota.
+        // Fill the store again, and this time recover by raising the quota.
         await room.FailAsync(Fill);
         foreach (var number in Members)
             await room.RunBlockAsync("configure", "kvctl member configure ETCD_CORRUPT_CHECK_TIME=0s", number);
@@ -81,7 +81,7 @@ public sealed class StorageTests(Releases releases)
         (await room.FailAsync("head -c 500M /dev/zero > /var/lib/kvstore/ballast", on: 2))
             .Should()
             .Contain("No space left on device");
-        // The member notices it when it has used up the space that it has reserved for its log.
+        // The member notices the full disk only when it has used up the space that it has reserved for its log.
         await room.UntilAsync(
             "kvctl --endpoints https://10.0.0.1:2379 bench put --val-size 1000000 --key-space 5 --total 10 --warm-up 0s; ! curl -sf --noproxy '*' 10.0.0.2:2381/livez"
         );

@@ -1,9 +1,9 @@
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Clients that write during a procedure. One repeats each put until it is acknowledged, as an application would, and
-/// notes its key. Four others overwrite keys 20 times a second over connections that stay open. They end with the room
-/// at the latest.
+/// Clients that write during a procedure. One client retries each put until it is acknowledged, as an application
+/// would, and records its key. Four more overwrite keys 20 times a second over connections that stay open. All of them
+/// end at the latest when the machines are disposed.
 /// </summary>
 internal sealed class Writers(MachineRoom room)
 {
@@ -35,7 +35,7 @@ internal sealed class Writers(MachineRoom room)
         await UntilMoreAsync();
     }
 
-    /// <summary>Fails if a put was not acknowledged within a minute.</summary>
+    /// <summary>Stops the writers, and fails if any put was not acknowledged within a minute.</summary>
     public async Task StopAsync()
     {
         await UntilMoreAsync();

@@ -5,7 +5,9 @@ namespace KvStore.Machines.Tests;
 /// <summary>Runs programs on the machine that the tests run on.</summary>
 internal static class Host
 {
-    /// <summary>One command may install and start several members, while other tests do the same.</summary>
+    /// <summary>
+    /// The timeout is long because one command may install and start several members, while other tests do the same.
+    /// </summary>
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(10);
 
     public static Task<ProcessResult> AttemptAsync(string program, params IEnumerable<string> arguments) =>

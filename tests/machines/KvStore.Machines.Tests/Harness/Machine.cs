@@ -11,7 +11,9 @@ internal sealed class Machine : IAsyncDisposable
 
     public string Name { get; } = Podman.NewName();
 
-    /// <summary>The host's number for the machine's first process, which names the machine's namespaces.</summary>
+    /// <summary>
+    /// The host's process ID of the machine's init process, through which the machine's namespaces are reached.
+    /// </summary>
     public string ProcessId { get; private set; } = "";
 
     /// <summary>

@@ -1,6 +1,6 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>What the other tests take for granted about a machine.</summary>
+/// <summary>Checks the assumptions that the other tests make about a fresh machine.</summary>
 public sealed class MachineTests
 {
     [Fact]

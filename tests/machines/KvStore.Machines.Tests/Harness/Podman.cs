@@ -8,8 +8,8 @@ internal static class Podman
     public const string DefaultSuite = "bookworm";
 
     /// <summary>
-    /// Begins the arguments that start a container. podman's own limits are higher than some hosts allow. The timeout
-    /// removes the containers of a test run that was killed.
+    /// The common arguments that start a container. podman's default ulimits are higher than some hosts allow. The
+    /// timeout removes the containers of a test run that was killed.
     /// </summary>
     public static IReadOnlyList<string> Run { get; } =
     ["run", "--rm", "--pull=never", "--timeout=1800", "--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096"];
@@ -20,7 +20,7 @@ internal static class Podman
 
     public static string NewName() => $"kvstore-test-{Guid.NewGuid():N}";
 
-    // crun refuses hosts that mix both versions of control groups.
+    // Use runc, because crun refuses hosts that mix cgroup v1 and v2.
     public static Task<ProcessResult> AttemptAsync(params IEnumerable<string> arguments) =>
         Host.AttemptAsync("podman", ["--runtime=runc", .. arguments]);
 

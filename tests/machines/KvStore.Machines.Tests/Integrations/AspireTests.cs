@@ -25,7 +25,7 @@ public sealed class AspireTests
             $"CONTAINERS_CONF={folder.Combine("containers.conf")}",
             "ASPIRE_CONTAINER_RUNTIME=podman",
             "DcpPublisher__WaitForResourceCleanup=true",
-            // These three would use the internet.
+            // Turn off the three features that would use the internet.
             "ASPIRE_VERSION_CHECK_DISABLED=true",
             "ASPIRE_ENABLE_CONTAINER_TUNNEL=false",
             "DOTNET_CLI_TELEMETRY_OPTOUT=1",

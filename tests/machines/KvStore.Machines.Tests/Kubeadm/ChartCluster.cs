@@ -47,7 +47,8 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
     public HashSet<string> BlocksRun { get; } = [];
 
     /// <summary>
-    /// With <paramref name="isIpv6"/>, pods, Services and the control plane have only such addresses.
+    /// Starts Kubernetes. With <paramref name="isIpv6"/>, pods, Services and the control plane have only IPv6
+    /// addresses.
     /// </summary>
     public async Task StartAsync(bool isIpv6 = false)
     {
@@ -78,7 +79,7 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
             "stacked",
             isIpv6 ? """ENDPOINT='"[fd00::1]:6443"'""" : $"ENDPOINT={First.Address}:6443"
         );
-        // Controllers that lose their lease on a busy machine would restart.
+        // Turn off leader election, because controllers that lose their lease on a busy machine would restart.
         await First.ShellAsync(
             """printf '%s: {extraArgs: [{name: leader-elect, value: "false"}]}\n' controllerManager scheduler >> kubeadm.yaml"""
         );
@@ -160,7 +161,9 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
     private static string Program(string path) =>
         $"--volume={Path.Combine(Checkout.Root, path)}:/usr/local/bin/{Path.GetFileName(path)}:ro";
 
-    /// <summary>The last of those that <c>kubeadm init</c> prints is for workers.</summary>
+    /// <summary>
+    /// Matches the join commands that <c>kubeadm init</c> prints. The last of them is for worker nodes.
+    /// </summary>
     [GeneratedRegex(@"kubeadm join (.*\\\n)*.*")]
     private static partial Regex JoinCommand();
 }

@@ -3,8 +3,8 @@ using static KvStore.Machines.Tests.ChartCluster;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// The chart on three real nodes, with a writer. It begins as the chart of the release c0d77520, which runs today's
-/// image.
+/// Tests the chart on three real nodes while a client writes. The test first installs the chart of release c0d77520
+/// with the current image.
 /// </summary>
 [Collection(nameof(KubeadmTests))]
 public sealed class HelmNodesTests : IAsyncDisposable
@@ -46,7 +46,10 @@ public sealed class HelmNodesTests : IAsyncDisposable
         _cluster.BlocksRun.Should().Contain("restore");
     }
 
-    /// <summary>The earlier chart ignores the global values. No node could provide that class or that image.</summary>
+    /// <summary>
+    /// Installs the earlier chart, which ignores the global values. Their storage class and registry do not exist, so
+    /// any later use of them fails.
+    /// </summary>
     private async Task InstallEarlierChartAsync()
     {
         await _cluster.UnpackEarlierChartAsync("c0d77520");
@@ -64,7 +67,7 @@ public sealed class HelmNodesTests : IAsyncDisposable
         );
     }
 
-    /// <summary>Returns the nodes of the members after the drained one is back.</summary>
+    /// <summary>Drains a node and brings it back. Returns the nodes on which the members then run.</summary>
     private async Task<string[]> DrainAsync(string phaseMeanwhile)
     {
         await ShellAsync(
@@ -90,7 +93,8 @@ public sealed class HelmNodesTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// With the earlier values, and then with new ones. The user and the group are those that OpenShift would set.
+    /// Upgrades the chart with the earlier values, and then with new values. The user and group IDs are as OpenShift
+    /// would set them.
     /// </summary>
     private async Task UpgradeAsync()
     {
@@ -146,7 +150,7 @@ public sealed class HelmNodesTests : IAsyncDisposable
         await ShouldRunTheReleaseAsync();
     }
 
-    /// <summary>All members have the new image, and then one cannot start with it any more.</summary>
+    /// <summary>Rolls back a finished upgrade, after one member can no longer start with the new image.</summary>
     private async Task RollBackAFinishedUpgradeAsync()
     {
         await Task.WhenAll(
@@ -167,7 +171,8 @@ public sealed class HelmNodesTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// What the script is for: Kubernetes alone stops a sound member, or with the feature gate replaces none.
+    /// Shows why a rollback needs the manual's script. On its own, Kubernetes stops a healthy member, or, with the
+    /// feature gate MaxUnavailableStatefulSet, replaces no pod.
     /// </summary>
     private async Task RollBackWithoutTheScriptAsync()
     {
@@ -225,7 +230,9 @@ public sealed class HelmNodesTests : IAsyncDisposable
         await ShellAsync("kubectl rollout status statefulset/kvstore");
     }
 
-    /// <summary>The advice must work from any namespace.</summary>
+    /// <summary>
+    /// Runs the command that doctor advises for a lost member. The command must work from any namespace.
+    /// </summary>
     private async Task RejoinAsDoctorAdvisesAsync()
     {
         const string Advice =
@@ -249,7 +256,7 @@ public sealed class HelmNodesTests : IAsyncDisposable
     private async Task RestoreAsync(string[] acknowledged)
     {
         const string Files = "/var/volumes/*/kvstore/*.db";
-        // The second backup from now on has begun after all those writes.
+        // Wait for two more backups, because only the second is sure to have started after the acknowledged writes.
         await ShellAsync("touch now");
         await _cluster.First.UntilAsync($"[ $(find {Files} -newer now | wc -l) = 2 ] && [ $(ls {Files} | wc -l) = 2 ]");
         await ShellAsync("""kubectl patch cronjob kvstore-backup --patch 'spec: {suspend: true}'""");

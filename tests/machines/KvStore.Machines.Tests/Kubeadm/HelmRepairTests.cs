@@ -4,7 +4,7 @@ namespace KvStore.Machines.Tests;
 
 /// <summary>
 /// Members lose their volumes on three real nodes, with a writer and authentication. Helm installs the first cluster.
-/// The second one is rendered, and takes the Secrets that the first one has left as the user's own.
+/// The second cluster comes from rendered manifests, and gets the first cluster's Secrets as user-supplied Secrets.
 /// </summary>
 [Collection(nameof(KubeadmTests))]
 public sealed class HelmRepairTests : IAsyncDisposable
@@ -100,8 +100,8 @@ public sealed class HelmRepairTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// All members are empty now, as they were at the first installation. The waiting ones are restarted, because a
-    /// process that has seen data founds nothing, whatever the chart allows.
+    /// Leaves all members empty, as at the first installation. The waiting members are restarted, because a process
+    /// that has seen data never founds a cluster, whatever the chart allows.
     /// </summary>
     private async Task LoseTheLastVolumeAsync()
     {
@@ -120,7 +120,10 @@ public sealed class HelmRepairTests : IAsyncDisposable
             """
         );
 
-    /// <summary>The second apply has a further user, and so another job. The third one has the hooks.</summary>
+    /// <summary>
+    /// Applies the rendered chart three times. The second apply adds a user, and so has a new job. The third includes
+    /// the hooks.
+    /// </summary>
     private async Task RenderAsync()
     {
         await ShellAsync(

@@ -44,7 +44,7 @@ public sealed class HelmTests : IAsyncDisposable
             .BeEquivalentTo(Blocks.Keys);
     }
 
-    /// <summary>The node lacks the image. Helm is killed while it waits.</summary>
+    /// <summary>Installs with an image that the node lacks, and kills Helm while it waits.</summary>
     private async Task InterruptedInstallationAsync()
     {
         await ShellAsync(
@@ -109,7 +109,7 @@ public sealed class HelmTests : IAsyncDisposable
         (await ShellAsync(Pods)).Should().Be(pods);
     }
 
-    /// <summary>No node has room for the new pod. Helm is killed while it waits.</summary>
+    /// <summary>Upgrades to a pod that no node has room for, and kills Helm while it waits.</summary>
     private async Task InterruptedUpgradeAsync()
     {
         var untouched = (await ShellAsync(Pods)).Split(' ')[..2];
@@ -128,8 +128,8 @@ public sealed class HelmTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// The settings restart the members. Kubernetes, a shell or kvctl would change the odd texts, if one of them read
-    /// them.
+    /// Upgrades with settings that restart the members. The values have special characters that Kubernetes, the shell
+    /// and kvctl must not expand.
     /// </summary>
     private async Task UpgradeAsync()
     {
@@ -194,7 +194,8 @@ public sealed class HelmTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// One member with given Secrets and an archive. Its first client certificate is no administrator's.
+    /// Installs a second release: one member with user-supplied Secrets and an archive. The first attempt must fail,
+    /// because its client certificate is not root's.
     /// </summary>
     private async Task SecondReleaseAsync()
     {
@@ -255,7 +256,8 @@ public sealed class HelmTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// Also waits for a further write of the load, so that each procedure has writes before and after it.
+    /// Asserts that all members serve. Also waits for another write, so that each procedure has writes before and after
+    /// it.
     /// </summary>
     private async Task ShouldServeAsync(int members)
     {

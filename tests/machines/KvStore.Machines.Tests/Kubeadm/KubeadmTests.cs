@@ -14,7 +14,10 @@ namespace KvStore.Machines.Tests;
 [Collection(nameof(KubeadmTests))]
 public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
 {
-    /// <summary>Without a pod network, no node is ready, and neither a job nor CoreDNS runs.</summary>
+    /// <summary>
+    /// The upgrade skips some preflight checks: without a pod network, no node is ready, and neither jobs nor CoreDNS
+    /// run.
+    /// </summary>
     private const string Upgrade =
         "kubeadm upgrade apply $(kubeadm version -o short) --yes --ignore-preflight-errors "
         + "CreateJob,ControlPlaneNodesReady,CoreDNSUnsupportedPlugins,CoreDNSMigration,"
@@ -111,7 +114,8 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
 
     private static async Task UpgradeAsync(StackedCluster cluster)
     {
-        // The configuration still names etcd. Only the tag keeps kubeadm from bringing it back.
+        // kubeadm's configuration still names etcd's image. Only the running image's tag keeps the upgrade from
+        // bringing etcd back.
         (await cluster.First.AttemptBlockAsync("pinned")).ExitCode.Should().Be(1);
         (await cluster.First.ShellAsync(Upgrade + " 2>&1")).Should().Contain("Skipping etcd upgrade");
         (await cluster.First.ProgramAsync()).Should().Be("kvstore");
@@ -122,7 +126,7 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         await cluster.RunBlockAsync("install", newer);
         await cluster.First.RunBlockAsync("pin", newer);
         (await cluster.First.RunBlockAsync("pinned")).Should().EndWith($"-kvstore.{Release.Version}.1\n");
-        // The third node would repeat the second.
+        // Upgrade only two nodes, because the third would take the same steps as the second.
         foreach (var node in cluster.Nodes.Take(2))
         {
             var log = await node.ShellAsync(
@@ -189,7 +193,8 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
     }
 
     /// <summary>
-    /// First the file is damaged. Then the shell is killed when the node has neither its old data nor the new.
+    /// Makes a restore fail twice: with a damaged backup, and by a kill while neither the old nor the new data is in
+    /// place.
     /// </summary>
     private static async Task SpoilRestoreAsync(Node node, string variables)
     {
@@ -203,7 +208,7 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Creates a ConfigMap, and returns its resource version. It repeats the request while the members elect a leader.
+    /// Creates a ConfigMap, and returns its resource version. It retries the request while the members elect a leader.
     /// </summary>
     private static async Task<long> CreateAsync(Node node, string name)
     {
@@ -217,7 +222,7 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
     private static async Task<string> VotersAsync(Node node) =>
         (await node.ShellAsync("kvctl member list | grep ', started, .*, false$' | cut -d, -f3 | sort | xargs")).Trim();
 
-    /// <summary>What the member answers to each probe of its manifest.</summary>
+    /// <summary>Returns the HTTP status of each probe in the member's manifest.</summary>
     private static Task<string> ProbesAsync(Node node) =>
         node.ShellAsync(
             """

@@ -11,7 +11,8 @@ internal sealed class Node(int number) : IAsyncDisposable
     public const string IgnoredChecks = "SystemVerification,FileContent--proc-sys-net-ipv4-ip_forward";
 
     /// <summary>
-    /// Begins every command. kvctl's limits of 2 and 5 s are too short for a host that runs three control planes.
+    /// The shell preamble of every command. kvctl's default timeouts of 2 and 5 s are too short for a host that runs
+    /// three control planes.
     /// </summary>
     private const string Session = """
         export KVCTL_DIAL_TIMEOUT=10s KVCTL_COMMAND_TIMEOUT=40s
@@ -57,7 +58,7 @@ internal sealed class Node(int number) : IAsyncDisposable
     /// <summary>
     /// Completes the kubeadm.yaml that a block has written, and founds the control plane. Returns kubeadm's output.
     /// </summary>
-    /// <param name="address">The API server's, if it is not <see cref="Address"/>.</param>
+    /// <param name="address">The API server's address, if it is not <see cref="Address"/>.</param>
     public async Task<string> InitAsync(string? address = null)
     {
         await ShellAsync(
@@ -99,7 +100,7 @@ internal sealed class Node(int number) : IAsyncDisposable
     public Task UntilReadyAsync() =>
         UntilAsync($"curl -fsS --max-time 10 --cacert $K/pki/ca.crt https://{Address}:6443/readyz");
 
-    /// <summary>The file of the member's process: that of KvStore, or that of etcd.</summary>
+    /// <summary>Returns the name of the executable that the member runs, which tells KvStore from etcd.</summary>
     public async Task<string> ProgramAsync() =>
         Path.GetFileName((await ShellAsync("readlink /proc/$(pgrep -x etcd)/exe")).Trim());
 

@@ -39,7 +39,7 @@ internal sealed partial class StackedCluster : IAsyncDisposable
     public Task<string[]> ProgramsAsync() => Task.WhenAll(Nodes.Select(node => node.ProgramAsync()));
 
     /// <summary>
-    /// Gives all nodes the backup of the first. Returns the variables for step 2 of the guide's restore.
+    /// Gives all nodes the first node's backup. Returns the variables for step 2 of the guide's restore.
     /// </summary>
     public async Task<string> PrepareRestoreAsync()
     {
@@ -53,7 +53,10 @@ internal sealed partial class StackedCluster : IAsyncDisposable
 
     private Task UntilReadyAsync() => Task.WhenAll(Nodes.Select(node => node.UntilReadyAsync()));
 
-    /// <summary>The first command of this kind that <c>kubeadm init</c> prints, with its continued lines.</summary>
+    /// <summary>
+    /// Matches a join command that <c>kubeadm init</c> prints, with its continued lines. The first is for control-plane
+    /// nodes.
+    /// </summary>
     [GeneratedRegex(@"kubeadm join (.*\\\n)*.*")]
     private static partial Regex JoinCommand();
 }

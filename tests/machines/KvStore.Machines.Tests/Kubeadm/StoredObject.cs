@@ -6,7 +6,8 @@ namespace KvStore.Machines.Tests;
 internal readonly record struct StoredObject(string Key, long Created)
 {
     /// <summary>
-    /// Kubernetes deletes these itself: they expire, mirror a manifest, or are kubeadm's health check.
+    /// The prefixes of objects that Kubernetes deletes itself: they expire, mirror a manifest, or are kubeadm's health
+    /// check.
     /// </summary>
     private static readonly string[] ShortLived =
     [

@@ -90,7 +90,7 @@ internal sealed class PodTranslator(HttpClient api, string folder, string subnet
             catch (HttpRequestException missing)
                 when (missing.StatusCode == HttpStatusCode.NotFound && reference["optional"] is not null)
             {
-                // An optional map adds nothing.
+                // An optional ConfigMap that does not exist adds no variables.
             }
         }
 
@@ -115,7 +115,10 @@ internal sealed class PodTranslator(HttpClient api, string folder, string subnet
         return $"{long.Parse(quantity[..^2], CultureInfo.InvariantCulture) << 30}";
     }
 
-    /// <summary>As with a kubelet, the folder belongs to root, and the pod reaches it through its fsGroup.</summary>
+    /// <summary>
+    /// Creates a volume's folder. As with a kubelet, the folder belongs to root, and the pod reaches it through its
+    /// fsGroup.
+    /// </summary>
     private async Task<string> FolderAsync(JsonNode pod, JsonNode volume)
     {
         var name = volume["persistentVolumeClaim"] is { } claim

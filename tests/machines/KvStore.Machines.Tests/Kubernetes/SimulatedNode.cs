@@ -110,7 +110,7 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
 
         if (!_processes.TryGetValue(name, out var process))
         {
-            // Without --rm, so that the log of a pod that exits stays.
+            // Create the container without --rm, so that the log of a pod that exits is kept.
             await Podman.CommandAsync([
                 "create",
                 .. Podman.Run.Except(["run", "--rm"]),
@@ -125,8 +125,8 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
         if (process is null || !Directory.Exists("/proc/" + process))
         {
             await Podman.CommandAsync("restart", container);
-            // This fails if the pod's process ends at that moment. Like one that has ended, it gets no process, and is
-            // started again in the next round.
+            // `podman inspect` fails if the pod's process exits at that moment. The pod then counts as exited, and is
+            // restarted in the next round.
             var inspected = await Podman.AttemptAsync("inspect", "--format={{.State.Pid}}", container);
             _processes[name] = process = inspected.Errors.Contains("no such process", StringComparison.Ordinal)
                 ? "0"

@@ -162,7 +162,9 @@ public sealed class TenantTests : IDisposable
         return api;
     }
 
-    /// <summary>An orderly stop would wait a minute for the controller's watches.</summary>
+    /// <summary>
+    /// Kills the API server, because an orderly stop would wait a minute for the controller's watches.
+    /// </summary>
     private static async Task StopAsync(ChildProcess api)
     {
         api.Signal(ChildProcess.SignalKill);
