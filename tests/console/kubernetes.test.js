@@ -1,4 +1,4 @@
-// Kubernetes' objects in a real browser. kvctl decodes them, so one member of one kind is enough.
+// Tests Kubernetes' objects in a real browser. kvctl decodes them, not the server, so a single member is enough.
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { Cluster, base64 } from './support/cluster.js';

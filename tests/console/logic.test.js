@@ -1,4 +1,4 @@
-// The modules of the page that need no browser.
+// Tests the modules of the console's page that need no browser.
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { test } from 'node:test';
@@ -31,7 +31,7 @@ test('any bytes become visible text that leads back to them', () => {
 test('an editor gives back the bytes that were not touched', () => {
     for (let round = 0; round < 10_000; round++) {
         const bytes = some([...'a \t\r\n\0\x85\xff\\x', '\r\n', '\r\n', '\\x41', '\xef\xbb\xbf', '\xe2\x80\xa8', '\xc3\xa4'], below(7)).join('');
-        // A text field changes line ends like this.
+        // A browser's text field turns CR and CRLF into LF, so the test does too.
         for (const { text, read } of [asText(bytes), asHex(bytes)]) assert.equal(read(text.replace(/\r\n?/g, '\n')), bytes);
     }
     assert.equal(asText('a\r\n').read('a\nb\n'), 'a\r\nb\r\n');

@@ -1,4 +1,5 @@
-// The tree and the search with a million keys. The delimiter decides their shape: one flat folder, a thousand folders, or several levels.
+// Tests the tree and the search with a million keys. The delimiter decides the tree's shape: one flat folder, a
+// thousand folders, or several levels.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cluster } from './support/cluster.js';
@@ -19,7 +20,7 @@ for (const kind of ['kvstore', 'etcd']) test(`a million keys in ${kind}`, async 
     await item('m/ 1,000,000').waitFor();
     await item('0.0.0:0.99').waitFor();
 
-    /** Reports the time instead of asserting it; FolderScanTests limits the work. */
+    /** Runs one action on the tree. Its time is only reported, because FolderScanTests already limits the work. */
     async function step(name, action, expected) {
         const [request] = await Promise.all([operator.page.waitForEvent('requestfinished', sent => sent.url().endsWith('/tree')), action()]);
         await item(expected).waitFor();
@@ -50,7 +51,10 @@ for (const kind of ['kvstore', 'etcd']) test(`a million keys in ${kind}`, async 
     assert.deepEqual(operator.problems, []);
 });
 
-/** The ten hits are spread over all keys. The page itself presses Stop at the first one, so that the search cannot end before. */
+/**
+ * Searches for ten keys that are spread over the whole range. A script in the page presses Stop at the first hit, so
+ * that the search cannot finish first.
+ */
 async function search(operator, context) {
     const hits = operator.find('list', 'Found keys').getByRole('link');
     await operator.page.evaluate(() => new MutationObserver((_, observer) => {

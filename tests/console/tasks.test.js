@@ -1,4 +1,5 @@
-// Tasks of an operator in a real browser, on three members and on etcd. The tasks of one cluster run in order and share its data.
+// Tests an operator's tasks in a real browser, on three KvStore members and on etcd. The tasks of one cluster run in
+// order and share its data.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, afterEach, before, describe, it } from 'node:test';
@@ -213,7 +214,7 @@ for (const [kind, size] of [['kvstore', 3], ['etcd', 1]]) describe(kind, () => {
             await Promise.all([figure('Latency of a test read'), figure('Duration of syncs')]);
             await page.getByLabel('Figure of calls and syncs').selectOption('99th percentile');
             await figure('Duration of syncs');
-            // etcd has the metric since 3.7.
+            // etcd has the metric for the latency of calls only since 3.7.
             await (kind === 'etcd' ? operator.sees('Latency of calls', /No member reports this|member1 [\d.,]+ m?s/) : figure('Latency of calls'));
         } finally {
             done.abort();

@@ -14,7 +14,7 @@ const ETCD = process.env.KVSTORE_ETCD_DIR ?? join(ROOT, '.cache/etcd/usr/bin');
 const SERVERS = { kvstore: process.env.KVSTORE_SERVER ?? built('KvStore.Server', 'kvstore'), etcd: join(ETCD, 'etcd') };
 const run = promisify(execFile);
 
-/** The programs get only what they need to start: a caller's own endpoints and proxies must not lead a test to another host. */
+/** The programs get a minimal environment, so that a caller's endpoints or proxies cannot lead to another host. */
 const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(PATH|HOME|TMPDIR|DOTNET_.*)$/.test(name)));
 
 export const base64 = bytes => Buffer.from(bytes).toString('base64');
@@ -63,7 +63,7 @@ export class Cluster {
         return response.json();
     }
 
-    /** Returns the revision. */
+    /** Puts a key, and returns the new revision. */
     async put(key, value, lease) {
         return (await this.call('kv/put', { key: base64(key), value: base64(value), lease })).header.revision;
     }
@@ -105,7 +105,7 @@ async function freePorts(count) {
     return ports;
 }
 
-/** The first match in a process's output. */
+/** Waits until a process prints a match for the pattern, and returns that match. */
 const printed = (child, pattern) => new Promise((resolve, reject) => {
     let output = '';
     for (const stream of [child.stdout, child.stderr]) {

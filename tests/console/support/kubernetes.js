@@ -2,7 +2,10 @@
 
 const varint = value => value < 128 ? [value] : [value % 128 + 128, ...varint(Math.floor(value / 128))];
 
-/** Fields by number. A value is a number, text, bytes, a message, or an array for a repeated field. */
+/**
+ * Encodes a protobuf message from its fields by number. A value is a number, text, bytes, a message, or an array for a
+ * repeated field.
+ */
 export const message = fields => Buffer.concat(Object.entries(fields).flatMap(([number, values]) => [values].flat().map(value => {
     if (typeof value === 'number') return Buffer.from([...varint(8 * number), ...varint(value)]);
     const bytes = typeof value === 'string' || Buffer.isBuffer(value) ? Buffer.from(value) : message(value);

@@ -1,4 +1,4 @@
-// A person at a browser. It finds things by role and label, as a screen reader does.
+// Drives the console in a browser as a person would. Elements are found by role and label, as by a screen reader.
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
