@@ -67,7 +67,7 @@ Expect(
     "checks its health"
 );
 
-// The HTTP handler of each runtime reports an unanswered ping in its own way.
+// Test a ping timeout on .NET 8 too, because each runtime's HTTP handler reports an unanswered ping differently.
 using var pinging = new KvClient(
     options with
     {
