@@ -5,8 +5,7 @@ using KvStore.Protocol;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// etcd's errors on the wire: the two enumerations of status codes are one, and every error of the table passes
-/// unchanged.
+/// The two enums of status codes agree, and each of etcd's errors keeps its code and text on the wire.
 /// </summary>
 public sealed class ErrorMappingTests
 {

@@ -169,8 +169,8 @@ public sealed class HostileRequestTests : IAsyncLifetime
         {
             using var stream = _host.Channel.OpenStream(ApiHost.Path("Watch/Watch"));
             await stream.WriteAsync(DamagedBytes.Of(request.ToByteArray(), prng));
-            // A good one after it, so that there is an answer in any case. The server may have ended the stream
-            // already.
+            // A valid request follows the damaged request, so that the server always has something to answer. The write
+            // fails if the server has ended the stream already.
             await stream.WriteAsync(request.ToByteArray()).ContinueWith(static _ => { }, TaskScheduler.Default);
             try
             {
@@ -187,7 +187,7 @@ public sealed class HostileRequestTests : IAsyncLifetime
     public async Task KeepAliveRequest_ThatIsNoMessage_EndsItsStream()
     {
         using var stream = _host.Channel.OpenStream(ApiHost.Path("Lease/LeaseKeepAlive"));
-        // A field of two bytes that has one.
+        // The field declares a length of two bytes, but only one byte follows.
         await stream.WriteAsync(new byte[] { 0x12, 2, 0 });
         var refused = (
             await Awaiting(async () => await stream.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()

@@ -84,7 +84,7 @@ public sealed class KvServiceTests : IAsyncLifetime
         deleted.PrevKvs.Select(kv => kv.Value.ToStringUtf8()).Should().Equal("1", "2");
     }
 
-    // Kubernetes' create: compare, put, empty else. The revision comes from the outer header.
+    // Kubernetes creates a key with this transaction, and reads the revision from the outer header.
     [Fact]
     public async Task Txn_ThatWrites_GoesThroughTheLog()
     {
@@ -234,7 +234,7 @@ public sealed class KvServiceTests : IAsyncLifetime
     public async Task Request_ThatEtcdRefuses_IsRefusedInItsWords(string method, IMessage request, string status) =>
         (await _host.RefusalAsync(method, request)).Should().Be(status);
 
-    // M18: the refusing member raises the alarm, and the state machine keeps refusing; deletions pass.
+    // M18: the member that refuses the put raises NOSPACE. The state machine then refuses all puts, but allows deletes.
     [Fact]
     public async Task Put_BeyondTheQuota_IsRefusedAndRaisesTheAlarm()
     {
@@ -292,7 +292,8 @@ public sealed class KvServiceTests : IAsyncLifetime
         (await _host.RefusalAsync("KV/Put", Put("k", "v"))).Should().Be("Unknown: etcdserver: too many requests");
     }
 
-    // R16: the caller's deadline ends the waiting; what was proposed stays proposed, and is not said to have failed.
+    // R16: the deadline ends only the caller's wait. The proposed write still takes effect, and is not reported as
+    // refused.
     [Fact]
     public async Task Put_BeyondTheCallersDeadline_EndsTheWaitingOnly()
     {

@@ -8,7 +8,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Calls that ask for a leader (metadata hasleader) while one is being elected, and when none is for too long.
+/// Tests calls that require a leader (metadata hasleader), during a short election and during a long time without a
+/// leader.
 /// </summary>
 public sealed class LeaderlessCallTests
 {
@@ -40,7 +41,7 @@ public sealed class LeaderlessCallTests
         (await host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false)).StatusCode.Should().Be(503);
     }
 
-    /// <summary>The waiting calls are never swept here, so only the missing leader can end the probe.</summary>
+    /// <summary>The sweep of timed-out calls is off, so only the lack of a leader can end the probe.</summary>
     [Fact]
     public async Task HealthProbe_ThatWaitsForAnElection_FailsWhenTheNextLeaderIsOverdue()
     {
@@ -75,7 +76,7 @@ public sealed class LeaderlessCallTests
     }
 
     /// <summary>
-    /// The streams of before were ended; one that is opened as soon as there is a leader again is not.
+    /// A long election ends the open watches. A watch that is opened right after the election must stay open.
     /// </summary>
     [Fact]
     public async Task WatchAfterALongElection_IsNotEndedWithThoseOfBefore()

@@ -10,7 +10,7 @@ public sealed class LongLeaseAnswerTests
 {
     private const long Lease = long.MaxValue;
 
-    /// <summary>Each answer has about 400 kB, so the budget holds one.</summary>
+    /// <summary>Each response has about 400 kB, so the memory budget holds only one response at a time.</summary>
     [Theory]
     [InlineData("Lease/LeaseLeases")]
     [InlineData("Lease/LeaseTimeToLive")]

@@ -9,7 +9,10 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Lease, Cluster, Maintenance, Health, the rules before every call, and the plain endpoints.</summary>
+/// <summary>
+/// Tests the Lease, Cluster, Maintenance and Health services, the checks that precede every call, and the plain HTTP
+/// endpoints.
+/// </summary>
 public sealed class OtherServicesTests : IAsyncLifetime
 {
     private ApiHost _host = null!;
@@ -54,7 +57,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
             .Be(-1);
     }
 
-    /// <summary>The alarm is checked before the time that is asked for, as by etcd.</summary>
+    /// <summary>As in etcd, the alarm is checked before the TTL.</summary>
     [Fact]
     public async Task Grant_OfATtlTooLargeDuringAnAlarm_IsRefusedForTheAlarm()
     {
@@ -96,8 +99,8 @@ public sealed class OtherServicesTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// The lease still protected the data at the response's revision. The test changes a key while the leader renews
-    /// the lease.
+    /// The response must carry a revision at which the lease was still alive. The test changes a key while the leader
+    /// renews the lease.
     /// </summary>
     [Fact]
     public async Task KeepAlive_KeysChangeMeanwhile_HasTheRevisionOfBeforeTheRenewal()
@@ -158,7 +161,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
             .Be("Unavailable: etcdserver: request timed out");
     }
 
-    // The answering end on a member that was deposed meanwhile.
+    // A forwarded keep-alive arrives after the member has lost its leadership.
     [Fact]
     public async Task PeerCall_OnAMemberThatDoesNotLead_IsRefused()
     {
@@ -219,7 +222,9 @@ public sealed class OtherServicesTests : IAsyncLifetime
             .Should()
             .Be("InvalidArgument: etcdserver: given member URLs are invalid");
 
-    /// <summary>An alarm may name no member; then Go's text of it has none.</summary>
+    /// <summary>
+    /// Go's protobuf text format omits a member ID of 0, so the error text has only the alarm's type.
+    /// </summary>
     [Fact]
     public async Task Status_OfAnAlarmOfNoMember_NamesNone()
     {
@@ -308,7 +313,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// A stream that tells the state at once and stays open: the state does not change while the process lives.
+    /// The stream sends one status and nothing more, because the status is constant while the process runs.
     /// </summary>
     [Fact]
     public async Task HealthWatch_TellsTheStateAndStaysOpen()
@@ -356,7 +361,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
             .Be("OutOfRange: etcdserver: mvcc: required revision is a future revision");
     }
 
-    // As etcd's, it has no header.
+    // etcd sends these two responses without a header, too.
     [Fact]
     public async Task DefragmentAndMoveLeader_HaveNoHeader()
     {

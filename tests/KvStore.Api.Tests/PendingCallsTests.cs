@@ -23,7 +23,7 @@ public sealed class PendingCallsTests
         calls.IsAwaited(new RequestId(1)).Should().BeFalse();
     }
 
-    // A reply nobody waits for: of another member's command, or of an earlier life.
+    // No call waits for the reply to a command of another member, or to a command from before a restart.
     [Fact]
     public void Complete_OfAnUnknownCall_DoesNothing()
     {

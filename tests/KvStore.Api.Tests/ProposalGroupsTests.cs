@@ -7,7 +7,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>The test plays the thread pool: it says how much work waits, and runs what is queued.</summary>
+/// <summary>
+/// The test stands in for the thread pool: it sets the number of waiting work items, and runs the queued items itself.
+/// </summary>
 public sealed class ProposalGroupsTests : IDisposable
 {
     private readonly PendingCalls _calls = new(new ApiOptions { Time = TimeProvider.System });
@@ -52,7 +54,7 @@ public sealed class ProposalGroupsTests : IDisposable
         Put(_groups).IsCompletedSuccessfully.Should().BeTrue("no group is open any more");
     }
 
-    /// <summary>As if the sending thread had lost its processor before the group reached the node.</summary>
+    /// <summary>Simulates a sending thread that is preempted before its group of proposals reaches the node.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(ProposalGroups.BytesMax)]

@@ -11,7 +11,7 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Keep-alives on a follower. The test plays the leader, and gets each question that the follower asks.
+/// Tests keep-alives on a follower. The test acts as the leader, and receives each peer call of the follower.
 /// </summary>
 public sealed class RenewalGroupTests : IAsyncLifetime
 {
@@ -55,7 +55,8 @@ public sealed class RenewalGroupTests : IAsyncLifetime
 
         asked.Answer(10);
 
-        // Whether the later two have arrived by now is not visible, so they may be one question or two.
+        // The test cannot see when renewals 2 and 3 arrive, so the follower may forward them in one peer call or in
+        // two.
         for (var answered = 0; answered < 2; )
         {
             var next = await NextAsync();
@@ -82,7 +83,9 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         lost.Answer(10);
     }
 
-    /// <summary>The answer to the third would be sent late, so its lease is renewed again.</summary>
+    /// <summary>
+    /// The answer to renewal 3 has to wait behind renewal 2 and would be stale, so lease 3 is renewed again.
+    /// </summary>
     [Fact]
     public async Task Renewal_ThatMustWait_IsAskedAlone_AndSoAreTheLaterOnesOfItsStream()
     {

@@ -10,7 +10,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Calls that wait for a leader that never answers. No time limit ends them here: only the news of the next leader can.
+/// Tests calls that wait for a leader that never answers. No timeout fires here, so a call can finish only when the
+/// member learns of the next leader.
 /// </summary>
 public sealed class ReplacedLeaderTests : IAsyncLifetime
 {
@@ -133,7 +134,9 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
     private Task UntilHeldAsync() =>
         Until.TrueAsync(() => _host.Member.HeldReplies != 0, Patience, interval: TimeSpan.FromMilliseconds(1));
 
-    /// <summary>Returns the number that only the successor's answer has.</summary>
+    /// <summary>
+    /// Makes the named call, and returns a field of the response that shows whether the new leader answered.
+    /// </summary>
     private async Task<long> CallAsync(string name) =>
         name switch
         {

@@ -3,7 +3,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>The services over a real node: the projects keep their guarantees to each other.</summary>
+/// <summary>Runs the services on a real node, to check that the API and the node work together.</summary>
 public sealed class SingleNodeTests : IAsyncLifetime
 {
     private ApiHost _host = null!;
@@ -172,7 +172,8 @@ public sealed class SingleNodeTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// The stream is etcd's: pieces that count down to zero, no header, and the SHA-256 of all of them as the last one.
+    /// The stream has etcd's format: the pieces have no header, RemainingBytes counts down to zero, and the last piece
+    /// is the SHA-256 of all earlier pieces.
     /// </summary>
     [Fact]
     public async Task Snapshot_IsCountedDownAndEndsWithItsSum()
@@ -195,8 +196,8 @@ public sealed class SingleNodeTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Copies of the store are released even when the caller leaves early, so a member that can hold only a few serves
-    /// many calls.
+    /// A member holds only a few copies of the store at once, so it must release the copy of a caller that leaves
+    /// early.
     /// </summary>
     [Fact]
     public async Task Snapshot_AbandonedManyTimes_IsStillServed()
@@ -217,7 +218,7 @@ public sealed class SingleNodeTests : IAsyncLifetime
             catch (Grpc.GrpcException refused)
                 when (refused.Message.Contains("too many requests", StringComparison.Ordinal))
             {
-                // Those left before are still being given back.
+                // The server is still releasing the copies of the earlier abandoned calls.
             }
         }
 

@@ -9,7 +9,7 @@ using static KvStore.Protocol.Health.HealthCheckResponse.Types;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>What a member tells its clients and its operator while it completes no write.</summary>
+/// <summary>Tests how a member that can complete no write reports this to its clients and its operator.</summary>
 public sealed class StalledMemberTests
 {
     private const string Cause = "the write-ahead log has not synced for 3s";
@@ -128,7 +128,7 @@ public sealed class StalledMemberTests
         await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = range.Key } });
         (await watch.MoveNextAsync()).Should().BeTrue();
 
-        // Another member would be no better.
+        // These stalls refuse no call, because the client would be no better off on another member.
         foreach (var stall in new[] { _log with { Kind = StallKind.Commit }, _log with { HasHealthyPeer = false } })
         {
             host.Member.Stall = stall;

@@ -4,7 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// A write that nobody answers ends with the server's limit, and the text says what was known of the cluster meanwhile.
+/// A write that gets no reply fails at the server's timeout. The error text depends on the state of the cluster during
+/// the wait.
 /// </summary>
 public sealed class TimeoutTextTests : IAsyncLifetime
 {

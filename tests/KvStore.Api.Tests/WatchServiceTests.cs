@@ -7,7 +7,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>The Watch service through a real connection: credit from real flow control, the ends of a stream.</summary>
+/// <summary>
+/// Tests the Watch service over a real connection, including HTTP/2 flow control and the ways in which a stream ends.
+/// </summary>
 public sealed class WatchServiceTests : IAsyncLifetime
 {
     private ApiHost _host = null!;
@@ -40,7 +42,6 @@ public sealed class WatchServiceTests : IAsyncLifetime
         response.Events.Single().Kv.Value.ToStringUtf8().Should().Be("v");
     }
 
-    // Read-your-writes: a watch from now on never brings what its client has seen acknowledged before.
     [Fact]
     public async Task Watch_FromNow_AfterAnAcknowledgedPut_DoesNotSeeIt()
     {
@@ -52,7 +53,8 @@ public sealed class WatchServiceTests : IAsyncLifetime
         (await NextAsync(watch)).Events.Single().Kv.Value.ToStringUtf8().Should().Be("2");
     }
 
-    // W9, W8: the client's window is the limit; what it reads later is all there, in order.
+    // W9, W8: the client's flow-control window bounds the bytes in flight. When the client reads again, it gets every
+    // event in order.
     [Fact]
     public async Task Watch_WhoseClientDoesNotRead_LosesNothingAndHoldsLittle()
     {
@@ -155,7 +157,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
         (await watch.MoveNextAsync(limit.Token)).Should().BeFalse();
     }
 
-    // W12
+    // W12: a closed watch leaves no stream, watcher or range in the Watch lane.
     [Fact]
     public async Task Watch_WhoseClientGoesAway_LeavesNothing()
     {

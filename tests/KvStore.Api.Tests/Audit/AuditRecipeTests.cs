@@ -82,7 +82,7 @@ public sealed partial class AuditRecipeTests
         void Note(bool deletesWanted, ResponseHeader header) =>
             expected.AddRange(deletesWanted ? [header.Revision] : []);
 
-        // 300 keys that sort before the wanted key.
+        // Puts 300 keys that sort before the wanted key.
         async Task FillAsync(long lease, long leaseOfWanted)
         {
             foreach (var numbers in Enumerable.Range(0, 300).Chunk(100))

@@ -360,7 +360,7 @@ public sealed class AuditTrailTests
             ]);
     }
 
-    /// <summary>The status code of a call of any shape. For a watch, the reason why it was cancelled.</summary>
+    /// <summary>Returns the status code of a unary or streaming call. For a watch, returns the cancel reason.</summary>
     private static async Task<string> CallAsync(AuthHost host, string user, string method, IMessage request)
     {
         try

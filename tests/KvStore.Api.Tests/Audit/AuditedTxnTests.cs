@@ -3,7 +3,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>No part of a transaction pushes another one out of its line.</summary>
+/// <summary>No part of a transaction, however long, crowds another part out of the audit line.</summary>
 public sealed class AuditedTxnTests
 {
     private static readonly string _long = new('p', 1000);
@@ -37,7 +37,7 @@ public sealed class AuditedTxnTests
     [InlineData("nested reads", "reader", "PermissionDenied")]
     public async Task Writes_AfterManyOtherOperations_AreNamed(string before, string user, string result)
     {
-        // The lines of long keys are larger than the whole queue.
+        // An audit line with long keys is larger than this whole queue.
         var line = await LineOfAsync(
             MemoryTrail.Usual with
             {

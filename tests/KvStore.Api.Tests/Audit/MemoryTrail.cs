@@ -41,7 +41,10 @@ internal sealed partial class MemoryTrail : IAuditFile, IDisposable
 
     public Task Hangs => _hangs.Task;
 
-    /// <summary>The lines since the last call, without the fields that differ between runs, and with ' for ".</summary>
+    /// <summary>
+    /// Returns the audit lines written since the last call. Fields that differ between runs are removed, and double
+    /// quotes become single quotes.
+    /// </summary>
     public async Task<List<string>> TakeAsync()
     {
         await Until.TrueAsync(() => Queue.Counts.QueuedBytes == 0);

@@ -12,8 +12,8 @@ namespace KvStore.Api.Tests;
 /// <summary>
 /// The callers that may use each RPC. A row has one letter for each caller, in the order of <see cref="Callers"/>:
 /// <c>+</c> allowed (the request may still fail for another reason), <c>E</c> user name is empty, <c>T</c> invalid auth
-/// token, <c>D</c> permission denied, <c>S</c> database space exceeded. The second word applies while the NOSPACE alarm
-/// is on.
+/// token, <c>D</c> permission denied, <c>S</c> database space exceeded. A row's second string of letters applies while
+/// the NOSPACE alarm is on.
 /// </summary>
 internal static class AccessTable
 {
@@ -144,13 +144,14 @@ internal static class AccessTable
             },
             Root
         );
-        // Nothing is asked, so nobody is asked who he is.
+        // An empty transaction touches no key, so it needs no user. Only invalid tokens are refused.
         yield return new(path, new TxnRequest(), "+TT++++");
         yield return new(path, new TxnRequest { Success = { put } }, Writes, NoSpace);
         yield return new(path, new TxnRequest { Failure = { put } }, Writes, NoSpace);
         yield return new(path, new TxnRequest { Success = { delete } }, Writes);
         yield return new(path, new TxnRequest { Compare = { compare }, Success = { delete } }, Root);
-        // CVE-2026-33343, CVE-2026-44283: nested, with the former value, with a lease.
+        // CVE-2026-33343, CVE-2026-44283: permissions are checked in nested transactions too, also for a put that
+        // returns the previous value or attaches a lease.
         yield return new(path, Nested(new TxnRequest { Success = { put } }), Writes, NoSpace);
         yield return new(path, Nested(new TxnRequest { Success = { previous } }), Root, NoSpace);
         yield return new(path, Nested(new TxnRequest { Failure = { lease } }), Root, NoSpace);
@@ -164,7 +165,7 @@ internal static class AccessTable
         yield return new(path, Watch("k/1", ""), Reads);
         yield return new(path, Watch("k/", "k0"), Reads);
         yield return new(path, Watch("secret", ""), Root);
-        // GHSA-xg4h-6gfc-h4m8: from a key on is more than the key.
+        // GHSA-xg4h-6gfc-h4m8: permission for a key does not allow a watch of all keys from that key on.
         yield return new(path, Watch("k/1", "\0"), Root);
         yield return new(path, Watch("", "\0"), Root);
         yield return new(path, Watch("", ""), Root);
@@ -179,7 +180,7 @@ internal static class AccessTable
         yield return new(service + "LeaseKeepAlive", new LeaseKeepAliveRequest { ID = AuthHost.EmptyLease }, Known);
         yield return new(service + "LeaseKeepAlive", new LeaseKeepAliveRequest { ID = AuthHost.ReadableLease }, Writes);
         yield return new(service + "LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = AuthHost.SecretLease }, Known);
-        // CVE-2023-32082: the names of the keys are for who may read the keys.
+        // CVE-2023-32082: only a caller that may read a lease's keys may list their names.
         yield return new(
             service + "LeaseTimeToLive",
             new LeaseTimeToLiveRequest { ID = AuthHost.SecretLease, Keys = true },
@@ -302,7 +303,7 @@ internal static class AccessTable
         );
     }
 
-    /// <summary>Locks and elections are made of keys and leases, in their caller's name.</summary>
+    /// <summary>The lock and election services access keys and leases with their caller's permissions.</summary>
     private static IEnumerable<AccessRow> Lines()
     {
         const string election = "/v3electionpb.Election/";

@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// CVE-2026-33413, #22386, C13: every rpc × every kind of caller × with and without the NOSPACE alarm. An rpc without a
-/// row fails the table, so that none is added without saying whose it is.
+/// CVE-2026-33413, #22386, C13: calls every RPC as every kind of caller, with and without the NOSPACE alarm. An RPC
+/// without a row in the table fails a test, so each new RPC must declare which callers may use it.
 /// </summary>
 public sealed class AccessTableTests
 {
@@ -59,8 +59,8 @@ public sealed class AccessTableTests
             .NotContain(path => !rows.Contains(path));
     }
 
-    // Locks and elections hand on the text of what they are made of with code Unknown, as etcd does; watches put it
-    // into words.
+    // Only the error's text is compared. As in etcd, locks and elections pass errors on with the code Unknown, and
+    // watches report errors in their cancel reason.
     private static char Letter(string outcome) =>
         outcome[(outcome.IndexOf("etcdserver: ", StringComparison.Ordinal) is var text && text > 0 ? text : 0)..] switch
         {

@@ -65,8 +65,8 @@ internal sealed class AuthHost : IAsyncDisposable
         Api.RefusalAsync(method, request, As(caller));
 
     /// <summary>
-    /// The status of a call; of a stream, that of its first answer. "OK" when it was answered, or still waits for
-    /// something to tell.
+    /// Returns the status of a unary call, or of a stream's first response. The status is "OK" if the call was
+    /// answered, or if the stream is still open and has sent nothing.
     /// </summary>
     public async Task<string> OutcomeAsync(string caller, string path, bool isStream, IMessage request)
     {

@@ -4,7 +4,7 @@ using System.Text;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Key files of signed tokens as people have them.</summary>
+/// <summary>Loads JWT keys from files in the formats that operators use.</summary>
 public sealed class JwtKeyTests
 {
     // The first example of RFC 8032, section 7.1, in the forms of RFC 8410.
@@ -51,7 +51,7 @@ public sealed class JwtKeyTests
         saved.Verifies(_data, saved.Sign(_data)).Should().BeTrue("a key may be saved as UTF-16");
     }
 
-    /// <summary>The RFC's own signature of nothing, and tokens in both roles.</summary>
+    /// <summary>The expected value is the signature of the empty message in RFC 8032, section 7.1.</summary>
     [Fact]
     public void EdDsa_SignsAsItsRfcHasIt_AndVerifies()
     {

@@ -41,7 +41,7 @@ public sealed class JwtTokensTests
         signing.TryIdentify(token, Current, out _).Should().BeFalse();
     }
 
-    // #15676: tokens that are signed well and say too little, or nonsense, are no tokens and no failure.
+    // #15676: a correctly signed token with missing or invalid claims is refused without an exception.
     [Theory]
     [InlineData("""{}""")]
     [InlineData("""[]""")]
@@ -82,7 +82,8 @@ public sealed class JwtTokensTests
     }
 
     /// <summary>
-    /// Which method verifies is the server's choice: else the public key of RS could be the secret of HS.
+    /// The server chooses the algorithm, whatever the token's header says. Otherwise a forger could use the RS256
+    /// public key as an HS256 secret.
     /// </summary>
     [Fact]
     public void MethodOfTheToken_IsNotObeyed()
@@ -129,7 +130,7 @@ public sealed class JwtTokensTests
                 .Be("auth: invalid auth signature method");
     }
 
-    /// <summary>A signed token ends with the users it was signed for.</summary>
+    /// <summary>A JWT is valid only until users or roles change.</summary>
     [Fact]
     public async Task LogIn_GivesATokenThatAChangeOutdates()
     {
@@ -140,7 +141,7 @@ public sealed class JwtTokensTests
             TimeSpan.FromMinutes(5)
         );
         await using var host = await AuthHost.StartAsync(ApiHost.SecurityWith(tokens));
-        // A user was deleted after the last log-in.
+        // The host's setup deleted a user after the writer logged in, so the writer's token is outdated.
         (
             await host.RefusalAsync(
                 "writer",

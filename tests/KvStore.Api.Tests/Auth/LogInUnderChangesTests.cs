@@ -4,8 +4,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Somebody changes other users as long as passwords are checked: who logs in meanwhile is not made to wait for the end
-/// of that.
+/// Other users change during every password check. A login must finish without waiting for these changes to stop.
 /// </summary>
 public sealed class LogInUnderChangesTests : IPasswordHashes
 {

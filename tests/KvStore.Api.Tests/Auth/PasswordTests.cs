@@ -17,7 +17,8 @@ public sealed class PasswordTests
     }
 
     /// <summary>
-    /// Made by libcrypt. Only the first 72 bytes count; in the last password they end within a letter.
+    /// The hashes come from libcrypt. bcrypt uses only a password's first 72 bytes; in the last row, that limit falls
+    /// inside a UTF-8 character.
     /// </summary>
     [Theory]
     [InlineData("", "$2a$04$abcdefghijklmnopqrstuubyCG3zY1GIXMyxfivm.ClDiInHzxjiq")]
@@ -67,7 +68,7 @@ public sealed class PasswordTests
     public void WhatIsNoHash_MatchesNothing(string hash) =>
         BcryptPasswords.Instance.Matches("", hash).Should().BeFalse();
 
-    // CVE-2020-15115: in etcd an empty password lets everybody in who knows the name.
+    // CVE-2020-15115: in etcd, the name of a user with an empty password is enough to log in.
     [Fact]
     public async Task EmptyPassword_IsAccepted_AndLetsNobodyIn()
     {
@@ -163,7 +164,8 @@ public sealed class PasswordTests
             .Be("InvalidArgument: etcdserver: password has a zero byte");
     }
 
-    // TOB-009: the caller hears one text for all; the operator's log has the reason.
+    // TOB-009: the error does not tell the caller whether the name or the password was wrong. The operator's log has
+    // the reason.
     [Fact]
     public async Task Refusal_IsToldTheOperatorWithItsReason()
     {
@@ -215,7 +217,7 @@ public sealed class PasswordTests
             "KV/Put",
             new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k/1") }
         );
-        // Whoever asks needs no rights, and what is told waits in memory: a name is told in part.
+        // A long name is truncated, because any client may try to log in, and log lines are queued in memory.
         (
             await host.RefusalAsync(
                 "nobody",
@@ -268,7 +270,7 @@ public sealed class PasswordTests
         (await Task.WhenAll(calls)).Should().AllBe("OK");
     }
 
-    /// <summary>Real ones, whose checks wait until they may go on.</summary>
+    /// <summary>Real bcrypt hashing, whose password checks block until <c>MayGoOn</c> is set.</summary>
     private sealed class HeldPasswords : IPasswordHashes, IDisposable
     {
         public ManualResetEventSlim MayGoOn { get; } = new(initialState: true);

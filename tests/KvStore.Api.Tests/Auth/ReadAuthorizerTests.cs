@@ -28,7 +28,7 @@ public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
 
     public void Dispose() => _tokens.Dispose();
 
-    // C13: a permission that was taken away is not used on a state that came after it.
+    // C13: a revoked permission never lets a caller read data that was written after the revocation.
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -78,7 +78,7 @@ public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
         _host.Member.AtNextRead = () => _tokens.Assign("second", "later.9");
         await _host.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Key }, As("later.9"));
         _host.Member.Reads.Should().Be(1);
-        // One that should be known is not waited for.
+        // The member has applied this token's index (5) already, so it refuses the unknown token without waiting.
         (await _host.RefusalAsync("KV/Put", new PutRequest { Key = Key }, As("never.5")))
             .Should()
             .Be("Unauthenticated: etcdserver: invalid auth token");

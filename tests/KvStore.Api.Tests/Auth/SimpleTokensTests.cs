@@ -39,7 +39,7 @@ public sealed class SimpleTokensTests
         tokens.Count.Should().Be(0);
     }
 
-    // #22338: the table has an end, and what was used last stays.
+    // #22338: the token table is bounded, and evicts the least recently used tokens.
     [Fact]
     public void Assign_BeyondTheLimit_ForgetsTheLongestUnused()
     {

@@ -9,7 +9,8 @@ public sealed class AddedMemberTests
     private const string Url = "http://127.0.0.1:1";
 
     /// <summary>
-    /// C2, R18: the clock stands still, as within one second or after it was set back. The node has no network.
+    /// C2, R18: the clock is frozen, as if the calls came within one second or the clock had been set back. The node
+    /// has no network.
     /// </summary>
     [Theory]
     [InlineData(false)]

@@ -9,8 +9,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// An address that cannot be dialled gets into no member list, whichever call brings it: members would end at it, or
-/// look for it for ever.
+/// No RPC accepts a peer URL that cannot be dialled. Such a URL in the member list would make members crash, or retry
+/// forever.
 /// </summary>
 public sealed class PeerUrlTests : IAsyncLifetime
 {

@@ -4,7 +4,7 @@ namespace KvStore.Api.Tests;
 
 internal static class DamagedBytes
 {
-    /// <summary>A few bytes changed, cut, doubled or inserted.</summary>
+    /// <summary>Returns a copy with one to four random edits: changed, removed, repeated or inserted bytes.</summary>
     public static byte[] Of(byte[] bytes, Prng prng)
     {
         var damaged = bytes.ToList();

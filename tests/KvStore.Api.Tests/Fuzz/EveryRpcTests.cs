@@ -12,15 +12,15 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Ada Logics 2022: every rpc of etcd's services, over a real node, with random messages, damaged ones, and headers
-/// that are no text. Goal: each ends with an answer or a refusal that is the client's fault, never the server's, no
-/// lane ends, and the next honest call is answered.
+/// Ada Logics 2022: calls every RPC of etcd's services on a real node, with random messages, damaged messages and
+/// binary headers. Each call must succeed or fail with a client error. No lane may crash, and the next valid call must
+/// be answered.
 /// </summary>
 public sealed class EveryRpcTests : IAsyncLifetime
 {
     private const int Rounds = 25;
 
-    /// <summary>For those that wait by their nature, until the deadline.</summary>
+    /// <summary>The number of rounds for RPCs that block by design, where a call may last until its deadline.</summary>
     private const int WaitingRounds = 6;
 
     private static readonly TimeSpan _deadline = TimeSpan.FromSeconds(10);
@@ -82,7 +82,7 @@ public sealed class EveryRpcTests : IAsyncLifetime
             _fatal().Should().BeNull();
         }
 
-        // A fuzzer that is refused by the first check every time shows nothing.
+        // Enough requests must succeed: if the first validation refused them all, the test would prove nothing.
         answered.Should().BeGreaterThan(Rounds * 8, $"{answered} answers");
         await AssertServesAsync();
     }
@@ -118,7 +118,8 @@ public sealed class EveryRpcTests : IAsyncLifetime
                     .. Http2Wire.Frame(Http2Frame.Headers, Http2Frame.EndHeaders, stream, head),
                     .. Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, stream, Http2Wire.Message([])),
                 ]);
-                // Some wait by nature: what counts is that the connection and the server live.
+                // An RPC that blocks by design is reset. The test only checks that the connection and the server
+                // survive.
                 if (_waiting.Contains(rpc.Name))
                     await wire.SendAsync(Http2Wire.Frame(Http2Frame.ResetStream, 0, stream, [0, 0, 0, 8]));
                 else
@@ -130,7 +131,7 @@ public sealed class EveryRpcTests : IAsyncLifetime
         await AssertServesAsync();
     }
 
-    /// <summary>False when it was refused, which must be for a reason of the client's.</summary>
+    /// <summary>Returns false if the call was refused, and asserts that the refusal is not a server error.</summary>
     private async Task<bool> IsAnsweredAsync(MethodDescriptor rpc, byte[] request)
     {
         var waits = _waiting.Contains(rpc.Name);

@@ -8,8 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// A path of the JSON gateway, and the body of a request. Each message that is read is written as JSON again. From
-/// that, we and Google.Protobuf must read the same message.
+/// The input is a path of the JSON gateway and a request body. Each parsed message is written as JSON again, and our
+/// parser and Google.Protobuf must read the same message from that JSON.
 /// </summary>
 public sealed class GatewayTarget : FuzzTarget
 {

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// One part is a token as a client sends it, which may let in only the user that the key has signed for. Two parts are
-/// a header and claims, which the target signs.
+/// An input of one part is a client's token, which may identify only the user for whom it was signed. An input of two
+/// parts is a header and claims, which the target signs itself.
 /// </summary>
 public sealed class JwtTarget : FuzzTarget
 {
@@ -16,7 +16,7 @@ public sealed class JwtTarget : FuzzTarget
 
     private static readonly JwtKey _secret = JwtKey.Load("HS256", null, "secret"u8.ToArray());
 
-    // PKCS #8 of fixed keys, so that the fuzzer's process accepts the starting inputs.
+    // The keys (in PKCS #8) are fixed, so that the tokens of the seed inputs are valid in the fuzzer's process too.
     private static readonly JwtTokens[] _methods = Array.ConvertAll(
         [
             _secret,

@@ -9,7 +9,7 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// The gateway over a real listener. That it answers as etcd's does is compared in KvStore.Interop.Tests.
+/// Tests the JSON gateway over a real listener. KvStore.Interop.Tests compares its answers with etcd's.
 /// </summary>
 public sealed class JsonGatewayTests : IAsyncLifetime
 {
@@ -34,7 +34,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// A success that a comparison with etcd cannot have: a learner that is in sync needs a second process.
+    /// The comparison with etcd does not cover a successful promotion, which needs a second process as the learner.
     /// </summary>
     [Fact]
     public async Task MemberPromote_OfALearner_IsAnsweredWithTheMembers()
@@ -46,8 +46,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Whether a body comes at once or byte by byte, with blanks anywhere and strings full of braces, it is the same
-    /// request.
+    /// The body has extra whitespace, and braces inside strings, which must not be taken for the end of the object.
     /// </summary>
     [Fact]
     public async Task Body_InAnyPieces_IsTheSameRequest()
@@ -80,7 +79,8 @@ public sealed class JsonGatewayTests : IAsyncLifetime
             (watch.Started, watch.Handled(Grpc.StatusCode.Canceled)).Should().Be((1, 0));
             for (var i = 0; i < 5; i++)
             {
-                // The next is written only when the one before was seen: nothing waits in a buffer.
+                // Each put is sent only after the previous event has arrived, so an event stuck in a buffer would block
+                // the test.
                 await PostAsync("/v3/kv/put", """{"key":"YQ==","value":"Yg=="}""");
                 (await lines.ReadLineAsync()).Should().Contain($"\"mod_revision\":\"{i + 2}\"");
             }
@@ -133,7 +133,8 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// As deep as the member takes it; the generated code by itself reads fifty transactions in each other and no more.
+    /// The gateway must accept the same depth as gRPC. By default, protobuf's generated parser stops at 50 nested
+    /// transactions.
     /// </summary>
     [Fact]
     public async Task Txn_NestedAsDeepAsTheMemberTakesIt_IsAnswered()
@@ -147,9 +148,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         (status, body.Split("\"succeeded\":true").Length - 1).Should().Be((HttpStatusCode.OK, Depth + 1));
     }
 
-    /// <summary>
-    /// A number may be written as long as the body may be; the time for it must not grow with its square.
-    /// </summary>
+    /// <summary>A number may fill the whole body, so parsing it must not take quadratic time.</summary>
     [Theory]
     [InlineData("1.{0}", HttpStatusCode.OK)]
     [InlineData("\"1.{0}\"", HttpStatusCode.OK)]
@@ -164,7 +163,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         status.Should().Be(expected);
     }
 
-    /// <summary>Whatever comes, it is answered with JSON, and never as if the server were at fault.</summary>
+    /// <summary>Every random body gets a JSON response, and never a server error.</summary>
     [Fact]
     public async Task Garbage_IsAnsweredWithAClientsError()
     {

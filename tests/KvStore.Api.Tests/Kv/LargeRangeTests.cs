@@ -8,7 +8,7 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>A list of 2 MB, with memory for 1 MB of answers, on a real node.</summary>
+/// <summary>Lists 2 MB of keys on a real node whose memory budget for responses is 1 MB.</summary>
 public sealed class LargeRangeTests : IAsyncLifetime
 {
     private const int Keys = 100;
@@ -132,7 +132,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
         (await frozen.FinishAsync() is null).Should().Be(isBeyond);
     }
 
-    /// <summary>Such an answer is built in memory, and only one of them fits.</summary>
+    /// <summary>A sorted response is built in memory, and the budget holds only one such response.</summary>
     [Fact]
     public async Task FrozenReader_OfASortedList_GivesWayToAnother()
     {
@@ -212,7 +212,10 @@ public sealed class LargeRangeTests : IAsyncLifetime
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
-    /// <summary>A timer does nothing while a piece is read, so the clock goes on until the condition holds.</summary>
+    /// <summary>
+    /// Advances the clock a second at a time until the condition holds. One jump would not do, because a timer has no
+    /// effect while the server reads a piece of the range.
+    /// </summary>
     private Task RunUntilAsync(Func<bool> holds, int secondsMax) =>
         Until.TrueAsync(() =>
         {

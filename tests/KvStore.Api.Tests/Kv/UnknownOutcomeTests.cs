@@ -107,7 +107,9 @@ public sealed class UnknownOutcomeTests
             },
         };
 
-    /// <summary>A response that cannot be parsed fails at the same place as one that exceeds the heap.</summary>
+    /// <summary>
+    /// Makes every reply unparsable. The service then fails at the same place as when a response exceeds the heap.
+    /// </summary>
     private sealed class DamagingReplies(PendingCalls calls) : Platform.IReplies<Reply>
     {
         public void Complete(RequestId request, in Reply reply) =>

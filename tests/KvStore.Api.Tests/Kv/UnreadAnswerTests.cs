@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Clients that ask for much and do not read: there is memory for one answer of a megabyte.</summary>
+/// <summary>
+/// Clients request large responses and do not read them. The memory budget holds one response of a megabyte.
+/// </summary>
 public sealed class UnreadAnswerTests : IAsyncLifetime
 {
     private const int LargeBytes = 1 << 20;
@@ -61,7 +63,7 @@ public sealed class UnreadAnswerTests : IAsyncLifetime
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
-    /// <summary>Calls, and reads nothing but the beginning of the answer.</summary>
+    /// <summary>Starts a call, and reads only the first DATA frame of its response.</summary>
     private async Task<Http2Wire> BeginAsync(string method, IMessage request)
     {
         var wire = await Http2Wire.ConnectAsync(_host.Http.BaseAddress!.Port);

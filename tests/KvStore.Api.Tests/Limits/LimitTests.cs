@@ -18,7 +18,7 @@ public sealed class LimitTests : IAsyncLifetime
     private ApiHost _host = null!;
 
     /// <summary>
-    /// Without memory for pauses, every refusal is answered at once. A pause would never end with this clock.
+    /// With no memory for delayed refusals, every refusal is sent at once. On the fake clock, a delay would never end.
     /// </summary>
     public async ValueTask InitializeAsync() =>
         _host = await ApiHost.StartAsync(new ApiOptions { Time = _time, DelayedRefusalBytesMax = 0 });
@@ -100,7 +100,10 @@ public sealed class LimitTests : IAsyncLifetime
             );
     }
 
-    /// <summary>The first put sends its value, and the second one keeps it. Each stores three seconds' bytes.</summary>
+    /// <summary>
+    /// The first put sends a value, and the later puts keep it with IgnoreValue. Each put counts as 300 bytes, which is
+    /// three seconds of the rate.
+    /// </summary>
     [Fact]
     public async Task ByteRate_AdmitsALargerWrite_OnceItsDebtIsPaid()
     {
@@ -185,8 +188,8 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// The put fits before and after the change. Only the keys of one state with the limit of the other would refuse
-    /// it.
+    /// The put fits both before and after the change. It would be refused only if the check took the key count and the
+    /// limit from different states.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -296,7 +299,9 @@ public sealed class LimitTests : IAsyncLifetime
         (await SetAsync("a/", keys: 1)).Use.Limit.Keys.Should().Be(1);
     }
 
-    /// <summary>The refused transaction would leave a debt of 100 seconds.</summary>
+    /// <summary>
+    /// If the reader's refused transaction were counted, it would use up the write rate for 100 seconds.
+    /// </summary>
     [Fact]
     public async Task Caller_WithoutPermission_NeitherUsesNorSeesTheRate()
     {
@@ -359,8 +364,8 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Otherwise a loop would fill the log with warnings about slow calls. The call is a local one, as from the JSON
-    /// gateway.
+    /// If the delay of a refusal counted as latency, a client that retries in a loop would fill the log with slow-call
+    /// warnings. The call is made in memory, as the JSON gateway makes it.
     /// </summary>
     [Fact]
     public async Task PausedRefusal_IsNoSlowCall_AndKeepsItsRequest()
@@ -408,7 +413,7 @@ public sealed class LimitTests : IAsyncLifetime
             .StartWith("Unknown: kvstore: key limit exceeded");
     }
 
-    /// <summary>How many of ten puts are accepted.</summary>
+    /// <summary>Sends ten puts, and returns how many were accepted.</summary>
     private async Task<int> AcceptedAsync(string key, int valueBytes = 0)
     {
         var accepted = 10;

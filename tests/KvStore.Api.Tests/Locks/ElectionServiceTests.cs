@@ -5,7 +5,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Elections by the server, over a member that applies at once.</summary>
+/// <summary>Tests the election service on a member that applies each proposal at once.</summary>
 public sealed class ElectionServiceTests : IAsyncLifetime
 {
     private const string Service = "/v3electionpb.Election/";
@@ -53,11 +53,11 @@ public sealed class ElectionServiceTests : IAsyncLifetime
         second.IsCompleted.Should().BeFalse();
         await _host.CallAsync<ResignResponse>(Service + "Resign", new ResignRequest { Leader = first.Leader });
         var elected = await second;
-        // The header is that of the place taken, as etcd's.
+        // As in etcd, the header has the revision at which the candidate's key was created.
         (elected.Header.Revision, Text(elected.Leader.Key)).Should().Be((elected.Leader.Rev, "post/2"));
     }
 
-    /// <summary>L12 for elections: etcd would say "elected" to one whose key is gone.</summary>
+    /// <summary>L12 for elections: etcd would report a candidate as elected although its key is gone.</summary>
     [Fact]
     public async Task Campaign_LeaseLostWhileWaiting_IsNotElected()
     {
@@ -156,7 +156,7 @@ public sealed class ElectionServiceTests : IAsyncLifetime
         (await _host.RefusalAsync(Service + "Proclaim", new ProclaimRequest { Leader = elected.Leader }))
             .Should()
             .Be("Unknown: election: not leader");
-        // To resign twice is no error, as with etcd.
+        // As in etcd, resigning twice is not an error.
         await _host.CallAsync<ResignResponse>(Service + "Resign", new ResignRequest { Leader = elected.Leader });
         (await _host.RefusalAsync(Service + "Leader", new LeaderRequest { Name = ByteString.CopyFromUtf8("post") }))
             .Should()
@@ -168,7 +168,7 @@ public sealed class ElectionServiceTests : IAsyncLifetime
     [InlineData("Resign")]
     public async Task Request_WithoutALeaderKey_IsRefused(string method)
     {
-        // Both requests are empty here, and an empty message is the same for every type.
+        // An empty ResignRequest serves both methods, because all empty messages have the same encoding.
         (await _host.RefusalAsync(Service + method, new ResignRequest()))
             .Should()
             .Be("Unknown: \"leader\" field must be provided");

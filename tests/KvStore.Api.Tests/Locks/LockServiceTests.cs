@@ -6,7 +6,7 @@ using KvStore.Protocol.Lock;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Locks by the server, over a member that applies at once.</summary>
+/// <summary>Tests the lock service on a member that applies each proposal at once.</summary>
 public sealed class LockServiceTests : IAsyncLifetime
 {
     private ApiHost _host = null!;
@@ -75,7 +75,7 @@ public sealed class LockServiceTests : IAsyncLifetime
         }
     }
 
-    /// <summary>Jepsen 3.4.3: many take turns; nobody is ever in while another is.</summary>
+    /// <summary>Checks mutual exclusion, as Jepsen's analysis of etcd 3.4.3 did.</summary>
     [Fact]
     public async Task Lock_ManyAtOnce_NeverHasTwoHolders()
     {
@@ -137,7 +137,9 @@ public sealed class LockServiceTests : IAsyncLifetime
         (await events.NextAsync()).Should().Be("DELETE door/2");
     }
 
-    /// <summary>L12: after the wait the place is looked at again; its lease may be gone.</summary>
+    /// <summary>
+    /// L12: after the wait, the service checks the waiter's key again, because its lease may have ended.
+    /// </summary>
     [Fact]
     public async Task Lock_LeaseLostWhileWaiting_IsAnError()
     {

@@ -76,7 +76,7 @@ public sealed class LongWaitTests : IAsyncLifetime
         LeaderResponse.Parser.ParseFrom(observer.Current.Span).Kv.Key.ToStringUtf8().Should().Be("k/job/b");
     }
 
-    /// <summary>Returns the call that waits, once its key is in the queue.</summary>
+    /// <summary>Starts a Lock or Campaign call, and returns the pending call once its key is in the queue.</summary>
     private async Task<Task> EnterQueueAsync(string method)
     {
         using var events = await KeyEvents.OfAsync(_host.Api, "k/job/", _host.As("root"));
@@ -89,7 +89,7 @@ public sealed class LongWaitTests : IAsyncLifetime
         return waiting;
     }
 
-    /// <summary>A new password ends a user's tokens, just as their time to live does.</summary>
+    /// <summary>Invalidates the waiter's token by changing the password, which has the same effect as expiry.</summary>
     private async Task EndTheWaitersTokenAsync()
     {
         var change = new AuthUserChangePasswordRequest { Name = "writer", Password = "another" };

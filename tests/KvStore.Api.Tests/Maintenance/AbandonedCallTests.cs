@@ -6,7 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// These calls have no time limit of the server. Without a deadline, only the caller's leaving can end them.
+/// Tests calls that are exempt from the server's timeout. Without a deadline, such a call can be ended only by its
+/// caller going away.
 /// </summary>
 public sealed class AbandonedCallTests
 {

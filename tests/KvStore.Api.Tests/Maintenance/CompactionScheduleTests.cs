@@ -2,13 +2,14 @@ using KvStore.Primitives;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Automatic compaction comes when etcd's does, to the revisions of etcd.</summary>
+/// <summary>Automatic compaction runs at the same times, and to the same revisions, as in etcd.</summary>
 public sealed class CompactionScheduleTests
 {
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// A revision a minute, ten minutes kept: every ten minutes to what was ten or eleven minutes ago.
+    /// The store gains one revision a minute. Every ten minutes, it is compacted to the revision of ten or eleven
+    /// minutes earlier.
     /// </summary>
     [Fact]
     public void ByTime_ShortPeriod_CompactsOncePerPeriod()
@@ -18,7 +19,7 @@ public sealed class CompactionScheduleTests
         Run(schedule, turns: 45, leads: _ => true).Should().Equal((10, 100), (20, 109), (30, 119), (40, 129));
     }
 
-    /// <summary>Five hours kept: from the fifth hour on, once an hour.</summary>
+    /// <summary>With a retention of five hours, the first compaction runs after five hours.</summary>
     [Fact]
     public void ByTime_LongPeriod_CompactsEveryHour()
     {

@@ -5,7 +5,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>C15: a member whose data may be wrong shows none of it.</summary>
+/// <summary>C15: a member whose data may be corrupt refuses to serve that data.</summary>
 public sealed class CorruptReadTests : IAsyncLifetime
 {
     private const string Corrupt = "DataLoss: etcdserver: corrupt cluster";
@@ -48,7 +48,7 @@ public sealed class CorruptReadTests : IAsyncLifetime
         using var watch = OpenWatch();
         (await EndAsync(watch)).Should().Be(Corrupt);
 
-        // The operator needs these to find and remove the member.
+        // Status and HashKV still work, because the operator needs them to find and remove the member.
         (await _host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest()))
             .Errors.Should()
             .ContainSingle();

@@ -7,8 +7,8 @@ using StatusCode = KvStore.Grpc.StatusCode;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// C15: a member whose data differs is named by an alarm, and nobody else. The others are of a release that compares
-/// only keys.
+/// C15: the CORRUPT alarm names only the member whose data differs. The peers in these tests act as an earlier release,
+/// which compares only keys.
 /// </summary>
 public sealed class CorruptionCheckTests : IAsyncLifetime
 {
@@ -65,7 +65,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _told.Should().Equal(Third);
         var alarms = await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", new AlarmRequest());
         alarms.Alarms.Should().Equal(new AlarmMember { MemberID = Third.Value, Alarm = AlarmType.Corrupt });
-        // Writes are now refused, and a sound member still serves reads.
+        // Writes are now refused, and a healthy member still serves reads.
         (await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "w")))
             .Should()
             .Be("DataLoss: etcdserver: corrupt cluster");
@@ -74,7 +74,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
             .ContainSingle();
     }
 
-    /// <summary>The majority is right, also against the leader.</summary>
+    /// <summary>The majority's hash counts as correct, even if the leader disagrees.</summary>
     [Fact]
     public async Task Check_TheLeaderDiffers_RaisesTheLeadersAlarm()
     {
@@ -83,7 +83,9 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _told.Should().Equal(_host.Member.Status.Self);
     }
 
-    /// <summary>Either of the two may be the sound one, until the third is back.</summary>
+    /// <summary>
+    /// Until the third member answers, the check cannot tell which of the other two members is corrupt.
+    /// </summary>
     [Fact]
     public async Task Check_TwoDifferAndTheThirdIsAway_NamesNoMemberUntilAMajorityAgrees()
     {
@@ -118,7 +120,8 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Two learners have copied the leader's fault. With it they are three of five members, but one of three voters.
+    /// Two learners have copied the leader's wrong data. That data is then on three of five members, but on only one of
+    /// three voters.
     /// </summary>
     [Fact]
     public async Task Check_LearnersAgreeWithTheLeader_TheVotersDecide()
@@ -176,7 +179,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _told.Should().BeEmpty();
     }
 
-    /// <summary>The alarm forbids compactions, so no later one would start a check.</summary>
+    /// <summary>The CORRUPT alarm forbids compactions, so no later compaction would trigger another check.</summary>
     [Fact]
     public async Task CheckOfCompaction_NoMajorityAgrees_IsRepeatedUntilOneDoes()
     {
@@ -254,7 +257,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         (await _check.CheckSelfAsync(default))!.Record.Should().Be($"k at revision {_own.HashRevision}");
     }
 
-    /// <summary>M21: a member of etcd 3.5 stops when it is asked for this; here nothing is raised.</summary>
+    /// <summary>M21: this request crashes a member of etcd 3.5. KvStore refuses it, and raises no alarm.</summary>
     [Fact]
     public async Task Alarm_OfNoKnownKind_IsRefused()
     {

@@ -3,7 +3,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Defragment gives the space back before it answers, and holds up nobody else.</summary>
+/// <summary>Defragment frees the space before it answers, and blocks no other call.</summary>
 public sealed class DefragmentTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
@@ -95,7 +95,7 @@ public sealed class DefragmentTests : IAsyncLifetime
     {
         var calls = new PendingCalls(_options);
         await using var host = await ApiHost.ServeAsync(new SingleNode(calls), calls, _options);
-        // More versions than one step of the sweep removes.
+        // Writes more versions than one step of the compaction sweep removes.
         var round = new TxnRequest();
         for (var i = 0; i < 100; i++)
             round.Success.Add(new RequestOp { RequestPut = KvServiceTests.Put($"k{i}", new string('v', 1000)) });

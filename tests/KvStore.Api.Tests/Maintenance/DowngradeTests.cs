@@ -5,7 +5,8 @@ using Action = KvStore.Protocol.Etcd.DowngradeRequest.Types.DowngradeAction;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Over a real node: the leader lowers the cluster's version while a downgrade is under way, and raises it again.
+/// Tests on a real node that the leader lowers the cluster version during a downgrade, and raises it when the downgrade
+/// is cancelled.
 /// </summary>
 public sealed class DowngradeTests : IAsyncLifetime
 {
@@ -76,7 +77,7 @@ public sealed class DowngradeTests : IAsyncLifetime
         await CallAsync(Action.Cancel, "");
         await UntilVersionAsync("3.7");
         (await StatusAsync()).DowngradeInfo.Enabled.Should().BeFalse();
-        // Nothing under way is no error since etcd 3.6.
+        // Since etcd 3.6, cancelling is not an error when no downgrade is in progress.
         await CallAsync(Action.Cancel, "");
         (await _host.RefusalAsync("Maintenance/Downgrade", new DowngradeRequest { Action = (Action)9 }))
             .Should()

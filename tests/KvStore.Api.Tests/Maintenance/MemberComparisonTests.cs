@@ -13,8 +13,8 @@ using StatusCode = KvStore.Grpc.StatusCode;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Three members with real state machines. Each gets its own past, and then all apply what the first one, the leader,
-/// proposes.
+/// Runs three members with real state machines. A test gives each member its own data. Then all members apply the
+/// proposals of the first member, which is the leader.
 /// </summary>
 public sealed class MemberComparisonTests : IAsyncLifetime
 {
@@ -69,7 +69,9 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         _hosts.Select(static host => host.Member.Auth.Revision.Value).Should().Equal(3, 3, 3);
     }
 
-    /// <summary>Without the second voter's answer, no majority says who is right.</summary>
+    /// <summary>
+    /// While the second voter is away, no majority of voters can confirm that the learner's data is wrong.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -126,7 +128,9 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         Hashes("alice").Should().Equal("new", "new", "new");
     }
 
-    /// <summary>With one salt, the alarm has outlasted the alignment.</summary>
+    /// <summary>
+    /// With one salt, the members' password hashes are already equal, but the old alarm is still raised.
+    /// </summary>
     [Theory]
     [InlineData(3)]
     [InlineData(1)]
@@ -280,7 +284,10 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         Leader.Member.Proposals.Should().Be(proposals);
     }
 
-    /// <summary>It sends its own state, and takes every further field for a difference.</summary>
+    /// <summary>
+    /// A member of an earlier release sends its own state hash, and treats any additional field in the answer as a
+    /// difference.
+    /// </summary>
     [Fact]
     public async Task EarlierRelease_ThatAsksForTheState_GetsTheKeys_AndItsOwnTables()
     {

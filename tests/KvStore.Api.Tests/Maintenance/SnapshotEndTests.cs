@@ -9,8 +9,8 @@ public sealed class SnapshotEndTests
     private const int PutsOfEach = 128;
 
     /// <summary>
-    /// As by etcd. A member reads its copy through once before it sends the first piece; stopped meanwhile, it once
-    /// ended the stream as if that was all.
+    /// As in etcd, the snapshot is sent completely. A member reads its whole copy of the store before it sends the
+    /// first piece, and a stop during that read must not cut the stream short.
     /// </summary>
     [Fact]
     public async Task Snapshot_ServerStopsWhileItsCopyIsRead_IsSentToItsEnd()
@@ -31,7 +31,7 @@ public sealed class SnapshotEndTests
         }
 
         var stopped = Task.CompletedTask;
-        // Its copy is opened to be read.
+        // Stops the server when it opens its copy of the store.
         node.Stores.BeforeCall = call => stopped = call == StoreCall.Open ? Task.Run(host.Stop) : stopped;
         using var stream = host.Channel.ServerStreaming(
             ApiHost.Path("Maintenance/Snapshot"),

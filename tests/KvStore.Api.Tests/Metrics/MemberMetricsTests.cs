@@ -5,7 +5,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Families that a healthy server seldom moves; the others are seen moving in KvStore.Server.Tests.</summary>
+/// <summary>
+/// Tests the metrics that rarely change on a healthy server. KvStore.Server.Tests covers the other metrics.
+/// </summary>
 public sealed class MemberMetricsTests : IAsyncLifetime
 {
     private ApiHost _host = null!;

@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>The member runs one large list at a time, and a client has paused in the middle of one.</summary>
+/// <summary>
+/// The member serves one large list at a time, and a client has stopped reading in the middle of such a list.
+/// </summary>
 public sealed class ListPermitTests : IAsyncLifetime
 {
     private const int Keys = 100;

@@ -261,7 +261,7 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
         return CompactionResponse.Parser.ParseFrom(answer.Span).Header.Revision;
     }
 
-    /// <summary>Begins a write, and returns it once it waits.</summary>
+    /// <summary>Starts a write, and returns the pending call once the write is in the queue.</summary>
     private async Task<Task<long>> QueueAsync(GrpcChannel channel, string method, IMessage request)
     {
         var before = Waiting;

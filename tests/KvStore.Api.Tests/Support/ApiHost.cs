@@ -130,7 +130,7 @@ internal sealed class ApiHost : IAsyncDisposable
         return new ApiHost(app, calls, member, peers, services, stopping, security);
     }
 
-    /// <summary>Real passwords at the least cost. The host disposes the tokens.</summary>
+    /// <summary>Returns settings with real bcrypt at its minimum cost. The host disposes the tokens.</summary>
     public static CallerSecurity SecurityWith(ICallerTokens tokens) =>
         new()
         {

@@ -10,8 +10,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// A member without a cluster: what is proposed is applied at once, by the real state machine over the real key space,
-/// and told to a real Watch lane. A test can hold replies back, take the leader away, or refuse.
+/// A member without raft. The real state machine applies each proposal at once to a real key space, and the events go
+/// to a real Watch lane. A test can hold replies back, remove the leader, or make calls fail.
 /// </summary>
 internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, IDisposable
 {
@@ -84,13 +84,13 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public WatchStatistics Watch => _watch.Statistics;
 
-    /// <summary>Whether the inbox takes anything.</summary>
+    /// <summary>If true, the node refuses new work, as if its queue were full.</summary>
     public bool IsFull { get; set; }
 
     /// <summary>Whether replies wait until <see cref="Release"/>.</summary>
     public bool HoldsReplies { get; set; }
 
-    /// <summary>What reads are refused with.</summary>
+    /// <summary>If set, reads fail with this error.</summary>
     public EtcdError? ReadError { get; set; }
 
     /// <summary>The number of replies that wait for <see cref="Release"/>.</summary>
@@ -106,10 +106,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public bool IsCurrent(LimitTable table) => ReferenceEquals(_applier.Limits, table);
 
-    /// <summary>
-    /// Runs once before the next view is opened, when the next linearizable read is asked for, or when the next command
-    /// is proposed.
-    /// </summary>
+    /// <summary>This hook runs once, before the next view is opened. The hooks below also run only once.</summary>
     public Action? BeforeNextView { get; set; }
 
     public Action? AfterNextView { get; set; }
@@ -120,10 +117,10 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public Action<Proposal[]>? OnGroup { get; set; }
 
-    /// <summary>These apply each command before this member does.</summary>
+    /// <summary>The members that apply each command before this member does.</summary>
     public InstantNode[] Followers { get; set; } = [];
 
-    /// <summary>Applies a command of this member's own.</summary>
+    /// <summary>Applies a command directly, without going through the API.</summary>
     public void Apply(CommandKind kind, Google.Protobuf.IMessage request, Caller caller = default)
     {
         var command = new ByteWriter();
@@ -190,7 +187,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         return true;
     }
 
-    /// <summary>What merging the store does, on a thread of its own.</summary>
+    /// <summary>Stands in for merging the store's files, and runs on a separate thread.</summary>
     public Action Merging { get; set; } = static () => { };
 
     public void MergeStore() => Merging();
@@ -243,7 +240,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         return !IsFull;
     }
 
-    /// <summary>Null for copies of the store: only a real node has files to copy.</summary>
+    /// <summary>Returns null for a request to copy the store, because only a real node has files to copy.</summary>
     private Reply? Answer(NodeRequest request)
     {
         switch (request)

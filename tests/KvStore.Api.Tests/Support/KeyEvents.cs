@@ -6,7 +6,7 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Everything that happens to keys of a prefix, so that a test can wait for what another call does.</summary>
+/// <summary>Watches a prefix, so that a test can wait for the effects of a call that is still running.</summary>
 internal sealed class KeyEvents : IDisposable
 {
     private readonly DuplexCall<WatchRequest, WatchResponse> _watch;

@@ -5,15 +5,15 @@ using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Other members as a function; without one they cannot be reached.</summary>
+/// <summary>Fakes the other members with a callback. If no callback is set, they are unreachable.</summary>
 internal sealed class NoPeers : IPeerCalls
 {
     public Func<MemberId, string, ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>? Answer { get; set; }
 
-    /// <summary>If set, it answers instead of <see cref="Answer"/>, and may take its time.</summary>
+    /// <summary>If set, this asynchronous callback is used instead of <see cref="Answer"/>.</summary>
     public Func<MemberId, string, CancellationToken, Task<ReadOnlyMemory<byte>>>? AnswerLater { get; set; }
 
-    /// <summary>If set, it answers instead of the other two.</summary>
+    /// <summary>If set, this callback is used instead of <c>Answer</c> and <c>AnswerLater</c>.</summary>
     public Func<MemberId, string, byte[], Task<ReadOnlyMemory<byte>>>? AnswerRequest { get; set; }
 
     public PeerFeatures Features { get; set; }

@@ -30,7 +30,10 @@ internal sealed class PausedCall(Http2Wire wire) : IDisposable
         return call;
     }
 
-    /// <summary>Reads on. Returns the first message; null if the call is reset, or ends within that message.</summary>
+    /// <summary>
+    /// Reads the rest of the response. Returns the first message, or null if the call is reset or ends within that
+    /// message.
+    /// </summary>
     public async Task<byte[]?> FinishAsync()
     {
         await wire.SendAsync(Http2Wire.Frame(Http2Frame.WindowUpdate, 0, Stream, [0x70, 0, 0, 0]));

@@ -16,7 +16,7 @@ public sealed class SlowCallTests
         clock.OnApplyStarted();
         clock.OnEntryApplied();
         clock.OnApplied();
-        // No entry follows this start.
+        // The Apply lane starts a batch, but applies no entry in it.
         clock.OnApplyStarted();
         var arrived = After(500);
         var asked = After(1);

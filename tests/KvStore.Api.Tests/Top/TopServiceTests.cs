@@ -20,8 +20,8 @@ public sealed class TopServiceTests
         };
 
     /// <summary>
-    /// Method: the test notes each of its operations, and reads all keys at the end. Every row must equal that full
-    /// count.
+    /// The test records each of its operations, and reads all keys at the end. Every row of the report must match these
+    /// exact counts.
     /// </summary>
     [Fact]
     [Trait("Tier", "e2e")]
@@ -393,7 +393,9 @@ public sealed class TopServiceTests
             ]);
     }
 
-    /// <summary>Method: few different bytes, so that delimiters repeat and overlap; the model splits strings.</summary>
+    /// <summary>
+    /// The keys use few distinct bytes, so that delimiters repeat and overlap. The model simply splits strings.
+    /// </summary>
     [Fact]
     public async Task RandomBinaryKeys_UnderRandomRules_AgreeWithAModel()
     {

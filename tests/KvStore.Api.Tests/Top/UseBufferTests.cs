@@ -27,7 +27,7 @@ public sealed class UseBufferTests
 
         long from = 0;
         var blocks = buffer.BeginRead(ref from);
-        // Later uses must not overwrite what is being read.
+        // Records that are added during the read must not overwrite the blocks being read.
         for (var use = 0; use < 10_000; use++)
             buffer.Add(now + 1, UseKinds.Read, 1, [], [], _key);
 

@@ -2,7 +2,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>How calls end on the wire. Clients exist that wait for each of the two headers (Erlang's eetcd).</summary>
+/// <summary>
+/// Tests the trailers that end a call. Some clients, such as Erlang's eetcd, wait for both grpc-status and
+/// grpc-message.
+/// </summary>
 public sealed class CallEndTests : IAsyncLifetime
 {
     private ApiHost _host = null!;
@@ -35,7 +38,7 @@ public sealed class CallEndTests : IAsyncLifetime
         (refused.Status, refused.Message).Should().Be(("3", "etcdserver: key is not provided"));
     }
 
-    // The answers are etcd's.
+    // The expected results are what etcd answers to the same header values.
     [Theory]
     [InlineData("AAEC", null)]
     [InlineData("AAE", null)]

@@ -34,12 +34,14 @@ public sealed class CompressedCallTests : IAsyncLifetime
         var put = KvServiceTests.Put("k", new string('v', length));
         var answer = await _caller.SendAsync("KV/Put", Compressed(put.ToByteArray()), Gzip);
         answer.Read<PutResponse>().Header.Revision.Should().Be(2);
-        // With the encoding named, each message may still be plain.
+        // A message may be uncompressed even though the call's header names gzip.
         var range = await _caller.CallAsync("KV/Range", new RangeRequest { Key = put.Key }, Gzip);
         range.Read<RangeResponse>().Kvs.Single().Value.Should().Equal(put.Value);
     }
 
-    /// <summary>A few kilobytes that would grow beyond the limit of a message.</summary>
+    /// <summary>
+    /// The message has a few kilobytes when compressed, and exceeds the size limit when decompressed.
+    /// </summary>
     [Fact]
     public async Task Message_ThatGrowsTooLarge_IsRefused()
     {
@@ -49,7 +51,9 @@ public sealed class CompressedCallTests : IAsyncLifetime
             .Be(("8", "grpc: received message after decompression larger than max 2097152"));
     }
 
-    /// <summary>Nothing, something else, and every beginning of a message that would be a smaller one.</summary>
+    /// <summary>
+    /// Sends every truncation of a gzip message, including the empty one, and bytes that are not gzip at all.
+    /// </summary>
     [Fact]
     public async Task Message_ThatIsDamaged_IsRefusedAndDoesNothing()
     {

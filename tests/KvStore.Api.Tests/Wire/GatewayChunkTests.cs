@@ -8,8 +8,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// A watch over the JSON gateway as it stands on the wire. Clients exist that take each chunk of HTTP/1.1 for a message
-/// (Python's etcd3gw).
+/// Tests the HTTP/1.1 chunks of a watch through the JSON gateway. Some clients, such as Python's etcd3gw, parse each
+/// chunk as one message.
 /// </summary>
 public sealed class GatewayChunkTests
 {
@@ -29,7 +29,7 @@ public sealed class GatewayChunkTests
         );
         while (await LineAsync(connection) != "")
         {
-            // the headers
+            // Skips the response headers.
         }
 
         (await ChunkAsync(connection) is { } created && created.GetProperty("created").GetBoolean()).Should().BeTrue();
@@ -47,7 +47,7 @@ public sealed class GatewayChunkTests
         }
     }
 
-    /// <summary>The result in a chunk that must be a whole document.</summary>
+    /// <summary>Reads one chunk, which must be a complete JSON document, and returns its "result" property.</summary>
     private static async Task<JsonElement> ChunkAsync(Stream connection)
     {
         var chunk = new byte[

@@ -7,7 +7,7 @@ namespace KvStore.Api.Tests;
 /// </summary>
 internal sealed record PlainAnswer(int HttpStatus, byte[] Messages, string? Status, string? Message)
 {
-    /// <summary>The only message.</summary>
+    /// <summary>Asserts that the call succeeded, and parses its only message.</summary>
     public T Read<T>()
         where T : IMessage<T>, new()
     {

@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Calls as they stand on the wire, made with nothing but the platform's HTTP/2.</summary>
+/// <summary>
+/// Makes gRPC calls with a plain HttpClient, so that tests control the headers and bytes on the wire.
+/// </summary>
 internal sealed class PlainCaller(int port) : IDisposable
 {
     private readonly HttpMessageInvoker _http = new(new SocketsHttpHandler { UseProxy = false }, disposeHandler: true);
@@ -12,9 +14,9 @@ internal sealed class PlainCaller(int port) : IDisposable
     public Task<PlainAnswer> CallAsync(string method, IMessage request, params (string Name, string Value)[] headers) =>
         SendAsync(method, Http2Wire.Message(request.ToByteArray()), headers);
 
-    /// <param name="method">As `KV/Range`.</param>
-    /// <param name="body">The request with its prefix.</param>
-    /// <param name="headers">Beside those that every call has.</param>
+    /// <param name="method">The service and method, such as `KV/Range`.</param>
+    /// <param name="body">The request message with its five-byte gRPC prefix.</param>
+    /// <param name="headers">Headers to send in addition to content-type and te.</param>
     public async Task<PlainAnswer> SendAsync(string method, byte[] body, params (string Name, string Value)[] headers)
     {
         using var request = new HttpRequestMessage(
@@ -42,7 +44,7 @@ internal sealed class PlainCaller(int port) : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    // Without messages the headers are the end.
+    // A response without messages carries its trailers in its headers (gRPC's Trailers-Only form).
     private static string? Ending(HttpResponseMessage response, string name) =>
         response.TrailingHeaders.TryGetValues(name, out var values) || response.Headers.TryGetValues(name, out values)
             ? string.Join(',', values)

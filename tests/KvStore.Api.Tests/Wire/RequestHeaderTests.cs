@@ -5,7 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Calls with many, large or malformed headers, beside a watch on the same connection that must live.
+/// Sends calls with many, large or malformed headers. A watch on the same connection must survive them.
 /// </summary>
 public sealed class RequestHeaderTests : IAsyncLifetime
 {
@@ -43,7 +43,7 @@ public sealed class RequestHeaderTests : IAsyncLifetime
         await AssertWatchLivesAsync();
     }
 
-    /// <summary>Beyond the limit, and less than twice as much.</summary>
+    /// <summary>The headers exceed the size limit, but stay below twice that limit.</summary>
     [Fact]
     public async Task Call_WithTooLargeHeaders_EndsAlone()
     {
@@ -52,7 +52,7 @@ public sealed class RequestHeaderTests : IAsyncLifetime
         await AssertWatchLivesAsync();
     }
 
-    /// <summary>True when a message came back.</summary>
+    /// <summary>Sends a range with extra headers, and returns true if the response has a message.</summary>
     private async Task<bool> IsAnsweredAsync(int stream, int count, int length)
     {
         byte[] block =
@@ -86,7 +86,7 @@ public sealed class RequestHeaderTests : IAsyncLifetime
         await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         while ((await _wire.UntilAsync(Http2Frame.Data)).Stream != 1)
         {
-            // the end of another call
+            // Skips the remaining frames of other calls.
         }
     }
 }

@@ -15,7 +15,7 @@ public sealed class SharedConnectionTests
     private const int RangeStream = 3;
     private const int ValueBytes = 1 << 20;
 
-    /// <summary>Half of the answer is still more than the buffers of the two sockets can hold.</summary>
+    /// <summary>With this many values, half of the response still exceeds the buffers of both sockets.</summary>
     private const int Values = 48;
 
     [Fact]
@@ -26,8 +26,8 @@ public sealed class SharedConnectionTests
         for (var i = 0; i < Values; i++)
             host.Member.Apply(CommandKind.Put, new PutRequest { Key = Bytes($"large/{i}"), Value = value });
         using var wire = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
-        // The streams get windows without an end (SETTINGS_INITIAL_WINDOW_SIZE), so flow control does not make the
-        // server take turns.
+        // The streams get huge windows (SETTINGS_INITIAL_WINDOW_SIZE), so that flow control does not force the server
+        // to interleave them.
         await wire.SendAsync([
             .. Http2Wire.Hello,
             .. Http2Wire.Frame(Http2Frame.Settings, 0, 0, [0, 4, 0x7f, 0, 0, 0]),

@@ -8,8 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Messages of streams in frames of HTTP/2. A client exists that takes the frame of an answer for that answer alone
-/// (Erlang's eetcd).
+/// Tests how streamed messages are split into HTTP/2 frames. Erlang's eetcd assumes that the frame of a response
+/// contains no other message.
 /// </summary>
 public sealed class StreamFrameTests
 {
@@ -35,7 +35,7 @@ public sealed class StreamFrameTests
                 .Kv.Value.ToStringUtf8()
                 .Should()
                 .Be("v");
-            // A second watcher of the same stream, whose answer may meet events of the first.
+            // The confirmation of a second watcher must not share a frame with events either.
             await wire.SendAsync(Http2Wire.Frame(Http2Frame.Data, 0, stream, Http2Wire.Message(create)));
             Only<WatchResponse>(await wire.UntilAsync(Http2Frame.Data)).Created.Should().BeTrue();
             await wire.UntilAsync(Http2Frame.Data);
@@ -74,7 +74,7 @@ public sealed class StreamFrameTests
             Only<LeaderResponse>(await wire.UntilAsync(Http2Frame.Data)).Kv.Value.ToStringUtf8().Should().Be(value);
     }
 
-    /// <summary>Renewals that arrive together, as after a pause of the server.</summary>
+    /// <summary>The renewals arrive all at once, as they do after a pause of the server.</summary>
     [Fact]
     public async Task Renewals_InARow_HaveAFrameEach()
     {
