@@ -1,6 +1,6 @@
 namespace KvStore.Architecture.Tests;
 
-/// <summary>The compiled product, found beside the tests that reference it.</summary>
+/// <summary>Locates the product's compiled assemblies in the output folder of these tests.</summary>
 internal static class Assemblies
 {
     public static string PathOf(string project) =>

@@ -3,9 +3,7 @@ using System.Reflection.PortableExecutable;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>
-/// Core calls nothing that blocks, waits, reads a clock, draws an unseeded number or touches the outside.
-/// </summary>
+/// <summary>Core calls no API that blocks, waits, reads a clock, draws unseeded random numbers or does I/O.</summary>
 public sealed class BannedCallsTests
 {
     private readonly List<string> _banned = [];

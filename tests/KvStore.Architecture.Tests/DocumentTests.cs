@@ -81,7 +81,9 @@ public sealed partial class DocumentTests
     public void Links_SeesRelativeOnesOnly() =>
         Links("[x](a/b.md) [y](https://etcd.io/docs) [z](c.md#part) [w](#here)").Should().Equal("a/b.md", "c.md");
 
-    /// <summary>Without the signposts, which only lead on from a path that a release has printed.</summary>
+    /// <summary>
+    /// Lists the pages under docs/. The redirect pages for paths that earlier releases printed are not included.
+    /// </summary>
     private static IEnumerable<string> Pages() =>
         Directory.EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories);
 
@@ -99,7 +101,8 @@ public sealed partial class DocumentTests
             .Where(static link => link.Length > 0 && !link.Contains("://", StringComparison.Ordinal));
 
     /// <summary>
-    /// The names that headings have in links: lower case, hyphens for spaces, nothing for punctuation.
+    /// Returns a page's link anchors. A heading's anchor is in lower case, with hyphens for spaces and without
+    /// punctuation.
     /// </summary>
     internal static IEnumerable<string> Headings(string text) =>
         HeadingPattern()

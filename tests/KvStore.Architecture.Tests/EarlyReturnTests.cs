@@ -9,8 +9,8 @@ namespace KvStore.Architecture.Tests;
 public sealed partial class EarlyReturnTests
 {
     /// <summary>
-    /// Its tests run in full in KvStore.Client.Tests. Another project runs only their first halves, on a member that it
-    /// may not kill.
+    /// This file may return early. KvStore.Client.Tests runs its tests in full. Another project runs only their first
+    /// halves, because it may not kill the member.
     /// </summary>
     private const string Explained = "PageScenarios.cs";
 
@@ -51,8 +51,8 @@ public sealed partial class EarlyReturnTests
             .Where(static test => ReturnPattern().IsMatch(test.Value))
             .Select(static test => test.Groups["name"].Value);
 
-    // A test's lines go on until the next one that is indented like a member and does not end its parameters or open
-    // its body.
+    // Matches a whole test method. The match ends before the next line at member indentation, unless that line closes
+    // the parameters or opens the body.
     [GeneratedRegex(
         @"^    \[\s*(?:Fact|Theory)\b(?s:.*?)^    public [\w ]+ (?<name>\w+)\(.*\n(?:(?:    [{)].*|     .*|#.*)?\n)*",
         RegexOptions.Multiline

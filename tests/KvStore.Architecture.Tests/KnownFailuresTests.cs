@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// Each row of testing/failures.md is a promise. It must name the tests that keep it, so that none is lost when tests
+/// Each row of testing/failures.md must name existing tests, so that no known failure loses its coverage when tests
 /// change.
 /// </summary>
 public sealed partial class KnownFailuresTests

@@ -93,8 +93,8 @@ public sealed partial class PrintedLinkTests
     }
 
     /// <summary>
-    /// A path behind docs/ or behind the package's folder, or one that begins a word and is relative to them. An
-    /// alert's anchor follows its template.
+    /// Matches a page's path after docs/ or /doc/kvstore/, or a path relative to those folders. In an alert, the end of
+    /// a template stands between the path and the anchor.
     /// </summary>
     [GeneratedRegex(
         """(?:\bdocs/|/doc/kvstore/|(?<![\w/$.*-])(?=[a-z]+/)(?!docs/|src/|deploy/|grpc/))(?<page>[\w/-]+\.md)(?:" \}\})?(?<anchor>#[\w-]+)?"""

@@ -11,8 +11,7 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// The public wire contract: one stable listing of every service, message, field and number, compared with the accepted
-/// one.
+/// Lists every public service, message, field and field number, and compares the list with wire-contract.txt.
 /// </summary>
 public sealed class ProtocolTests
 {

@@ -24,7 +24,8 @@ public sealed class PublicApiTests
             // By default, the generator leaves out Microsoft's namespaces, where the extension methods are.
             DenyNamespacePrefixes = [],
             TreatRecordsAsClasses = false,
-            // It names a private type that the compiler numbers, so any new private member would look like a break.
+            // This attribute names a private type that the compiler numbers, so any new private member would look like
+            // a break.
             ExcludeAttributes = ["System.Runtime.CompilerServices.AsyncIteratorStateMachineAttribute"],
         };
         var api = Assembly.LoadFrom(Assemblies.PathOf(project)).GeneratePublicApi(options).Split('\n');

@@ -3,7 +3,8 @@ using System.Xml.Linq;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// The product's projects: what they may reference by the list, and what they do reference in their project files.
+/// The references between the product's projects: those that allowed-references.txt permits, and those in the project
+/// files.
 /// </summary>
 internal sealed class ReferenceGraph
 {
@@ -18,10 +19,10 @@ internal sealed class ReferenceGraph
         ProjectFiles = files;
     }
 
-    /// <summary>Project (without the prefix) to the projects that an arrow names.</summary>
+    /// <summary>Maps a project's name, without "KvStore.", to the projects that it may reference directly.</summary>
     public IReadOnlyDictionary<string, IReadOnlySet<string>> Allowed { get; }
 
-    /// <summary>Project (without the prefix) to its project file.</summary>
+    /// <summary>Maps a project's name, without "KvStore.", to its project file.</summary>
     public IReadOnlyDictionary<string, string> ProjectFiles { get; }
 
     public static ReferenceGraph Load()
@@ -57,7 +58,7 @@ internal sealed class ReferenceGraph
                 ShortName(Path.GetFileNameWithoutExtension(reference.Attribute("Include")!.Value.Replace('\\', '/')))
             );
 
-    /// <summary>Everything that a chain of arrows leads to.</summary>
+    /// <summary>Returns the projects that a project may reference, directly or transitively.</summary>
     public IReadOnlySet<string> Reachable(string project)
     {
         var seen = new HashSet<string>(StringComparer.Ordinal);

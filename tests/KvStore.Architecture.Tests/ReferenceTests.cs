@@ -3,9 +3,7 @@ using System.Reflection.PortableExecutable;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>
-/// The arrows between projects are those of the list, in the project files and in what the compiler emitted.
-/// </summary>
+/// <summary>Checks the references in project files and compiled assemblies against allowed-references.txt.</summary>
 public sealed class ReferenceTests
 {
     private readonly ReferenceGraph _graph = ReferenceGraph.Load();
@@ -57,7 +55,9 @@ public sealed class ReferenceTests
         wrong.Should().BeEmpty();
     }
 
-    /// <summary>Code that another project measures or tests has a public interface.</summary>
+    /// <summary>
+    /// If another project benchmarks or tests Core code, it must use the public API, not InternalsVisibleTo.
+    /// </summary>
     [Fact]
     public void Core_ShowsItsInsideToItsTwinTestsAlone()
     {
@@ -88,7 +88,7 @@ public sealed class ReferenceTests
         var names = metadata.AssemblyReferences.Select(handle =>
             metadata.GetString(metadata.GetAssemblyReference(handle).Name)
         );
-        // Microsoft's Aspire.Hosting is not KvStore.Aspire.Hosting.
+        // Filters by prefix first, or Microsoft's Aspire.Hosting would be mistaken for KvStore.Aspire.Hosting.
         return
         [
             .. names

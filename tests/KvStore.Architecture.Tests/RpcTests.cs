@@ -71,7 +71,9 @@ public sealed class RpcTests : IDisposable
 
     private static List<string> Sorted(IEnumerable<string> paths) => [.. paths.Order(StringComparer.Ordinal)];
 
-    /// <summary>Stands for a member and for others: the table is filled without asking anybody.</summary>
+    /// <summary>
+    /// A stub for the node and its peers. Every call throws, because building the method table must not call them.
+    /// </summary>
     public class Nobody : DispatchProxy
     {
         protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) =>

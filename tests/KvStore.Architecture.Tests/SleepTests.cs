@@ -12,7 +12,7 @@ public sealed partial class SleepTests
     private const string Tick = ".WaitFor" + "NextTickAsync(";
     private static readonly string[] _sleeps = ["Task." + "Delay(", "Thread." + "Sleep("];
 
-    /// <summary>Files that let time pass all the same: how often, and why.</summary>
+    /// <summary>The files that may sleep, each with its number of sleeps and the reason.</summary>
     private static readonly Dictionary<string, (int Times, string Reason)> Explained = new(StringComparer.Ordinal)
     {
         ["tests/KvStore.Grpc.Tests/Hosts/TestMethods.cs"] = (1, "a handler that never answers: it ends with its call"),
@@ -128,7 +128,7 @@ public sealed partial class SleepTests
             .Count();
 
     /// <summary>
-    /// The code is formatted, so the statements around a line are those above it with less indentation.
+    /// The code is formatted, so a line's enclosing statements are the lines above it with less indentation.
     /// </summary>
     private static bool IsInLoop(string[] lines, int index)
     {

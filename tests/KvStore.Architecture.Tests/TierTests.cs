@@ -3,12 +3,15 @@ using System.Text.RegularExpressions;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// Every test is run by one of <c>./build.sh test</c>, <c>test-e2e</c> and <c>soak</c>, and no long run hides behind a
-/// variable.
+/// Every test is run by one of <c>./build.sh test</c>, <c>test-e2e</c> and <c>soak</c>, and <c>soak</c> sets every
+/// environment variable that makes a test long.
 /// </summary>
 public sealed partial class TierTests
 {
-    /// <summary>They name programs, files and flags, choose among faults, or accept new results.</summary>
+    /// <summary>
+    /// The environment variables that do not set the size of a run. They name programs, files or flags, select faults,
+    /// or rewrite expected results.
+    /// </summary>
     private static readonly string[] NotSizes =
     [
         "KVSTORE_REWRITE",

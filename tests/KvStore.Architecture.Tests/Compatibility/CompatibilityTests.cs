@@ -1,8 +1,8 @@
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// docs/reference/compatibility.md and docs/internals/testing/contract.md say what the code and the tests say.
-/// KVSTORE_REWRITE=1 writes them anew; otherwise they must be what they would be.
+/// Checks that docs/reference/compatibility.md and docs/internals/testing/contract.md match the code and the tests.
+/// KVSTORE_REWRITE=1 regenerates both pages.
 /// </summary>
 public sealed class CompatibilityTests
 {
@@ -28,8 +28,8 @@ public sealed class CompatibilityTests
     }
 
     /// <summary>
-    /// A test that shows a metric, a flag or an error has its name in its code; a slip of the hand in a table is found
-    /// here.
+    /// A test that is cited for a metric, a flag or an error must have that name in its file. This check catches wrong
+    /// citations in the tables.
     /// </summary>
     [Fact]
     public void EveryCitedTest_NamesItsRow()

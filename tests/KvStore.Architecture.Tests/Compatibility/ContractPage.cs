@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/internals/testing/contract.md: every row of etcd's contract, with the tests that show it.</summary>
+/// <summary>
+/// Generates docs/internals/testing/contract.md, which lists each promise of etcd with the tests that cover it.
+/// </summary>
 internal static class ContractPage
 {
     public static string Write(IReadOnlyList<Kind> kinds)
@@ -61,7 +63,7 @@ internal static class ContractPage
         return [Coded(row.Key), .. row.Facts, Evidence(row)];
     }
 
-    /// <summary>Names are code, rules are words.</summary>
+    /// <summary>Formats a key as code if it is a name, and leaves it as prose if it is a sentence.</summary>
     private static string Coded(string key) =>
         key.Contains('`', StringComparison.Ordinal)
         || (key.Contains(' ', StringComparison.Ordinal) && char.IsAsciiLetterUpper(key[0]))

@@ -2,7 +2,7 @@ using KvStore.Server;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/reference/compatibility.md: what a user of etcd finds missing or different.</summary>
+/// <summary>Generates docs/reference/compatibility.md, which lists how KvStore differs from etcd.</summary>
 internal static class DifferencesPage
 {
     public static string Write(IReadOnlyList<Kind> kinds)
@@ -105,7 +105,7 @@ internal static class DifferencesPage
         );
     }
 
-    /// <summary>One row for each reason.</summary>
+    /// <summary>Returns a table row for each distinct reason, with all the names that share it.</summary>
     private static IEnumerable<IReadOnlyList<string>> Reasons(IEnumerable<(string Name, string Note)> notes) =>
         notes
             .GroupBy(note => note.Note, StringComparer.Ordinal)

@@ -1,10 +1,10 @@
 namespace KvStore.Architecture.Tests;
 
-/// <summary>The rows of one kind.</summary>
-/// <param name="Title">Its heading.</param>
+/// <summary>One category of etcd's contract, such as flags or metrics.</summary>
+/// <param name="Title">The heading of the category's section.</param>
 /// <param name="About">Text that applies to all rows.</param>
-/// <param name="Columns">Names of key and facts.</param>
-/// <param name="Rows">In the order of the page.</param>
+/// <param name="Columns">The headings of the key column and the fact columns.</param>
+/// <param name="Rows">The rows, in the order in which the page shows them.</param>
 internal sealed record Kind(string Title, string About, IReadOnlyList<string> Columns, IReadOnlyList<Row> Rows)
 {
     /// <summary>The strings that a cited test's file must contain for a row. Null turns the check off.</summary>

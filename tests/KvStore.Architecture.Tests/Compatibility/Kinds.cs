@@ -11,7 +11,7 @@ using KvStore.Server;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// Everything that etcd's users may rely on, kind by kind: from the protos, the code, and the tables beside this file.
+/// Collects each category of etcd's contract from the proto files, the code, and the tables in this folder.
 /// </summary>
 internal static class Kinds
 {
@@ -160,7 +160,7 @@ internal static class Kinds
         };
     }
 
-    /// <summary>A flag without effect says itself why.</summary>
+    /// <summary>If the evidence is only "design", the reason comes from the flag's own note.</summary>
     private static string Why(string evidence, ServerFlag? flag) =>
         evidence == "design" ? $"design: {flag?.Note}" : evidence;
 

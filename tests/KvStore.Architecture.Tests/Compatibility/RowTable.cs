@@ -1,6 +1,9 @@
 namespace KvStore.Architecture.Tests;
 
-/// <summary>A file of rows: columns with " | " between them, the last one the evidence; '#' begins a remark.</summary>
+/// <summary>
+/// Reads a table from a text file. " | " separates the columns, the last column is the evidence, and '#' starts a
+/// comment.
+/// </summary>
 internal sealed class RowTable
 {
     private const string Separator = " | ";
@@ -25,12 +28,11 @@ internal sealed class RowTable
             File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/Compatibility/Tables", name))
         );
 
-    /// <summary>The columns between key and evidence; none for a key without a row.</summary>
+    /// <summary>Returns the columns between the key and the evidence, or an empty list for an unknown key.</summary>
     public IReadOnlyList<string> Facts(string key) => _rows.TryGetValue(key, out var columns) ? columns[1..^1] : [];
 
     public string Evidence(string key) => _rows.TryGetValue(key, out var columns) ? columns[^1] : "";
 
-    /// <summary>All rows as they stand.</summary>
     public IReadOnlyList<Row> Rows(Func<string, IEnumerable<string>>? witnesses = null) =>
         [
             .. _rows.Values.Select(columns =>

@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// Every test of the checkout by Class.Method, with the text of its file. Read from the sources: no other project need
-/// be built.
+/// Maps each test's Class.Method to the text of its file. The index is read from the sources, so no other project has
+/// to be built.
 /// </summary>
 internal sealed partial class TestIndex
 {
@@ -18,7 +18,7 @@ internal sealed partial class TestIndex
 
     public bool Contains(string test) => _sources.ContainsKey(test);
 
-    /// <summary>The code of the file that holds a test, without its remarks.</summary>
+    /// <summary>The code of the file that holds a test, without its comments.</summary>
     public string SourceOf(string test) => _sources[test];
 
     private void Add(string text)

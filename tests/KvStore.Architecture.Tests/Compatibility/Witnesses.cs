@@ -25,7 +25,7 @@ internal sealed class Witnesses
         }
     }
 
-    /// <summary>The tests that saw it; empty when none did.</summary>
+    /// <summary>Returns the tests that compared this item with etcd, if any.</summary>
     public IEnumerable<string> Of(string seen) => _tests.GetValueOrDefault(seen) ?? [];
 
     private void Add(string seen, string test)

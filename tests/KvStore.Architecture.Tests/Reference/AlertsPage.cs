@@ -4,7 +4,7 @@ using static KvStore.Architecture.Tests.MarkdownPage;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/reference/alerts.md: the rules for Prometheus.</summary>
+/// <summary>Generates docs/reference/alerts.md from the Prometheus alerting rules.</summary>
 internal static partial class AlertsPage
 {
     public static string Write()
@@ -49,7 +49,7 @@ internal static partial class AlertsPage
     private static void AppendExpression(MarkdownPage page, YamlMappingNode rule) =>
         page.Paragraph($"```\n{rule["expr"]}\n```");
 
-    /// <summary>From docs/, with the anchor.</summary>
+    /// <summary>Returns the path and anchor of the rule's runbook, relative to docs/.</summary>
     private static string Runbook(YamlMappingNode rule) =>
         InstalledPage().Match(rule["annotations"]["runbook_url"].ToString()).Result("$1$2");
 

@@ -3,11 +3,11 @@ using System.Reflection;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>The product's numbers, as a page shows them.</summary>
+/// <summary>Reads the product's constants, and formats numbers for the reference pages.</summary>
 internal static class Figures
 {
     /// <summary>
-    /// Reads a constant or a static field that the tests cannot see. It need not become public for the sake of a page.
+    /// Reads a constant or a static field by reflection, so that it need not be public just for a page.
     /// </summary>
     /// <param name="path">Project, type and field, such as <c>Ctl.KeyWalk.BatchKeysMax</c>.</param>
     public static object Constant(string path)

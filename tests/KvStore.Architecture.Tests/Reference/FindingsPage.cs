@@ -5,8 +5,7 @@ using static KvStore.Architecture.Tests.Figures;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// docs/reference/findings.md: what `kvctl doctor` reports. The names, the links and the thresholds are those of its
-/// checks.
+/// Generates docs/reference/findings.md. The names, links and thresholds come from the checks of `kvctl doctor`.
 /// </summary>
 internal static class FindingsPage
 {

@@ -3,7 +3,7 @@ using static KvStore.Architecture.Tests.MarkdownPage;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/reference/flags.md: the flags of a member and of the proxies.</summary>
+/// <summary>Generates docs/reference/flags.md, with the flags of a member and of the proxies.</summary>
 internal static class FlagsPage
 {
     public static string Write()
@@ -68,7 +68,9 @@ internal static class FlagsPage
         );
     }
 
-    /// <summary>The first line of a usage is the syntax, and the others explain it.</summary>
+    /// <summary>
+    /// The first line of a usage text is the command's syntax, and the remaining lines are its description.
+    /// </summary>
     private static void AppendCommand(MarkdownPage page, string name, Action<TextWriter> writeUsage)
     {
         using var usage = new StringWriter();

@@ -4,7 +4,7 @@ using static KvStore.Architecture.Tests.MarkdownPage;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/reference/kvctl.md: every command, with its flags.</summary>
+/// <summary>Generates docs/reference/kvctl.md, with every command and its flags.</summary>
 internal static class KvctlPage
 {
     public static string Write()

@@ -10,9 +10,7 @@ using static KvStore.Architecture.Tests.Figures;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>
-/// docs/reference/limits.md: the limits that users can meet. Every number is read from the code that enforces it.
-/// </summary>
+/// <summary>Generates docs/reference/limits.md. Every limit is read from the code that enforces it.</summary>
 internal static class LimitsPage
 {
     private static readonly NodeOptions _node = Defaults<NodeOptions>();
@@ -62,7 +60,7 @@ internal static class LimitsPage
         page.Table(["Limit", "Value"], rows.Select(static row => (string[])[row.What, row.Value]));
     }
 
-    /// <summary>Options with their defaults. The required ones stay unset.</summary>
+    /// <summary>Creates an options object with its defaults. Required properties stay unset.</summary>
     private static T Defaults<T>() => Activator.CreateInstance<T>();
 
     private static MemoryBudget BudgetOf(long mebibytes) =>
@@ -228,7 +226,9 @@ internal static class LimitsPage
         );
     }
 
-    /// <summary>The limit behind each cause. A cause that is missing here fails the page.</summary>
+    /// <summary>
+    /// Maps each cause of overload to its limit. Generating the page fails if a cause is missing here.
+    /// </summary>
     private static Dictionary<Overload, string> OverloadLimits()
     {
         const string Share = "[a share of the memory](#memory)";

@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>A generated page, line by line.</summary>
+/// <summary>Builds a generated Markdown page line by line.</summary>
 internal sealed partial class MarkdownPage
 {
     private readonly StringBuilder _text = new();
@@ -11,7 +11,8 @@ internal sealed partial class MarkdownPage
     public static string Code(string text) => text.Length == 0 ? "" : $"`{text}`";
 
     /// <summary>
-    /// A program's plain text as Markdown: flags and URLs become code, and no sign begins a tag or an emphasis.
+    /// Converts plain text to Markdown: flags and URLs become code, and characters that would start a tag or emphasis
+    /// are escaped.
     /// </summary>
     public static string Prose(string text) =>
         Special()
@@ -23,8 +24,8 @@ internal sealed partial class MarkdownPage
                 });
 
     /// <summary>Fails unless the committed page has this text. With KVSTORE_REWRITE=1, writes it first.</summary>
-    /// <param name="name">From the root of the checkout.</param>
-    /// <param name="text">What the code says now.</param>
+    /// <param name="name">The page's path, relative to the root of the checkout.</param>
+    /// <param name="text">The text that was just generated.</param>
     public static void Compare(string name, string text)
     {
         var path = Path.Combine(Checkout.Root, name);
@@ -55,7 +56,7 @@ internal sealed partial class MarkdownPage
             Line($"| {string.Join(" | ", row.Select(cell => cell.Replace("|", "\\|", StringComparison.Ordinal)))} |");
     }
 
-    /// <summary>The whole page, with a note for those who would edit it.</summary>
+    /// <summary>Returns the whole page, ending with a note that it is generated and must not be edited.</summary>
     public string MadeFrom(string source)
     {
         Paragraph(

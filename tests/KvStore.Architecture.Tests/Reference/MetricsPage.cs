@@ -4,7 +4,7 @@ using static KvStore.Architecture.Tests.MarkdownPage;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/reference/metrics.md: what /metrics of a member and of the gRPC proxy shows.</summary>
+/// <summary>Generates docs/reference/metrics.md, with the metrics of a member and of the gRPC proxy.</summary>
 internal static partial class MetricsPage
 {
     private static readonly (string Title, string[] Prefixes)[] _sections =

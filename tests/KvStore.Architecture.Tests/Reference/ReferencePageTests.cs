@@ -1,6 +1,8 @@
 namespace KvStore.Architecture.Tests;
 
-/// <summary>The generated pages of docs/reference say what the code says. KVSTORE_REWRITE=1 writes them anew.</summary>
+/// <summary>
+/// Checks that the generated pages of docs/reference are current. KVSTORE_REWRITE=1 regenerates them.
+/// </summary>
 public sealed class ReferencePageTests
 {
     [Fact]
