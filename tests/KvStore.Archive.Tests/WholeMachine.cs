@@ -1,6 +1,9 @@
 namespace KvStore.Archive.Tests;
 
-/// <summary>Tests that run one after the other, when all others are over: they check the promised second.</summary>
+/// <summary>
+/// These tests run one at a time, after all other tests, because they measure the promise that the archive lags by at
+/// most a second.
+/// </summary>
 [Trait("Machine", "quiet")]
 [CollectionDefinition(nameof(WholeMachine), DisableParallelization = true)]
 public sealed class WholeMachine;

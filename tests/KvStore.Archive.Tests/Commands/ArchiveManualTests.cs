@@ -74,7 +74,7 @@ public sealed partial class ArchiveManualTests : IDisposable
         _variables["MEMBER"] = "m1";
         var same = HistoryLine(await RunAsync("restore-first"));
         _variables["MEMBER"] = "m2";
-        // The operator's shell on the next machine has neither the variable nor the option -u.
+        // Simulates an operator who forgets to set SAME on the next machine, in a shell without `set -u`.
         using (var forgetful = ChildProcess.Start("bash", ["-c", _blocks["restore-others"]], _variables, _folder.Path))
         {
             await forgetful.WaitForExitAsync(TimeSpan.FromMinutes(2));

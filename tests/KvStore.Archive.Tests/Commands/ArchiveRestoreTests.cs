@@ -101,7 +101,7 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
             .Errors.Should()
             .Contain("has several histories");
 
-        // The first of these archives knows of the first restore, and the second does not.
+        // The archive at `url` has a record of the first restore, and the archive at `member.Url` does not.
         foreach (var source in new[] { url, member.Url })
         {
             var again = await member.SucceedAsync(

@@ -5,7 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>The member takes at most 20 operations in a transaction.</summary>
+/// <summary>Tests `kvctl archive revert` on a member that allows at most 20 operations in a transaction.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<ArchivingMember>
 {
@@ -497,7 +497,7 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
             await member.SucceedAsync(command.Split(' '));
     }
 
-    /// <summary>Acts when the first transaction is reported.</summary>
+    /// <summary>Runs an action at the command's first output, which reports the first transaction.</summary>
     private sealed class InterferingOutput(Func<Task> act) : StringWriter(CultureInfo.InvariantCulture)
     {
         public override void Write(string? value)

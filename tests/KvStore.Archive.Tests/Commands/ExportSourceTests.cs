@@ -47,7 +47,9 @@ public sealed class ExportSourceTests(ArchivingMember member) : IClassFixture<Ar
     public async Task FlagsOfDifferentSources_AreRefused(string message, params string[] flags) =>
         (await member.CtlAsync(["export", .. flags])).Should().Be(new ProcessResult(128, "", $"Error: {message}\n"));
 
-    /// <summary>Returns the flags that name a new snapshot, and the archive with all changes so far.</summary>
+    /// <summary>
+    /// Saves a snapshot, waits until the archive is current, and returns the flag that selects each source.
+    /// </summary>
     private async Task<(string Snapshot, string Archive)> SaveAsync(string name)
     {
         await member.SucceedAsync("snapshot", "save", member.Folder.Combine(name));

@@ -43,7 +43,8 @@ public sealed class SavedArchiveTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// Seed 9401045: a member died with that upload under way, and another deleted its parts as unfinished.
+    /// Simulation seed 9401045: a member died while it uploaded a base, and another member deleted the base's parts as
+    /// unfinished before the upload arrived.
     /// </summary>
     [Fact]
     public void Base_ThatArrivesAfterItsPartsWereDeleted_IsPassedOver()

@@ -7,8 +7,8 @@ using KvStore.Ctl;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Key files, members' files and snapshots, after editors, mail and other tools. A sound one is read, or the error
-/// names the cause.
+/// Tests key files, members' files and snapshots that editors, mail or other tools have altered. Each file is either
+/// read, or refused with an error that names the cause.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SavedFileTests : IAsyncDisposable

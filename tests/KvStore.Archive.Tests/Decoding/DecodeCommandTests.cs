@@ -6,8 +6,8 @@ using static KvStore.Testing.KubernetesSamples;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// `--decode` in each command that has it, and the blocks of docs/operate/decode.md. KvStore.Decoding.Tests has the
-/// forms of values.
+/// Tests `--decode` in each command that has it, and runs the code blocks of docs/operate/decode.md.
+/// KvStore.Decoding.Tests covers the value formats.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class DecodeCommandTests(ArchivingMember member) : IClassFixture<ArchivingMember>
@@ -81,7 +81,7 @@ public sealed partial class DecodeCommandTests(ArchivingMember member) : IClassF
         foreach (var words in commands.SelectMany(static words => new string[][] { words, ["-w", "json", .. words] }))
         {
             var hidden = (await member.CtlAsync(words)).Output;
-            // Base64 has three forms of a text, by its position.
+            // A substring has three possible base64 encodings, depending on its offset modulo 3.
             var encoded = Enumerable
                 .Range(0, 3)
                 .Select(static skip => Convert.ToBase64String(Utf8(Password.Substring(skip, 9))));

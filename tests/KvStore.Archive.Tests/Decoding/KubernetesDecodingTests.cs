@@ -12,23 +12,23 @@ namespace KvStore.Archive.Tests;
 public sealed class KubernetesDecodingTests
 {
     /// <summary>
-    /// All that the API server adds when it reads: the kind (null for all), the field in JSON and in YAML, and what
-    /// YAML has without it.
+    /// The fields that the API server adds when it reads an object. A row has the object's kind (null for all kinds),
+    /// patterns for the field in JSON and in YAML, and the YAML that replaces the field.
     /// </summary>
     private static readonly (string? Kind, string Json, string Yaml, string YamlWithout)[] AddedOnReading =
     [
-        // metadata.resourceVersion
+        // The API server adds metadata.resourceVersion to every object.
         (null, @"(?m)^ {8}""resourceVersion"": ""\d+"",\n", @"(?m)^  resourceVersion: ""\d+""\n", ""),
-        // apiVersion and kind in spec.volumeClaimTemplates
+        // The API server adds apiVersion and kind in spec.volumeClaimTemplates.
         (
             "StatefulSet",
             @" {16}""apiVersion"": ""v1"",\n {16}""kind"": ""PersistentVolumeClaim"",\n",
             @"(?<=volumeClaimTemplates:\n  - )apiVersion: v1\n    kind: PersistentVolumeClaim\n    ",
             ""
         ),
-        // metadata.labels, whose default is those of the template
+        // A Job's metadata.labels default to the labels of its template.
         ("Job", @"(?m)^ {8}""labels"": \{\n(?: {12}.*\n)+ {8}\},\n", @"(?m)^  labels:\n(?:    .*\n)+", ""),
-        // status.phase, whose default is Pending
+        // A claim's status.phase defaults to Pending.
         ("PersistentVolumeClaim", @"\n {8}""phase"": ""Pending""\n {4}", @"\n  phase: Pending", " {}"),
     ];
 

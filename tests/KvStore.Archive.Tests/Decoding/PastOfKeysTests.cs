@@ -8,7 +8,7 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>`history` and `get --snapshot`, on KvStore and on etcd.</summary>
+/// <summary>Tests `kvctl history` and `kvctl get --snapshot` on KvStore and on etcd.</summary>
 [Trait("Tier", "e2e")]
 public sealed class PastOfKeysTests : IAsyncDisposable
 {
@@ -161,7 +161,10 @@ public sealed class PastOfKeysTests : IAsyncDisposable
         return client;
     }
 
-    /// <summary>Values of up to two pages, so that the file has branches and pages that overflow.</summary>
+    /// <summary>
+    /// Writes random keys and saves a snapshot. Values fill up to two pages, so that etcd's bbolt file has branch pages
+    /// and overflow pages.
+    /// </summary>
     private async Task<string> SaveRandomKeysAsync(KvClient client)
     {
         var random = new Prng(38);

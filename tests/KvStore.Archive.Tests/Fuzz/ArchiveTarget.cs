@@ -13,16 +13,17 @@ using ZstdSharp;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Each part is a frame: its header up to the hashes, and its body before compression. The target adds hashes, lengths
-/// and names. An archive that is restored must let a member start, and one without faults must be restored.
+/// Each part of the input is a frame: its header up to the hashes, and its uncompressed body. The target adds hashes,
+/// lengths and names. An archive without faults must be restorable, and a member must be able to start from any
+/// restored archive.
 /// </summary>
 public sealed class ArchiveTarget : FuzzTarget
 {
     private const ulong History = ArchivedCluster.DefaultHistory;
     private const int NumbersEnd = 72;
 
-    // Flags in the header's unused byte. The body is the plain length and the stored bytes; the frame has a key; it
-    // ends a merged object.
+    // The input sets these flags in the header's unused byte. AsStored: the body is the uncompressed length followed by
+    // the stored bytes. Encrypted: the frame has a key. Merges: the frame ends a merged object.
     private const byte AsStored = 1;
     private const byte Encrypted = 2;
     private const byte Merges = 4;
@@ -81,7 +82,9 @@ public sealed class ArchiveTarget : FuzzTarget
     public void Base_WithAnImpossibleRevision_IsAFault() =>
         Run(Parts.Join(Header(FrameKind.History), Header(FrameKind.Base, revision: long.MaxValue))).Should().BeFalse();
 
-    /// <summary>A frame of Zstandard that claims 60 MB, and has one block of 2 KiB.</summary>
+    /// <summary>
+    /// The body is a Zstandard frame that declares 60 MB of content, but has only one block of 2 KiB.
+    /// </summary>
     [Fact]
     public void Body_ThatClaimsMoreThanItCanHold_CostsNoMemory() =>
         Run([
@@ -219,7 +222,7 @@ public sealed class ArchiveTarget : FuzzTarget
         return store;
     }
 
-    /// <summary>docs/internals/ARCHIVE-FORMAT.md has the layout.</summary>
+    /// <summary>Builds a complete frame in the layout of docs/internals/ARCHIVE-FORMAT.md.</summary>
     private static byte[] Seal(byte[] numbers, byte[]? previous, byte[] body)
     {
         using var compressor = new Compressor(1);

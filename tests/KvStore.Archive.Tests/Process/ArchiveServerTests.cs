@@ -24,7 +24,7 @@ public sealed class ArchiveServerTests
         await member.SucceedAsync("put", "key", "first");
         await Until.ArchivedAsync(member.Client);
         await member.SucceedAsync("put", "key", "last");
-        // A member that never starts, so that there is one to remove.
+        // Adds a learner that never starts, so that --force-new-cluster has a member to remove.
         await member.SucceedAsync(
             "member",
             "add",
@@ -119,7 +119,9 @@ public sealed class ArchiveServerTests
         server.Process.Errors.Should().Contain("has lost the key in use").And.Contain("is inside the data directory");
     }
 
-    /// <summary>The server first quotes the request and the secret in an error, and then answers no more.</summary>
+    /// <summary>
+    /// The fake S3 server first returns an error that quotes the request and the secret, and then stops answering.
+    /// </summary>
     [Fact]
     public async Task StoreThatFailsAndHangs_DelaysNoWriteAndNoStop_AndCredentialsStayOutOfTheLog()
     {

@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Runs tests of this project as a developer would whose variables and whose ~/.aws name another host. A listener plays
-/// that host.
+/// Runs tests of this project with environment variables and a ~/.aws that point to another host, as a developer's
+/// might. A local listener stands in for that host.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class InheritedSettingsTests
@@ -22,8 +22,8 @@ public sealed class InheritedSettingsTests
     ];
 
     /// <summary>
-    /// The first starts a member that takes its endpoint from a variable. The second uses the SDK in the test's own
-    /// process.
+    /// The first row's test starts a member that takes its endpoint from a variable. The second row's test uses the AWS
+    /// SDK in its own process.
     /// </summary>
     [Theory]
     [InlineData("*.ArchiveServerTests.StoreThatFailsAndHangs_*")]
@@ -35,7 +35,7 @@ public sealed class InheritedSettingsTests
         otherHost.Start();
         var address = $"http://{otherHost.LocalEndpoint}";
         Directory.CreateDirectory(home.Combine(".aws"));
-        // The SDK refuses FIPS with an endpoint of ours, so the tests also fail if they read this file and call nobody.
+        // The AWS SDK refuses FIPS with a custom endpoint, so a test that merely reads this file fails too.
         await File.WriteAllTextAsync(
             home.Combine(".aws/config"),
             $"""

@@ -3,8 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Kubernetes' own API server and its controllers of namespaces and garbage, on loopback, with a KvStore member that
-/// has an archive.
+/// Runs Kubernetes' real API server, namespace controller and garbage collector on loopback, against a member that has
+/// an archive.
 /// </summary>
 [Trait("Tier", "soak")]
 public sealed class KubernetesRevertTests

@@ -111,7 +111,7 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
         }
     }
 
-    /// <summary>A writer that was held up makes up for it, so that the rate stays.</summary>
+    /// <summary>Puts keys at a fixed average rate: after a delay, the writer catches up.</summary>
     private static async Task WriteAsync(
         KvClient client,
         int writer,
@@ -140,7 +140,7 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
             }
             catch (Exception failed) when (failed is GrpcException or OperationCanceledException)
             {
-                // Its outcome is unknown.
+                // The put's outcome is unknown, so the key does not count as acknowledged.
             }
         }
     }

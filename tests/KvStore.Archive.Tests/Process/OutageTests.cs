@@ -13,8 +13,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Three members with budgets of 512 MiB write 4 MB a second while the archive's store is away. Meanwhile the leader is
-/// killed, and later all members. KVSTORE_OUTAGE_SECONDS is the time of writing during the outage.
+/// Three members with budgets of 512 MiB write 4 MB a second while the archive's store is unavailable. Meanwhile the
+/// leader is killed, and later all members. KVSTORE_OUTAGE_SECONDS is the time of writing during the outage.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]
@@ -103,7 +103,7 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    /// <summary>The number of the last put of each key.</summary>
+    /// <summary>Replays the archive up to the moment, and returns the sequence number of each key's last put.</summary>
     private static Dictionary<ByteString, int>.ValueCollection NumbersAt(ArchiveReader reader, ArchiveMoment moment)
     {
         var numbers = new Dictionary<ByteString, int>();
@@ -126,7 +126,7 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
         return Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
     }
 
-    /// <summary>One put after the other, each repeated until it has an answer.</summary>
+    /// <summary>Sends puts one at a time, and retries each put until it is acknowledged.</summary>
     private async Task WriteAsync(KvClient client, int seconds)
     {
         using var pace = new PeriodicTimer(TimeSpan.FromSeconds(1.0 / PutsPerSecond));

@@ -123,7 +123,7 @@ public sealed class RandomMomentsTests
                 await Record.ExceptionAsync(() => root.Kv.CompactAsync(new Revision(current - prng.Below(5))));
                 break;
             default:
-                // Many are refused, and must then leave no trace.
+                // Many of these random commands are refused. A refused command must not change the restored state.
                 var words = command
                     .Replace("{key}", key, StringComparison.Ordinal)
                     .Replace("{lease}", $"{lease}", StringComparison.Ordinal)

@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// A real member finds a role. A fault here could send a request to Amazon, so the test runs where there is only
-/// loopback.
+/// Tests how a real member obtains an AWS role. A bug could send a request to Amazon, so the test runs in a network
+/// that has only loopback.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RoleServerTests
@@ -79,8 +79,8 @@ public sealed class RoleServerTests
     }
 
     /// <summary>
-    /// The different requests of a member: to STS, to the bucket, and for its container's role. It retries if the
-    /// machine is slow.
+    /// Starts a member, and returns its requests to STS, the bucket and the container credentials endpoint. Duplicates
+    /// are removed, because the member retries on a slow machine.
     /// </summary>
     private static async Task<List<(string?, string?, string?)>> RequestsAsync(
         Dictionary<string, string> variables,

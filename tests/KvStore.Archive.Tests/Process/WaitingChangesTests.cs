@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Changes wait for the archive's store while an operator replaces data, with the real programs.</summary>
+/// <summary>
+/// Uses the real programs to replace a member's data while changes are still queued for an unavailable archive store.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class WaitingChangesTests : IAsyncDisposable
 {
@@ -99,7 +101,7 @@ public sealed class WaitingChangesTests : IAsyncDisposable
     [Fact]
     public async Task MemberThatCannotReachTheStore_HandsItsChangesToTheMemberThatLacksThem()
     {
-        // Each member reaches the archive through a link of its own, which the test can take away.
+        // Each member reaches the archive through its own symbolic link, which the test can remove.
         var archive = Directory.CreateDirectory(_member.Folder.Combine("archive")).FullName;
         var count = 0;
         var members = ServerProcess.Cluster(Checkout.Server, _member.Folder.Combine("members"), 2, "http", _ =>
@@ -135,7 +137,10 @@ public sealed class WaitingChangesTests : IAsyncDisposable
     private static void DeleteQueuedChanges(string data) =>
         Array.ForEach(Directory.GetFiles(data + "/member/archive-queue", "0*"), File.Delete);
 
-    /// <summary>Returns the member's history, and a time between the two changes.</summary>
+    /// <summary>
+    /// Makes the archive unavailable and puts a key twice. Returns the member's history ID, and a time between the
+    /// puts.
+    /// </summary>
     private async Task<(string History, string PaidAt)> WriteInOutageAsync()
     {
         var history = (await Until.ArchivedAsync(_member.Client)).History;

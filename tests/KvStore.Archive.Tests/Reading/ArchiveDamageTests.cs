@@ -60,8 +60,8 @@ public sealed class ArchiveDamageTests
             catch (ArchiveException fault)
             {
                 refused++;
-                // Nothing knows the whole name of a missing object, and nothing at all of the first base or the last
-                // segment.
+                // The error cannot give the full name of a missing object. If the first base or the last segment is
+                // missing, no other object shows that it existed.
                 var isEdge =
                     isMissing
                     && (name == archive.Store.Names("/bases/")[0] || name == archive.Store.Names("/changes/")[^1]);
@@ -80,7 +80,7 @@ public sealed class ArchiveDamageTests
         refused.Should().BeGreaterThan(40);
     }
 
-    /// <summary>The hashes match, as if a defect had written the body.</summary>
+    /// <summary>The damaged bodies get valid hashes, as if a bug in the writer had produced them.</summary>
     [Fact]
     [Trait("Tier", "e2e")]
     public void RandomBodies_AreRestoredOrRefused_WithoutAnotherException()
@@ -143,7 +143,9 @@ public sealed class ArchiveDamageTests
             .WithMessage($"{name} has format version 2, and this release reads version 1*");
     }
 
-    /// <summary>Two bases with several parts, merged objects, and single segments.</summary>
+    /// <summary>
+    /// Builds an archive with two bases of several parts each, merged objects, and unmerged segments.
+    /// </summary>
     private static (ArchivedCluster Archive, List<(Revision Revision, DateTime Time, string State)> States) Make(
         ulong seed,
         ArchiveKeys keys,
@@ -175,8 +177,8 @@ public sealed class ArchiveDamageTests
                 content = [.. content, 0];
                 break;
             default:
-                // The object at the same place of another history, or of a copy of this one, whose own objects are all
-                // alike.
+                // Substitutes the corresponding object of another history, or of a clone of this history. A clone has
+                // an identical "history" object, so that object always comes from the other history.
                 var other = others[name.EndsWith("/history", StringComparison.Ordinal) ? 1 : prng.Below(2)];
                 var place = store.Names($"/{name.Split('/')[1]}").IndexOf(name);
                 var candidates = other.Names($"/{name.Split('/')[1]}");

@@ -16,7 +16,9 @@ public sealed class StoredFormatTests
 {
     private const ulong History = 0x384286d64d1956ef;
 
-    /// <summary>What the member that wrote it answered to `endpoint hashkv` at the end.</summary>
+    /// <summary>
+    /// The final revisions and hash of the member that wrote the archive, as `endpoint hashkv` reported them.
+    /// </summary>
     private const string LastState = "revision 9 compacted 7 hash 1054779201 ";
 
     [Fact]

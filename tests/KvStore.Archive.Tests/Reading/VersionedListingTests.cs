@@ -4,7 +4,7 @@ using KvStore.Simulation;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// In a bucket with versions, each deleted object leaves a marker, which a listing has to pass. Listings must avoid
+/// In a versioned bucket, each deleted object leaves a delete marker that a listing has to scan. Listings must avoid
 /// these markers, and still find every object.
 /// </summary>
 public sealed class VersionedListingTests

@@ -78,7 +78,7 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         }
     }
 
-    /// <summary>The store also takes the lifecycle rule of the manual.</summary>
+    /// <summary>Also checks that the S3 server accepts the lifecycle rule from the manual.</summary>
     [Fact]
     public async Task S3_WithObjectLock_CreatesOnce_AndADeleteOnlyHidesTheObject()
     {

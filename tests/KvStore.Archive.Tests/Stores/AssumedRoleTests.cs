@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>No test here opens a socket. They set variables of the process, so they run alone.</summary>
+/// <summary>
+/// These tests open no socket. They set the process's environment variables, so they do not run in parallel.
+/// </summary>
 [Collection(nameof(ProcessVariables))]
 public sealed class AssumedRoleTests : IDisposable
 {

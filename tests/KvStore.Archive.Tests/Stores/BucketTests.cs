@@ -10,7 +10,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// What real buckets demand and answer. Each client has keys and an endpoint on loopback, or opens no socket.
+/// Tests the requirements and error responses of real S3 services. Each client has explicit keys and a loopback
+/// endpoint, or opens no socket.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BucketTests : IDisposable
@@ -187,7 +188,7 @@ public sealed class BucketTests : IDisposable
             .And.AllSatisfy(request => request.Headers["Authorization"].Should().Contain($"/{expected}/s3/"));
     }
 
-    /// <summary>The manual names the first variable, and the chart sets the second.</summary>
+    /// <summary>The manual tells operators to set SSL_CERT_FILE, and the Helm chart sets SSL_CERT_DIR.</summary>
     [Fact]
     public async Task PrivateCa_IsTrustedThroughAVariable_WhichTheErrorNames()
     {
@@ -218,7 +219,10 @@ public sealed class BucketTests : IDisposable
 
     private static ArchiveUrl.OfBucket Parse(string url) => (ArchiveUrl.OfBucket)ArchiveUrl.Parse(url);
 
-    /// <summary>In a process of its own, because the SDK and OpenSSL read their variables once.</summary>
+    /// <summary>
+    /// Runs `kvctl archive list` and returns its errors. It needs a new process, because the AWS SDK and OpenSSL read
+    /// their environment variables only once.
+    /// </summary>
     private static async Task<string> ListAsync(string url, params (string Name, string Value)[] further)
     {
         var variables = Minio.Variables;

@@ -6,7 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Simulated members with an archive in memory. The times are those of production unless a test shortens them.
+/// Simulated members with an archive in memory. The intervals have their production values, unless a test shortens
+/// them.
 /// </summary>
 internal sealed class ArchivedCluster
 {
@@ -19,7 +20,7 @@ internal sealed class ArchivedCluster
         Retention = TimeSpan.Zero,
     };
 
-    /// <summary>Upkeep in seconds instead of minutes.</summary>
+    /// <summary>Options with which the archive's upkeep takes seconds instead of minutes.</summary>
     public static readonly ArchiveOptions Hurried = Usual with
     {
         UpkeepInterval = TimeSpan.FromSeconds(2),
@@ -81,7 +82,7 @@ internal sealed class ArchivedCluster
     /// <summary>The content of all members' key files.</summary>
     public ArchiveKeys Keys { get; set; }
 
-    /// <summary>For members that start from now on.</summary>
+    /// <summary>The archive options of members that start from now on.</summary>
     public ArchiveOptions Options { get; set; }
 
     /// <summary>The cluster's history, for members that start from now on.</summary>
@@ -96,7 +97,7 @@ internal sealed class ArchivedCluster
 
     public string State => Of(Leader).State(Leader.Node!);
 
-    /// <summary>How many objects each read or deletion of a group had.</summary>
+    /// <summary>The number of objects in each batched read or deletion.</summary>
     public IEnumerable<int> GroupSizes => _ways.Values.SelectMany(static way => way.GroupSizes);
 
     public bool IsStoreDown
@@ -122,7 +123,9 @@ internal sealed class ArchivedCluster
         Of(member).Start(member.Node!, _ways[member], () => Keys);
     }
 
-    /// <summary>An idle member flushes its store, and so applies nothing again at its start.</summary>
+    /// <summary>
+    /// Lets the member idle until it has flushed its store, and then restarts it, so that it replays no log entry.
+    /// </summary>
     public void RestartIdle(TestMember member)
     {
         Run(120);
@@ -148,7 +151,7 @@ internal sealed class ArchivedCluster
     public Revision Put(string? key = null, string value = "value") =>
         Cluster.AwaitOk(Leader, Leader.Put(key ?? $"key{++_puts % 7}", value)).Revision;
 
-    /// <summary>Puts four keys a second. Returns the state after each.</summary>
+    /// <summary>Puts four keys a second, and returns the state after each put.</summary>
     public List<(Revision Revision, DateTime Time, string State)> Write(double seconds, int valueBytes = 10)
     {
         var states = new List<(Revision, DateTime, string)>();
@@ -161,7 +164,7 @@ internal sealed class ArchivedCluster
         return states;
     }
 
-    /// <summary>With a kilobyte that does not compress in each key.</summary>
+    /// <summary>Puts keys whose random values take about a kilobyte each even when compressed.</summary>
     public void Fill(int keys)
     {
         var chance = new Random(keys);

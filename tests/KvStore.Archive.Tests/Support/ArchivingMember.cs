@@ -47,7 +47,7 @@ public sealed class ArchivingMember : IAsyncLifetime
         return (member, client);
     }
 
-    /// <summary>The flags with which a restore makes the directory of a member.</summary>
+    /// <summary>Returns the flags that a restore needs to create this member's data directory.</summary>
     public static string[] RestoreFlags(ServerProcess member) =>
         [
             .. new[] { "--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls" }.SelectMany(flag =>

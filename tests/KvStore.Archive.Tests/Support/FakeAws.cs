@@ -7,8 +7,8 @@ using Amazon.Runtime;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Answers as STS does, and refuses all else. The key of a role is "key-of-" and the role. As the SDK's HTTP, it opens
-/// no socket.
+/// A fake AWS STS that refuses all other requests. A role's access key is "key-of-" followed by the role. When it
+/// serves as the SDK's HTTP client factory, it opens no socket.
 /// </summary>
 internal sealed class FakeAws : HttpClientFactory
 {
@@ -62,5 +62,5 @@ internal sealed class FakeAws : HttpClientFactory
     }
 }
 
-/// <summary>The proof is a web identity's token, or an external ID.</summary>
+/// <summary>A recorded request. <c>Proof</c> is its web identity token or its external ID.</summary>
 internal sealed record AwsRequest(string Address, string? Signer, string? Role, string? Proof);

@@ -9,7 +9,9 @@ using System.Text;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>A server on loopback for the answers that MinIO does not give. Each connection has one request.</summary>
+/// <summary>
+/// A fake S3 server on loopback, for responses that MinIO never gives. It serves one request per connection.
+/// </summary>
 internal sealed class FakeBucket : IDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);

@@ -21,7 +21,7 @@ public sealed class Minio : IAsyncLifetime
     private readonly string _address = string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{FreePorts.Take(1)[0]}");
     private ChildProcess? _server;
 
-    /// <summary>For programs that use the SDK.</summary>
+    /// <summary>The environment variables for child processes that use the AWS SDK.</summary>
     public static Dictionary<string, string> Variables =>
         new()
         {
@@ -39,7 +39,10 @@ public sealed class Minio : IAsyncLifetime
         return $"s3://{bucket}/{prefix}?endpoint=http://{_address}&region=us-east-1";
     }
 
-    /// <summary>Unlike a member, a test does not repeat an upload. So its first attempt gets all the time.</summary>
+    /// <summary>
+    /// Opens a store without the short timeout for first attempts, because a test, unlike a member, does not retry an
+    /// upload.
+    /// </summary>
     internal static S3ArchiveStore Open(string url, string password = Password) =>
         new((ArchiveUrl.OfBucket)ArchiveUrl.Parse(url), new BasicAWSCredentials(User, password))
         {
@@ -76,7 +79,7 @@ public sealed class Minio : IAsyncLifetime
     {
         if (!File.Exists(Checkout.Minio))
             return;
-        // A folder of its data directory is a bucket.
+        // MinIO treats each folder in its data directory as a bucket.
         Directory.CreateDirectory(_folder.Combine("data/bucket"));
         _server = ChildProcess.Start(
             Checkout.Minio,
@@ -94,7 +97,7 @@ public sealed class Minio : IAsyncLifetime
                 ["MINIO_ROOT_USER"] = User,
                 ["MINIO_ROOT_PASSWORD"] = Password,
                 ["MINIO_BROWSER"] = "off",
-                // Otherwise it asks its makers for a newer release.
+                // Keeps MinIO from checking online for a newer release.
                 ["MINIO_UPDATE"] = "off",
                 ["HOME"] = _folder.Path,
             }

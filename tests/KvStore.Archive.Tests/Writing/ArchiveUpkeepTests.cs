@@ -82,7 +82,7 @@ public sealed class ArchiveUpkeepTests
         archive.ShouldBeWholeAndCurrent();
     }
 
-    /// <summary>AR-6.</summary>
+    /// <summary>Covers rule AR-6 of docs/internals/ARCHIVE-FORMAT.md.</summary>
     [Fact]
     public void Retention_DoesNotRelyOnADamagedBase()
     {

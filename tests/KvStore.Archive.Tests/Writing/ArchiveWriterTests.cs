@@ -117,7 +117,8 @@ public sealed class ArchiveWriterTests
     }
 
     /// <summary>
-    /// AR-2: the numbers after the leader's end have been merged and deleted meanwhile, and are free.
+    /// AR-2: while the leader hangs, the segments after its last upload are merged and deleted, so their numbers look
+    /// unused.
     /// </summary>
     [Fact]
     public void WriterBackAfterALongHang_DoesNotUseDeletedNumbers()

@@ -4,7 +4,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Changes wait on the members' disks, and keep their times (ADR 0070). The ring has 64 KiB.</summary>
+/// <summary>
+/// Changes are queued on the members' disks, and keep their timestamps (ADR 0070). The in-memory ring has 64 KiB in
+/// these tests.
+/// </summary>
 public sealed class ChangeQueueTests
 {
     [Theory]

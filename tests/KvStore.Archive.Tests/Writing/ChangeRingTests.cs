@@ -4,7 +4,7 @@ namespace KvStore.Archive.Tests;
 
 public sealed class ChangeRingTests
 {
-    /// <summary>With real threads, and a ring that is full most of the time.</summary>
+    /// <summary>The producer and the consumer run on real threads, and the ring is full most of the time.</summary>
     [Fact]
     [Trait("Tier", "e2e")]
     public async Task TakerBesideTheAdder_GetsEachAddedChangeWhole()

@@ -6,7 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// AR-7. A copy of the data directories has the same history ID as its original, and other entries at the same places.
+/// AR-7: a cluster that runs on copied data directories has the same history ID as the original, but different entries
+/// at the same log indexes.
 /// </summary>
 public sealed class CopiedClusterTests
 {
@@ -164,7 +165,7 @@ public sealed class CopiedClusterTests
         archive.History.Should().Be(ArchivedCluster.DefaultHistory);
     }
 
-    /// <summary>The archive of a release that does not know the command.</summary>
+    /// <summary>Acts as the archiver of an earlier release, which ignores the command that starts a branch.</summary>
     private sealed class WithoutBranches(IChangeObserver archive) : IChangeObserver
     {
         public void OnForced(LogIndex committed, bool removesMembers) => archive.OnForced(committed, removesMembers);

@@ -3,7 +3,7 @@ using KvStore.Platform;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Stores that are full, keep their objects, or are far away.</summary>
+/// <summary>Tests archive stores that are full, refuse deletions, or have high latency.</summary>
 public sealed class FullStoreTests
 {
     [Fact]
@@ -127,7 +127,9 @@ public sealed class FullStoreTests
         Invoking(() => store.DeleteAll(["a", "bb", "ccc"])).Should().Throw<StorageException>();
     }
 
-    /// <summary>A call returns only when all of its group have begun.</summary>
+    /// <summary>
+    /// A store whose calls block until all calls of the batch have begun, which proves that they run in parallel.
+    /// </summary>
     private sealed class MeetingStore(Barrier all) : IArchiveStore
     {
         public byte[]? Read(string name) =>

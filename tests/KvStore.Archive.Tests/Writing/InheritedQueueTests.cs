@@ -4,7 +4,7 @@ using KvStore.Simulation;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// AR-10. The archive's store is away, and then --force-new-cluster makes one member begin a new history.
+/// AR-10. The archive's store is unavailable, and then --force-new-cluster makes one member begin a new history.
 /// </summary>
 public sealed class InheritedQueueTests
 {

@@ -2,7 +2,9 @@ using KvStore.Simulation;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>A member that has written an archive finds its place empty.</summary>
+/// <summary>
+/// A member that has written an archive finds the archive's directory empty, as when a mount is missing.
+/// </summary>
 public sealed class LateMountTests
 {
     private readonly ArchivedCluster _archive = new(1, ArchivedCluster.Hurried);
@@ -30,7 +32,9 @@ public sealed class LateMountTests
         _archive.UntilArchived().ShouldBeWholeAndCurrent();
     }
 
-    /// <summary>AR-2: the member's next numbers are free in the real archive, because they were merged.</summary>
+    /// <summary>
+    /// AR-2: the member's next segment numbers look unused in the real archive, because those segments were merged.
+    /// </summary>
     [Fact]
     public void MountComesTooLate_ANewArchiveCountsAsAGap_AndTheBusyWriterFindsTheRealEnd()
     {
@@ -84,7 +88,8 @@ public sealed class LateMountTests
     }
 
     /// <summary>
-    /// With another spelling of its URL, the member cannot know that the place is a bare mount point.
+    /// The archive's URL is spelled differently now, so the member cannot know that the empty directory is an unmounted
+    /// mount point.
     /// </summary>
     [Fact]
     public void MountCoversAnArchiveThatWasBegunAtOnce_TheWriterFindsTheRealEnd()
@@ -119,7 +124,7 @@ public sealed class LateMountTests
 
         _archive.Store.Objects.Clear();
         _archive.Write(1);
-        // Five minutes, on a clock that may be 2 % slow.
+        // Waits five minutes, plus 2 % because the member's clock may be slow.
         _archive.Run(307);
 
         Health.Gaps.Should().Be(1);

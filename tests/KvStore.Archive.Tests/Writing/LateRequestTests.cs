@@ -28,7 +28,7 @@ public sealed class LateRequestTests
 
         archive.Store.Objects.Should().NotContainKeys(deleted);
         archive.Store.CapacityBytes = long.MaxValue;
-        // The next writer remembers nothing.
+        // The restart makes the writer forget which objects it has deleted.
         archive.RestartIdle(archive.Leader);
         archive.Run(700);
         archive.Fill(5);
@@ -65,7 +65,9 @@ public sealed class LateRequestTests
         archive.Store.Names("/changes/").Should().ContainSingle("the segments are merged under other names");
     }
 
-    /// <summary>Its creator may still take the second object back.</summary>
+    /// <summary>
+    /// The segments must stay, because the member that created the second merged object may still withdraw it.
+    /// </summary>
     [Fact]
     public void Segments_InAnotherMergedObject_GetTheWholeGraceAgain()
     {
@@ -86,7 +88,9 @@ public sealed class LateRequestTests
         archive.Store.Objects.Should().ContainKeys(segments);
     }
 
-    /// <summary>An earlier release counts the grace of the segments from the first object.</summary>
+    /// <summary>
+    /// An earlier release counts the segments' grace period from the first merged object that contained them.
+    /// </summary>
     [Fact]
     public void Segments_AreTakenBackOnlyOnce()
     {
@@ -122,7 +126,7 @@ public sealed class LateRequestTests
         archive.Store.Objects.Should().ContainKey(itself).And.ContainKeys(late.Names("/parts/"));
     }
 
-    /// <summary>Not every store says that it is full in a way that is known.</summary>
+    /// <summary>Some stores report that they are full with an error that KvStore sees only as an I/O failure.</summary>
     [Theory]
     [InlineData(StorageFailure.NoSpace)]
     [InlineData(StorageFailure.Io)]
