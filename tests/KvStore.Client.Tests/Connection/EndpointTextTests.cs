@@ -7,7 +7,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>What logs and errors say about endpoints and incomplete options.</summary>
+/// <summary>Tests how logs and errors describe endpoints and incomplete options.</summary>
 public sealed class EndpointTextTests
 {
     [Theory]
@@ -141,7 +141,7 @@ public sealed class EndpointTextTests
             TaskScheduler.UnobservedTaskException -= Keep;
         }
 
-        // Other tests run at the same time.
+        // Other tests run at the same time, so only exceptions that name this test's endpoints count.
         unobserved.Where(text => dead.Any(text.Contains)).Should().BeEmpty();
     }
 }

@@ -3,16 +3,15 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>A client of three members while the one that leads is killed.</summary>
+/// <summary>Tests a client of a three-member cluster whose leader is killed.</summary>
 [Trait("Tier", "e2e")]
 public sealed class FailoverTests
 {
     private const int Writers = 4;
 
     /// <summary>
-    /// Method: writers put keys of their own, one after the other, while the leader is killed and afterwards. Each key
-    /// was put at most once, those acknowledged exactly once at the revision that was told; a watch saw each of them
-    /// once, and a session lived on.
+    /// Writers put distinct keys while the leader is killed, and afterwards. No put may be applied twice, and each
+    /// acknowledged put must have its reported revision. A watch must see each put once, and a session must survive.
     /// </summary>
     [Fact]
     public async Task LeaderKilled_WritesGoOn_NoneTwice_NoEventLost_NoLeaseLost()
@@ -77,7 +76,7 @@ public sealed class FailoverTests
     }
 
     /// <summary>
-    /// Puts until ten puts after the kill have been acknowledged; a null revision is an outcome that is not known.
+    /// Writes until ten puts after the kill are acknowledged. A null revision means that the outcome is unknown.
     /// </summary>
     private static async Task<List<(string Key, long? Revision)>> WriteAsync(
         KvClient client,

@@ -2,7 +2,7 @@ using KvStore.Grpc;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Answers that are lost on their way, and members that fall silent.</summary>
+/// <summary>Tests the client when a response is lost in transit, or a member stops responding.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class FaultyWireTests(Members members)
@@ -47,7 +47,9 @@ public sealed class FaultyWireTests(Members members)
         wire.Stolen.Should().Be(1);
     }
 
-    /// <summary>Entering the line of a lock is a write that may be repeated: it finds its own place.</summary>
+    /// <summary>
+    /// The write that joins a lock's queue is safe to retry, because the retry finds the session's existing key.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Both))]
     public async Task Lock_WhoseAnswerIsLost_IsHeldOnce(string which)
@@ -66,9 +68,7 @@ public sealed class FaultyWireTests(Members members)
         (await client.Kv.Transaction().If(held.IsHeld).CommitAsync()).Succeeded.Should().BeTrue();
     }
 
-    /// <summary>
-    /// A connection that says nothing looks like one on which nothing happens; the ping tells them apart.
-    /// </summary>
+    /// <summary>Only a keep-alive ping can tell a dead connection from an idle connection.</summary>
     [Theory]
     [MemberData(nameof(Both))]
     public async Task Watch_WhoseMemberFallsSilent_GoesOnOverAnotherConnection(string which)

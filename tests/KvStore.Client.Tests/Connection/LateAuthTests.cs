@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// Clients that were given a user and a password, and made their first call while nobody had to log in: they log in
-/// when they are first refused, whatever it is that is refused first.
+/// A client with a password makes its first call while authentication is off. Once authentication is on, the client
+/// must log in at the first refusal, for every kind of call.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LateAuthTests
@@ -26,7 +26,7 @@ public sealed class LateAuthTests
     }
 
     /// <summary>
-    /// The name in the certificate is no user's, so that it is not permitted to do what its password lets it.
+    /// The certificate's common name is not a user, so the client gets its permissions only by logging in.
     /// </summary>
     [Theory]
     [MemberData(nameof(Members.Both), MemberType = typeof(Members))]

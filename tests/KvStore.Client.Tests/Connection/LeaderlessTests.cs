@@ -178,7 +178,7 @@ public sealed class LeaderlessTests : IAsyncLifetime
         await using var balancer = Balancer();
         using var client = new KvClient(balancer.Endpoint);
 
-        // On a busy machine, the first write may stop waiting for the search.
+        // On a busy machine, the first put may fail before the client has found the healthy member.
         var puts = 0;
         await Until.TrueAsync(async () =>
         {
@@ -209,7 +209,9 @@ public sealed class LeaderlessTests : IAsyncLifetime
         _sound.Served.Should().Be(1);
     }
 
-    /// <summary>The member admits the second attempt, so its "no leader" then proves nothing.</summary>
+    /// <summary>
+    /// The member admits the second attempt, so its "no leader" error does not prove that the write had no effect.
+    /// </summary>
     [Fact]
     public async Task Write_AtTheOnlyMember_WaitsThere_AndIsThenNotRepeated()
     {

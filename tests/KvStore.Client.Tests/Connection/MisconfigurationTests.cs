@@ -89,7 +89,7 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
     }
 
     /// <summary>
-    /// As kvctl uses the client. In five seconds, there is time for back-offs of 0.25, 0.5 and then at least 1 s.
+    /// FailsFast is off, as in kvctl. The five seconds allow backoffs of 0.25 s, 0.5 s and then at least 1 s.
     /// </summary>
     [Theory]
     [InlineData(Members.Ours, null)]

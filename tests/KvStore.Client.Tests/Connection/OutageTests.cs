@@ -7,7 +7,9 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Failures that may pass are tried again with growing pauses, and the error says where and why.</summary>
+/// <summary>
+/// Transient failures are retried with backoff, and the final error names the endpoint and the cause.
+/// </summary>
 public sealed class OutageTests
 {
     private readonly SkippedPauses _time = new();
@@ -47,7 +49,8 @@ public sealed class OutageTests
     }
 
     /// <summary>
-    /// A container's published port does this while the server in it starts. It looks like a wrong scheme.
+    /// A container's published port closes every connection while the server inside starts. The client must not mistake
+    /// that for a wrong URL scheme.
     /// </summary>
     [Theory]
     [InlineData("http")]

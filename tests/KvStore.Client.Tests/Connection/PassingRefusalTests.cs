@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// Refusals after which nothing was done and that another attempt may not get: users who are being changed, and members
-/// without a vote.
+/// Tests transient refusals, which have no effect and can be retried: users changed during the call, or the member is a
+/// learner.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PassingRefusalTests
@@ -22,7 +22,10 @@ public sealed class PassingRefusalTests
         "etcdserver: rpc not supported for learner"
     );
 
-    /// <summary>With a password a token belongs to each attempt; who shows a certificate has none.</summary>
+    /// <summary>
+    /// A client with a password sends a token with each attempt. A client that authenticates by certificate has no
+    /// token.
+    /// </summary>
     [Theory]
     [InlineData("root")]
     [InlineData(null)]
@@ -92,7 +95,9 @@ public sealed class PassingRefusalTests
         refusal.IsTransient().Should().Be(isTransient);
     }
 
-    /// <summary>Nobody can replace it, and it may be too old for good.</summary>
+    /// <summary>
+    /// The client cannot renew a token that the application supplied, so retries might be refused forever.
+    /// </summary>
     [Fact]
     public async Task Write_WithATokenThatWasGiven_IsNotRepeated()
     {

@@ -3,7 +3,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Which calls are sent again, and which never are, judged by a member that counts them.</summary>
+/// <summary>Tests which calls the client retries, against a scripted member that counts the attempts.</summary>
 public sealed class RepeatTests
 {
     private static readonly GrpcStatus LeaderChanged = new(StatusCode.Unavailable, "etcdserver: leader changed");
@@ -65,9 +65,7 @@ public sealed class RepeatTests
         transactions.Should().Be(3);
     }
 
-    /// <summary>
-    /// Half of the calls begin with the endpoint where nobody listens; none of them is an error and none is sent twice.
-    /// </summary>
+    /// <summary>Half of the puts try the dead endpoint first. No put may fail or be sent twice.</summary>
     [Fact]
     public async Task Write_ToAnEndpointThatIsNotThere_GoesToTheOther()
     {
@@ -106,7 +104,7 @@ public sealed class RepeatTests
             .ThrowAsync<OperationCanceledException>();
     }
 
-    /// <summary>A refused token is replaced once, by one of all the calls that it was refused to.</summary>
+    /// <summary>When several calls are refused for the same token, only one of them logs in again.</summary>
     [Theory]
     [InlineData("etcdserver: invalid auth token")]
     [InlineData("etcdserver: revision of auth store is old")]
@@ -155,7 +153,8 @@ public sealed class RepeatTests
     }
 
     /// <summary>
-    /// Credentials for a cluster without authentication cost one question, until it begins to ask for a token.
+    /// While authentication is off, the client tries to log in only once. It logs in again when the cluster starts to
+    /// require a token.
     /// </summary>
     [Fact]
     public async Task Token_OfAClusterThatAsksForNone_IsAskedForOnce()

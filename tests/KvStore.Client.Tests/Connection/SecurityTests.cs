@@ -12,8 +12,8 @@ namespace KvStore.Client.Tests;
 public sealed class SecurityTests
 {
     /// <summary>
-    /// Method: simple tokens are kept in memory, so a restart makes every token invalid. A write, and a watch that goes
-    /// on, get new ones by themselves; what the user may not do stays refused.
+    /// Simple tokens live in memory, so a restart invalidates them. A write and a running watch must get new tokens
+    /// automatically, and forbidden calls must still be refused.
     /// </summary>
     [Theory]
     [MemberData(nameof(Members.Both), MemberType = typeof(Members))]
@@ -65,7 +65,9 @@ public sealed class SecurityTests
         await Awaiting(() => stranger.Kv.GetAsync("own/a")).Should().ThrowExactlyAsync<GrpcException>();
     }
 
-    /// <summary>What is answered with a stream asks once more, too, where nothing of it had come yet.</summary>
+    /// <summary>
+    /// A streaming call is also retried with a new token, provided that it has received no response yet.
+    /// </summary>
     [Fact]
     public async Task Token_ThatHasEnded_IsRenewedForStreams()
     {
@@ -128,7 +130,9 @@ public sealed class SecurityTests
         }
     }
 
-    /// <summary>Tokens that end by themselves, and that a change of users outdates, while the client goes on.</summary>
+    /// <summary>
+    /// The client keeps working when its token expires, and when a change of users outdates the token.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Members.Both), MemberType = typeof(Members))]
     public async Task Token_ThatEndsOrIsOutdated_IsRenewed(string which)

@@ -5,7 +5,7 @@ namespace KvStore.Client.Tests;
 
 public sealed class SocketOptionTests
 {
-    /// <summary>A Unix socket refuses the options of TCP, as a system does that lacks them.</summary>
+    /// <summary>A Unix socket refuses TCP options, so it stands in for an operating system that lacks them.</summary>
     [Fact]
     public void KeepAliveOptions_ThatTheSystemRefuses_AreSkipped()
     {

@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Elections on both servers, together with candidates that the servers themselves stand for.</summary>
+/// <summary>
+/// Tests elections on KvStore and etcd, also against candidates that use the server's Election service.
+/// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class ElectionTests(Members members)
@@ -47,7 +49,8 @@ public sealed class ElectionTests(Members members)
     }
 
     /// <summary>
-    /// The member's own election service stands in the same line, which on etcd is the code of its Go client.
+    /// The client and the server's Election service share one queue. On etcd, that service runs the code of etcd's Go
+    /// client.
     /// </summary>
     [Theory]
     [MemberData(nameof(Both))]

@@ -4,7 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// A token that runs out ends no lease: each renewal is judged by the token of its stream (a JWT of five minutes, say).
+/// An expired token must not cost a lease. The server checks each renewal against the token of its stream, which may be
+/// a JWT that lasts five minutes.
 /// </summary>
 public sealed class KeepAliveTokenTests
 {
@@ -12,7 +13,7 @@ public sealed class KeepAliveTokenTests
 
     private int _tokens;
 
-    /// <summary>How many tokens were given in all when the last was taken; those before are refused.</summary>
+    /// <summary>The number of the oldest token that the member still accepts. Tokens are numbered from 1.</summary>
     private volatile int _taken = 1;
 
     /// <summary>The time to live of the lease, in seconds.</summary>
@@ -68,7 +69,7 @@ public sealed class KeepAliveTokenTests
     {
         await using var member = await StartAsync();
         using var client = Client(member);
-        // Renewed after two seconds: a busy machine has four to spare.
+        // The lease is renewed after two seconds, which leaves a busy machine four seconds of slack.
         _seconds = 6;
         await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(_seconds), Limits.Patient());
         _taken = 2;

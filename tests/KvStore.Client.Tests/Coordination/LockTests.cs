@@ -3,14 +3,16 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Locks on both servers.</summary>
+/// <summary>Tests locks on KvStore and etcd.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class LockTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;
 
-    /// <summary>Method: many read a number, add one and write it back; without the lock some would be lost.</summary>
+    /// <summary>
+    /// Workers increment a number by reading it and writing it back. Without the lock, increments would be lost.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Both))]
     public async Task Lock_ContendedFor_LetsOneInAtATime(string which)
@@ -88,7 +90,8 @@ public sealed class LockTests(Members members)
     public async Task Lock_WhoseSessionIsLost_IsAnothers(string which)
     {
         using var scratch = new Scratch(members, which);
-        // They hear of their leases at the next renewal, a third of their time away.
+        // The sessions to be lost have short TTLs, because a session notices a revoked lease only at its next renewal,
+        // after a third of the TTL.
         await using var first = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(6));
         await using var held = await first.LockAsync("door", Limits.Patient());
         await using var second = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(60));
@@ -109,8 +112,8 @@ public sealed class LockTests(Members members)
     }
 
     /// <summary>
-    /// Its session hears of it only at the next renewal, so what keeps it from two holders is the look at its own
-    /// place.
+    /// The session would notice the revocation only at its next renewal. So the waiter must check that its key still
+    /// exists, or the lock could have two holders.
     /// </summary>
     [Theory]
     [MemberData(nameof(Both))]

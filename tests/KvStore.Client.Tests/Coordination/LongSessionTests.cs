@@ -1,6 +1,8 @@
 namespace KvStore.Client.Tests;
 
-/// <summary>Times that people write for "for ever", where .NET's timers end after 49 days.</summary>
+/// <summary>
+/// Tests the huge durations that people write to mean "forever". .NET's timers accept at most 49 days.
+/// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class LongSessionTests(Members members)
@@ -22,7 +24,7 @@ public sealed class LongSessionTests(Members members)
         await session.DisposeAsync();
         (await session.Ended).Should().Be(SessionEnd.Closed);
         await ended.CancelAsync();
-        // It waited for its turn, a third of the time later.
+        // The next renewal was still pending, because it is due only after a third of the TTL.
         await Awaiting(() => next).Should().ThrowAsync<OperationCanceledException>();
     }
 

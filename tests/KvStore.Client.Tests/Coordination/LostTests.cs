@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// Why a holder loses its lock or leadership, and what blocks one, on both servers. The sessions last an hour, so that
-/// no renewal can report the loss.
+/// Tests on KvStore and etcd how a lock or a leadership is lost or blocked. The sessions last an hour, so that no
+/// renewal can report the loss.
 /// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]

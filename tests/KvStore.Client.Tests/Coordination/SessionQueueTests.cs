@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>The queue of locks and elections after errors that do not pass.</summary>
+/// <summary>Tests the queues of locks and elections after permanent errors.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class SessionQueueTests(Members members)
@@ -27,7 +27,9 @@ public sealed class SessionQueueTests(Members members)
         session.Lost.IsCancellationRequested.Should().BeFalse();
     }
 
-    /// <summary>After a restore, the key of the next use has a lower revision than the one that was released.</summary>
+    /// <summary>
+    /// After a restore, the session's next lock key can have a lower revision than the key that it released.
+    /// </summary>
     [Fact]
     public void Place_ThatIsTaken_AllowsNoDeletion_AlsoOfALowerRevision()
     {

@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Leases kept alive, and what their owners hear when they are not.</summary>
+/// <summary>Tests how sessions keep their leases alive, and how they report a lost lease.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class SessionTests(Members members)
@@ -11,9 +11,8 @@ public sealed class SessionTests(Members members)
     public static TheoryData<string> Both => Members.Both;
 
     /// <summary>
-    /// Method: a lease of four seconds is renewed at each third (one of two, the servers' least, would leave a busy
-    /// machine little more than one to be late); what was put with it is there for longer than that, which is counted
-    /// in renewals and not in time.
+    /// The TTL is long enough for a busy machine to renew in time. Instead of sleeping, the test waits for a second
+    /// lease with the same TTL to expire.
     /// </summary>
     [Theory]
     [MemberData(nameof(Both))]
@@ -30,7 +29,8 @@ public sealed class SessionTests(Members members)
             .Which.Kind.Should()
             .Be(WatchEventKind.Put);
 
-        // A lease that nobody renews goes first, although it was granted later and has no less time.
+        // This lease is granted later, with the same TTL, and never renewed. Once it expires, the session has outlived
+        // its own TTL.
         var unkept = await scratch.Client.Lease.GrantAsync(session.TimeToLive);
         await Until.TrueAsync(async () => await scratch.Client.Lease.TimeToLiveAsync(unkept) is null);
         (await scratch.Client.Lease.TimeToLiveAsync(session.Lease)).Should().NotBeNull();
@@ -53,7 +53,7 @@ public sealed class SessionTests(Members members)
     public async Task Session_WhoseLeaseIsRevoked_SaysSo(string which)
     {
         using var scratch = new Scratch(members, which);
-        // Asked for the lease after a third of its time, the server has the other two to say that it is gone.
+        // The session renews after four seconds, which leaves the server eight seconds to report the lease as gone.
         await using var session = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(12));
         await scratch.Client.Lease.RevokeAsync(session.Lease);
         (await session.Ended.WaitAsync(Limits.Patience)).Should().Be(SessionEnd.LeaseGone);

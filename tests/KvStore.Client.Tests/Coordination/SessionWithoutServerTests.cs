@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>What a session's owner hears when nobody renews its lease.</summary>
+/// <summary>Tests how a session ends when no server answers its renewals.</summary>
 [Trait("Tier", "e2e")]
 public sealed class SessionWithoutServerTests
 {

@@ -2,7 +2,7 @@ using KvStore.TestServer;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>The release of a lock that the client's <c>TryLockAsync</c> has taken.</summary>
+/// <summary>Tests the release of a lock that was acquired with the client's <c>TryLockAsync</c>.</summary>
 public sealed class TimedLockReleaseTests
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
@@ -23,7 +23,9 @@ public sealed class TimedLockReleaseTests
         next.Should().NotBeNull();
     }
 
-    /// <summary>Blocks its thread, as a callback does that waits for the work under the lock to stop.</summary>
+    /// <summary>
+    /// Blocks the calling thread on purpose, like a callback that waits for the work under the lock to stop.
+    /// </summary>
     private static bool CanLock(KvClient client) =>
         client.TryLockAsync("lock", TimeSpan.FromMilliseconds(200), Hour).GetAwaiter().GetResult() is not null;
 }

@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary><c>TryLockAsync</c> of the client, below a prefix, on both servers.</summary>
+/// <summary>Tests <c>TryLockAsync</c> of a prefixed client, on KvStore and etcd.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class TimedLockTests(Members members)
@@ -60,7 +60,7 @@ public sealed class TimedLockTests(Members members)
         using var cancellation = new CancellationTokenSource();
         var patient = client.TryLockAsync("lock", Hour, Hour);
         var cancelled = client.TryLockAsync("lock", Hour, Hour, cancellation.Token);
-        // Each call enters the queue twice: for its try, and for its wait.
+        // Each call enters the lock's queue twice: first for an attempt without waiting, and then to wait.
         await client
             .Watch.WatchAsync(
                 Queue,

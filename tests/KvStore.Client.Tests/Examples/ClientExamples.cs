@@ -5,8 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// Common uses of the client, which docs/develop/client.md and the packages' pages quote, run against a member of ours
-/// and one of etcd's.
+/// Runs the examples that docs/develop/client.md and the packages' pages quote, against KvStore and etcd.
 /// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]

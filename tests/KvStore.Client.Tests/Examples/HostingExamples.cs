@@ -4,7 +4,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>What docs/develop/client.md shows of connecting and of hosting.</summary>
+/// <summary>Runs the examples of connecting and hosting that docs/develop/client.md quotes.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class HostingExamples(Members members)

@@ -12,7 +12,10 @@ using Microsoft.Extensions.Primitives;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Configuration after its first load: outages, callbacks that throw, and reloads beside the watch.</summary>
+/// <summary>
+/// Tests the configuration provider after its first load: outages, callbacks that throw, and reloads that race with the
+/// watch.
+/// </summary>
 public sealed class ConfigurationFailureTests
 {
     private static readonly GrpcStatus NoLeader = new(StatusCode.Unavailable, "etcdserver: no leader");
@@ -57,8 +60,8 @@ public sealed class ConfigurationFailureTests
     }
 
     /// <summary>
-    /// Method: the clock moves only by pauses. Each election refuses seven streams, which is under 4 s; all elections
-    /// together take over 10 s.
+    /// The fake clock advances only by the client's backoffs. Each election refuses seven streams, which takes under 4
+    /// s. All elections together take over 10 s.
     /// </summary>
     [Fact]
     public async Task LeaderChanges_AreNotReported_ButALongTimeWithoutALeaderIs()
@@ -91,8 +94,8 @@ public sealed class ConfigurationFailureTests
     }
 
     /// <summary>
-    /// Method: the member sends revision 6 to the first watch while it answers the reload, with revision 5 or, as after
-    /// a restore, 2.
+    /// The member sends revision 6 to the first watch while it answers the reload, with revision 5 or, as after a
+    /// restore, 2.
     /// </summary>
     [Theory]
     [InlineData(5)]
@@ -154,8 +157,8 @@ public sealed class ConfigurationFailureTests
     }
 
     /// <summary>
-    /// Method: the first watch brings revision 9. Then all are refused until the keys are read again, at the given
-    /// revision.
+    /// The first watch delivers revision 9. Later watches are refused until the provider reads the keys again, and that
+    /// read returns the given revision.
     /// </summary>
     [Theory]
     [InlineData(7, 1)]

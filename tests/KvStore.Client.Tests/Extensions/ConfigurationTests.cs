@@ -6,7 +6,7 @@ using Microsoft.Extensions.Primitives;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Keys as an application's configuration.</summary>
+/// <summary>Tests the provider that loads an application's configuration from keys.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class ConfigurationTests(Members members)
@@ -75,8 +75,8 @@ public sealed class ConfigurationTests(Members members)
     }
 
     /// <summary>
-    /// Method: the source is optional, its server starts afterwards, and later loses what the watch needs next to a
-    /// compaction.
+    /// The server starts after the configuration is built. Later it is restarted and compacted while the watch
+    /// reconnects.
     /// </summary>
     [Fact]
     public async Task OptionalSource_OfAServerThatStartsLater_IsLoadedThen_AndSurvivesACompaction()

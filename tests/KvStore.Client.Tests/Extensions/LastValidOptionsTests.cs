@@ -51,7 +51,7 @@ public sealed class LastValidOptionsTests
             .Which.Should()
             .Match("Warning: The new settings for Shop are invalid" + reason);
 
-        // The invalid settings have changed nothing, so the listener hears of these next.
+        // The invalid settings did not notify the listener, so this valid change is its next notification.
         await kv.PutAsync("shop/Items", "4");
         (await changes.Reader.ReadAsync(Limits.Patient())).Should().Be(new Shop { Name = "new", Items = 4 });
     }

@@ -6,7 +6,7 @@ using NSubstitute;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>The interfaces, as a mocking library uses them.</summary>
+/// <summary>Checks that a mocking library can mock the client's interfaces.</summary>
 public sealed class MockTests
 {
     private readonly IKvClient _client = Substitute.For<IKvClient>();

@@ -10,7 +10,9 @@ using Microsoft.Extensions.Options;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Options that follow a prefix, and configuration that says why it is missing.</summary>
+/// <summary>
+/// Tests options that track the keys under a prefix, and the errors of configuration that cannot be loaded.
+/// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class OptionsTests(Members members)
@@ -58,7 +60,8 @@ public sealed class OptionsTests(Members members)
                 ConnectTimeout = Limits.Patience,
             }
         );
-        // The client knows the cause beforehand, so the short limit is enough on any machine.
+        // A first call shows the client that the connection is refused, so the short LoadTimeout is enough on any
+        // machine.
         _ = client.Kv.GetAsync("key");
         await log.UntilAsync("refused");
         using var provider = new KvStoreConfigurationProvider(

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Clients and health checks in a container.</summary>
+/// <summary>Tests the registration of clients and health checks for dependency injection.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class ServicesTests(Members members)

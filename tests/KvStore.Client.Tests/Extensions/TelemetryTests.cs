@@ -9,7 +9,9 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>A client from a container writes to the host's log and meters, and to listeners of its spans.</summary>
+/// <summary>
+/// A client from dependency injection reports to the host's logger and meters, and emits tracing spans.
+/// </summary>
 public sealed class TelemetryTests : IDisposable
 {
     private static readonly GrpcStatus LeaderChanged = new(StatusCode.Unavailable, "etcdserver: leader changed");
@@ -122,8 +124,7 @@ public sealed class TelemetryTests : IDisposable
     }
 
     /// <summary>
-    /// Method: a watch that nobody reads keeps the broken connection from being closed, so the endpoint looks
-    /// connected.
+    /// A watch that nobody reads keeps the broken connection from being closed, so the endpoint looks connected.
     /// </summary>
     [Fact]
     public async Task Attempt_ThatWasNeverSent_IsNotMeasured()

@@ -5,7 +5,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// One caller of <see cref="FaultyLinkTests"/>. Each method is one step, and tells the model what the client said.
+/// One caller of <see cref="FaultyLinkTests"/>. Each method is one step, and records the client's results in the model.
 /// </summary>
 internal sealed class FaultCaller(KvClient client, FaultModel model, string name, int seed)
 {
@@ -176,7 +176,8 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
     }
 
     /// <summary>
-    /// A fifth of the steps are cancelled while their first request is on its way. The others outlast any fault.
+    /// Cancels a fifth of the steps while their first request is in flight. The other steps get a timeout that outlasts
+    /// any fault.
     /// </summary>
     private CancellationTokenSource Impatience() => new(_random.Next(5) == 0 ? _random.Next(1, 6) : 5_000);
 }

@@ -5,7 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// What callers were told while links failed, and its comparison with the history of the store. Thread-safe.
+/// Records the results that callers got while links failed, and checks them against the store's history. The class is
+/// thread-safe.
 /// </summary>
 internal sealed class FaultModel
 {
@@ -26,8 +27,8 @@ internal sealed class FaultModel
     public void Count(string what) => _counts.AddOrUpdate(what, 1, static (_, count) => count + 1);
 
     /// <summary>
-    /// Makes a write of which there is no second, and judges its end as the example in the manual does. Null unless it
-    /// was done.
+    /// Runs a write whose change is unique, and classifies its outcome as the manual's example does. Returns the
+    /// revision, or null if the write was not acknowledged.
     /// </summary>
     public async Task<Revision?> WriteAsync(Change change, Func<Task<Revision>> write)
     {
@@ -131,7 +132,7 @@ internal sealed class WatchRecord(Revision from)
 {
     public Revision From => from;
 
-    /// <summary>The watch has claimed to have all changes up to here.</summary>
+    /// <summary>The watch claims to have delivered all changes up to this revision.</summary>
     public Revision UpTo { get; private set; }
 
     public List<(Revision At, Change Change)> Events { get; } = [];

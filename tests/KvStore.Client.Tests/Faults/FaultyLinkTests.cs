@@ -129,7 +129,7 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
         for (var round = 0; !callers.Exists(static caller => caller.IsCompleted) && !IsOver(round); round++)
         {
-            // Mostly one link, sometimes two or all.
+            // Most rounds disturb one link. A quarter of the rounds disturb two or all three links.
             random.Shuffle(links);
             var faulty = links[..(random.Next(4) == 0 ? random.Next(2, 4) : 1)];
             Array.ForEach(faulty, link =>

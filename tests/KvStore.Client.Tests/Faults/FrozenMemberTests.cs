@@ -3,14 +3,14 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>The default settings, while the process of one of three members is stopped.</summary>
+/// <summary>Tests a client with default settings while one of three members is frozen by SIGSTOP.</summary>
 [Trait("Machine", "quiet")]
 [Trait("Tier", "e2e")]
 public sealed class FrozenMemberTests(ITestOutputHelper output)
 {
     /// <summary>
-    /// Method: the leader is frozen, which is the worst case. Six waiters and twelve reads make sure that some are at
-    /// that member.
+    /// The leader is frozen, which is the worst case. Six waiters and twelve reads make sure that some are at that
+    /// member.
     /// </summary>
     [Theory]
     [InlineData(Members.Ours)]

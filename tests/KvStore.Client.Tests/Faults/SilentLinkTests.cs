@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>One fault at a time, between a client without pings or a time limit and one member.</summary>
+/// <summary>
+/// Injects one fault at a time between a member and a client that has neither pings nor a call timeout.
+/// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class SilentLinkTests(Members members)
@@ -38,7 +40,7 @@ public sealed class SilentLinkTests(Members members)
         await Until.TrueAsync(async () => await scratch.Client.Kv.GetAsync("key") is not null);
     }
 
-    /// <summary>Method: the open connection is frozen, while a new one works.</summary>
+    /// <summary>The open connection is frozen, while a new one works.</summary>
     [Theory]
     [InlineData("read")]
     [InlineData("log-in")]
@@ -81,7 +83,9 @@ public sealed class SilentLinkTests(Members members)
         link.Connections.Should().BeGreaterThan(1);
     }
 
-    /// <summary>Closing the connection would gain nothing, and make the outcome unknown.</summary>
+    /// <summary>
+    /// With no other member to try, closing the connection would only make the write's outcome unknown.
+    /// </summary>
     [Fact]
     public async Task Write_AtTheOnlyMemberWhileItIsFrozen_WaitsForItsAnswer()
     {
@@ -184,7 +188,8 @@ public sealed class SilentLinkTests(Members members)
     }
 
     /// <summary>
-    /// The first attempt stays in the link until the test ends the fault. The second takes a new connection.
+    /// Runs a call whose first attempt is held in the link until the test ends the fault. The retry uses a new
+    /// connection.
     /// </summary>
     private static async Task<T> WithLateFirstAttemptAsync<T>(FaultyLink link, Func<Task<T>> call)
     {

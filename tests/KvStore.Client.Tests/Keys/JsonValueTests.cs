@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Objects as JSON, with source-generated metadata.</summary>
+/// <summary>Tests storing objects as JSON values, with source-generated serializer metadata.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed partial class JsonValueTests(Members members)

@@ -3,7 +3,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Keys in the words of .NET, on both servers.</summary>
+/// <summary>Tests the client's key-value API on KvStore and etcd.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class KvTests(Members members)
@@ -45,7 +45,7 @@ public sealed class KvTests(Members members)
         var seen = new List<string>();
         await foreach (var entry in kv.ReadAllAsync(KeyRange.Prefix("page/"), pageEntries: 3))
         {
-            // A change behind the page being read is none of this reading.
+            // This key belongs on a later page, but is written after the read's revision, so it must not appear.
             if (seen.Count == 0)
                 await kv.PutAsync("page/99", "too late");
             seen.Add(entry.Key.ToString());

@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>A client of a part of the keys neither reaches nor sees anything outside of it.</summary>
+/// <summary>A client with a prefix can neither read nor change keys outside that prefix.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class PrefixedClientTests(Members members)
@@ -16,7 +16,7 @@ public sealed class PrefixedClientTests(Members members)
     {
         using var scratch = new Scratch(members, which);
         var tenant = scratch.Client.WithPrefix("tenant/");
-        // The next key behind everything that begins with "tenant/".
+        // "tenant0" is the first key after all keys that begin with "tenant/".
         await scratch.Client.Kv.PutAsync("tenant0", "neighbour");
         await scratch.Client.Kv.PutAsync("a", "neighbour");
         await tenant.Kv.PutAsync("x", "1");

@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Transactions written down with the builder, on both servers.</summary>
+/// <summary>Tests the transaction builder on KvStore and etcd.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class TransactionTests(Members members)

@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary><c>UpdateAsync</c> and the put with a time to live, below a prefix, on both servers.</summary>
+/// <summary>Tests <c>UpdateAsync</c> and puts with a TTL through a prefixed client, on KvStore and etcd.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class UpdateAndExpiryTests(Members members)

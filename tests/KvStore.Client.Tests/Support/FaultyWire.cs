@@ -4,9 +4,9 @@ using System.Net.Sockets;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// A wire between a client and a member that can be told to steal the next answer: the request arrives and is carried
-/// out, the answer's bytes are swallowed and the connection is cut. Or to fall silent: what was connected stays so and
-/// carries nothing any more, as a machine that lost its power does.
+/// A TCP relay between a client and a member, with two faults. It can drop the next response and close the connection,
+/// after the member has executed the request. It can also go silent: open connections stay open but carry no data, as
+/// after a power loss.
 /// </summary>
 internal sealed class FaultyWire : IAsyncDisposable
 {
@@ -29,10 +29,10 @@ internal sealed class FaultyWire : IAsyncDisposable
 
     public int Stolen { get; private set; }
 
-    /// <summary>The next answer that a member sends is stolen, with whatever comes with it.</summary>
+    /// <summary>Drops the member's next response, with any bytes that arrive together with it.</summary>
     public void StealNext() => Volatile.Write(ref _steals, 1);
 
-    /// <summary>The connections there are carry nothing any more; new ones do.</summary>
+    /// <summary>Stops relaying on the open connections. New connections still work.</summary>
     public void FallSilent() => Volatile.Write(ref _silentUpTo, Volatile.Read(ref _connected));
 
     public async ValueTask DisposeAsync()
@@ -72,8 +72,8 @@ internal sealed class FaultyWire : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether one of the frames is of an answer (DATA or HEADERS, RFC 9113 §6), and not about the connection: pings,
-    /// settings, windows.
+    /// Returns true if a frame belongs to a response (DATA or HEADERS, RFC 9113 §6), unlike pings, settings and window
+    /// updates.
     /// </summary>
     private static bool HasAnswer(ReadOnlySpan<byte> frames)
     {

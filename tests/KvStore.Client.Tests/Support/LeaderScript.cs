@@ -23,7 +23,7 @@ internal sealed class LeaderScript
 
     public bool HoldsReads { get; set; }
 
-    /// <summary>The error of a call that was admitted.</summary>
+    /// <summary>If set, calls fail with this status after the member has admitted them.</summary>
     public GrpcStatus? Failure { get; set; }
 
     public int Served => Volatile.Read(ref _served);

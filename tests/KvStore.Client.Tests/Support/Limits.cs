@@ -1,10 +1,10 @@
 namespace KvStore.Client.Tests;
 
-/// <summary>How long a test waits for what must come.</summary>
+/// <summary>The timeouts of tests that wait for an expected event.</summary>
 internal static class Limits
 {
     /// <summary>
-    /// On a machine with far more to do than cores; what is waited for comes within milliseconds otherwise.
+    /// This timeout is long enough for an overloaded machine. On an idle machine, the waits take milliseconds.
     /// </summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 

@@ -3,8 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// One member of ours and one of etcd's for all tests that only need one that runs; each test works under a prefix of
-/// its own. Tests that stop a member start their own.
+/// A KvStore member and an etcd member that tests share. Each test works under its own prefix. A test that stops a
+/// member starts a separate member.
 /// </summary>
 public sealed class Members : IAsyncLifetime
 {
@@ -14,7 +14,7 @@ public sealed class Members : IAsyncLifetime
     private readonly TestFolder _folder = new();
     private readonly Dictionary<string, ServerProcess> _running = new(StringComparer.Ordinal);
 
-    /// <summary>Both, for theories that must hold on either.</summary>
+    /// <summary>The data for theories that run on both KvStore and etcd.</summary>
     public static TheoryData<string> Both => [Ours, Etcd];
 
     public static ServerProcess Make(string which, string folder, params string[] further) =>

@@ -1,6 +1,6 @@
 namespace KvStore.Client.Tests;
 
-/// <summary>A part of a running member's keys that no other test uses, and a client of it.</summary>
+/// <summary>A unique key prefix on a shared member, with a client that is confined to that prefix.</summary>
 internal sealed class Scratch : IDisposable
 {
     private readonly KvClient _whole;
@@ -14,10 +14,10 @@ internal sealed class Scratch : IDisposable
 
     public string Prefix { get; }
 
-    /// <summary>Sees the part as if it were all.</summary>
+    /// <summary>The client that sees only the keys under the prefix.</summary>
     public KvClient Client { get; }
 
-    /// <summary>Sees everything.</summary>
+    /// <summary>The client that sees the whole key space.</summary>
     public KvClient Whole => _whole;
 
     public void Dispose() => _whole.Dispose();

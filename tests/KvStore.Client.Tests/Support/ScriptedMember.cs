@@ -15,9 +15,7 @@ using CoreCode = Grpc.Core.StatusCode;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>
-/// A member that answers what a test tells it to, call by call. Nothing in it is this project's server.
-/// </summary>
+/// <summary>A fake member whose responses a test scripts. It shares no code with KvStore's server.</summary>
 internal sealed class ScriptedMember : IAsyncDisposable
 {
     public static readonly Method<PutRequest, PutResponse> Put = MethodOf(
@@ -150,7 +148,8 @@ internal sealed class ScriptedMember : IAsyncDisposable
 }
 
 /// <summary>
-/// What a member answers. The package's own AddMethod cannot tell these apart when a lambda names no types.
+/// Adds handlers to a scripted member. The overloads of gRPC's AddMethod are ambiguous for a lambda without parameter
+/// types.
 /// </summary>
 internal static class MemberScript
 {

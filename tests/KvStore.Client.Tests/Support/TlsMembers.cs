@@ -4,7 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// One member of ours and one of etcd's that require client certificates, and a second CA that they do not know.
+/// A KvStore member and an etcd member that require client certificates, and a second CA that they do not trust.
 /// </summary>
 public sealed class TlsMembers : IAsyncLifetime
 {

@@ -7,7 +7,7 @@ namespace KvStore.Client.Tests;
 internal static class Users
 {
     /// <summary>
-    /// root, and a user (password: secret) who may read and write below own/; from then on both are asked for.
+    /// Adds "root", and "user" (password "secret"), who may read and write under own/. Then enables authentication.
     /// </summary>
     public static async Task EnableAsync(KvClient client)
     {

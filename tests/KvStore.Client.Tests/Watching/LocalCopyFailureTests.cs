@@ -6,7 +6,7 @@ using NSubstitute;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>A local copy across outages and compactions.</summary>
+/// <summary>Tests the client's local copy of a key range across outages and compactions.</summary>
 public sealed class LocalCopyFailureTests
 {
     [Fact]

@@ -1,6 +1,6 @@
 namespace KvStore.Client.Tests;
 
-/// <summary>A local copy below the client's prefix, on both servers.</summary>
+/// <summary>Tests a prefixed client's local copy of a key range, on KvStore and etcd.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class LocalCopyTests(Members members)

@@ -7,7 +7,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>A store that comes back with a lower revision.</summary>
+/// <summary>Tests watches on a store that comes back with a lower revision, as after a restore.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ReplacedStoreTests
 {
@@ -98,7 +98,8 @@ public sealed class ReplacedStoreTests
     }
 
     /// <summary>
-    /// Method: the member confirms each watch at revision 3. Reads say 9, and after the first one the given revision.
+    /// The member confirms each watch at revision 3. The first read returns revision 9, and later reads return
+    /// <c>current</c>.
     /// </summary>
     [Theory]
     [InlineData(9, false)]

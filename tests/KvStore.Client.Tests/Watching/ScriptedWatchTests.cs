@@ -8,12 +8,16 @@ using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>What a watch makes of streams that break, stutter or refuse, judged by what it asks for next.</summary>
+/// <summary>
+/// Tests how a watch resumes after its stream breaks or is refused, by checking the requests that it sends next.
+/// </summary>
 public sealed class ScriptedWatchTests
 {
     private static readonly GrpcStatus Stopped = new(StatusCode.Unavailable, "etcdserver: server stopped");
 
-    /// <summary>Method: the first stream ends within the pieces of revision 6, the second sends them all.</summary>
+    /// <summary>
+    /// The first stream breaks between the fragments of revision 6. The second stream sends all fragments.
+    /// </summary>
     [Fact]
     public async Task Fragments_AreJoined_AndAHalfOneIsAskedForAgain()
     {
@@ -44,7 +48,10 @@ public sealed class ScriptedWatchTests
         Assert.All(asked, request => request.Fragment.Should().BeTrue());
     }
 
-    /// <summary>Where the next stream begins, after events, after a progress notification, and before either.</summary>
+    /// <summary>
+    /// Checks the start revision of a resumed watch: after only the confirmation, after events, and after a progress
+    /// notification.
+    /// </summary>
     [Fact]
     public async Task Resumption_BeginsBehindWhatWasSeenOrPromised()
     {
@@ -52,13 +59,13 @@ public sealed class ScriptedWatchTests
         await using var member = await ScriptedMember.StartAsync(service =>
             service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
             {
-                // Only with it does a member that lost its leader end the stream, as the third does here.
+                // Only with this header does a member without a leader end the stream, as in case 3 below.
                 call.RequestHeaders.GetValue("hasleader").Should().Be("true");
                 starts.Add((await CreateAsync(requests, responses, revision: 10)).StartRevision);
                 switch (starts.Count)
                 {
                     case 1:
-                        break; // ends with OK: nothing was seen but the confirmation
+                        break; // The stream ends with OK right after the confirmation.
                     case 2:
                         await responses.WriteAsync(Events(isFragment: false, 11, 12));
                         throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Internal, "stream cut off"));

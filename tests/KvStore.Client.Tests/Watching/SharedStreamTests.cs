@@ -6,12 +6,12 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Many watches on one client. They share streams, and one of them must not disturb the others.</summary>
+/// <summary>The watches of one client share streams, and must not disturb each other.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class SharedStreamTests(Members members)
 {
-    /// <summary>More than there are streams, so that each stream has several.</summary>
+    /// <summary>There are more watches than streams, so that each stream carries several watches.</summary>
     private const int Neighbours = 12;
 
     public static TheoryData<string> Both => Members.Both;
@@ -143,9 +143,9 @@ public sealed class SharedStreamTests(Members members)
     }
 
     /// <summary>
-    /// Method: each token serves one round of watches. The member confirms at revision 5, reports progress up to 50,
-    /// and sends an event to each watch that continues from there. So a watch that moves without asking for progress
-    /// gets none, as if it had met a compaction.
+    /// Each token serves one round of watches. The member confirms at revision 5, reports progress up to 50, and sends
+    /// an event to each watch that continues from there. So a watch that changes streams without asking for progress
+    /// gets no event, as if it had met a compaction.
     /// </summary>
     [Fact]
     public async Task LastingWatches_OfManyTokens_MoveToFewStreams()
@@ -245,7 +245,7 @@ public sealed class SharedStreamTests(Members members)
         }
     }
 
-    /// <summary>The watches end with their client.</summary>
+    /// <summary>Starts watches that need no disposal, because disposing the client ends them.</summary>
     private static Task<KeyWatch[]> StartAsync(KvClient client, int count, string key, WatchOptions? options = null) =>
         Task.WhenAll(Enumerable.Range(0, count).Select(_ => client.Watch.StartAsync(key, options)))
             .WaitAsync(Limits.Patience);

@@ -12,8 +12,8 @@ namespace KvStore.Client.Tests;
 public sealed class WatchConfirmationTests(Members members)
 {
     /// <summary>
-    /// Method: the proxy confirms keys that another client watches at once, and the others when its member has
-    /// answered.
+    /// The proxy confirms a watch at once if another client watches the same key, and otherwise only after the member
+    /// has answered. So the confirmations arrive out of order.
     /// </summary>
     [Fact]
     public async Task Watches_BehindEtcdsProxy_GetTheirOwnEvents()
@@ -47,8 +47,8 @@ public sealed class WatchConfirmationTests(Members members)
     }
 
     /// <summary>
-    /// Method: the member answers the first request of a stream at once. Then it needs three more, so they must be sent
-    /// without waiting. It refuses the last two, and then confirms the first.
+    /// The member confirms a stream's first request at once. It then reads three more requests before it answers, so
+    /// the client must pipeline them. It refuses the last two of these, and then confirms the first.
     /// </summary>
     [Fact]
     public async Task Refusals_BeforeAnEarlierConfirmation_EndTheirOwnWatches()
@@ -115,7 +115,10 @@ public sealed class WatchConfirmationTests(Members members)
             };
     }
 
-    /// <summary>etcd's proxy does that. The next member would otherwise seem to have gone back.</summary>
+    /// <summary>
+    /// etcd's proxy echoes the start revision in its confirmation. If the client trusted that revision, the next member
+    /// would seem to have lost data.
+    /// </summary>
     [Fact]
     public void Confirmation_ThatRepeatsTheStart_DoesNotProveThatRevision()
     {

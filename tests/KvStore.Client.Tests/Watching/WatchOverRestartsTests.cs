@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Watches on servers of this class's own, which are compacted, killed and started again.</summary>
+/// <summary>Tests watches across compactions, kills and restarts, on servers that no other class uses.</summary>
 [Trait("Tier", "e2e")]
 public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
 {
@@ -36,7 +36,7 @@ public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
     }
 
     /// <summary>
-    /// Method: the server is killed and started again between writes; the one reader sees each revision once, in order.
+    /// The server is killed and started again between writes; the one reader sees each revision once, in order.
     /// </summary>
     [Theory]
     [MemberData(nameof(Both))]
@@ -52,14 +52,13 @@ public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
         for (var round = 0; round < 2; round++)
         {
             written.Add((await client.Kv.PutAsync("key", "before the kill")).Revision);
-            // etcd waits seconds for its streams when it is asked to stop; ours ends them.
+            // Only KvStore is also stopped gracefully, because etcd would wait seconds for its open streams.
             if (which == Members.Ours && round == 0)
                 await server.TerminateAsync();
             else
                 await server.KillAsync();
             server.Start();
-            // A read is repeated until the server is back; a write into the connection that just broke would be an
-            // error.
+            // A read is retried until the server is back. A write on the broken connection would fail instead.
             await client.Kv.GetAsync("key", cancellationToken: Limits.Patient());
             written.Add((await client.Kv.PutAsync("key", "after the kill")).Revision);
         }

@@ -1,6 +1,6 @@
 namespace KvStore.Client.Tests;
 
-/// <summary>Watches on both servers.</summary>
+/// <summary>Tests watches on KvStore and etcd.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class WatchTests(Members members)
@@ -90,7 +90,7 @@ public sealed class WatchTests(Members members)
     public async Task Watch_OfMoreThanAMessageHolds_ArrivesWhole(string which)
     {
         using var scratch = new Scratch(members, which);
-        // Three revisions of 1 MB each: more than the 2 MB at which servers cut a response.
+        // Three revisions of 1 MB each exceed the 2 MB at which servers split a response into fragments.
         var large = new byte[1_000_000];
         var first = (await scratch.Client.Kv.PutAsync("large", large)).Revision;
         await scratch.Client.Kv.PutAsync("large", large);
