@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>A slip in an endpoint is an error in one line; one that is silent is passed over.</summary>
+/// <summary>A malformed endpoint causes a one-line error, and an endpoint that never answers is skipped.</summary>
 [Trait("Tier", "e2e")]
 public sealed class EndpointTests(OneMember member)
 {
@@ -15,7 +15,7 @@ public sealed class EndpointTests(OneMember member)
     [InlineData("lease", "list")]
     public async Task Silent_WhereverItStands_IsPassedOver(params string[] words)
     {
-        // The kernel accepts for it, as for a process that is stopped.
+        // The kernel accepts connections for this listener, but nothing reads them, as with a frozen process.
         using var silent = new TcpListener(IPAddress.Loopback, 0);
         silent.Start();
         for (var place = 0; place < 3; place++)
@@ -23,7 +23,7 @@ public sealed class EndpointTests(OneMember member)
             var endpoints = Enumerable.Repeat(member.Endpoint, 3).ToArray();
             endpoints[place] = silent.LocalEndpoint.ToString()!;
             var run = new CtlRun();
-            // Each run begins anywhere: some begin with the silent one.
+            // Each run starts at a random endpoint, so some of the runs start at the silent endpoint.
             for (var i = 0; i < 4; i++)
             {
                 var exit = await run.RunAsync([
@@ -75,7 +75,7 @@ public sealed class EndpointTests(OneMember member)
     }
 
     /// <summary>
-    /// Members advertise what they listen at, and scripts name no host: it is this machine, as to etcdctl.
+    /// Members may advertise 0.0.0.0, and scripts may omit the host. Both mean this machine, as they do for etcdctl.
     /// </summary>
     [Theory]
     [InlineData("http://0.0.0.0")]
@@ -89,7 +89,7 @@ public sealed class EndpointTests(OneMember member)
             .Be((0, ""));
     }
 
-    /// <summary>As etcdctl does; a URL is more than an address anyway.</summary>
+    /// <summary>etcdctl also ignores the path of an endpoint's URL.</summary>
     [Fact]
     public async Task PathOfAUrl_IsOverlooked()
     {
@@ -99,7 +99,7 @@ public sealed class EndpointTests(OneMember member)
             .Be((0, ""));
     }
 
-    /// <summary>As etcdctl: each endpoint is answered for, and the exit code is that of the worst.</summary>
+    /// <summary>As in etcdctl, each endpoint gets its own result, and one failure makes the exit code 1.</summary>
     [Theory]
     [InlineData(
         "health",

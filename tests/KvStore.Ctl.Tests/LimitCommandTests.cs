@@ -36,7 +36,9 @@ public sealed class LimitCommandTests(OneMember member)
         (await RunAsync("limit", "remove", "/limited/")).Should().Be("1 Error: kvstore: this prefix has no limit\n");
     }
 
-    /// <summary>The first put leaves a debt of more than an hour.</summary>
+    /// <summary>
+    /// The first put uses up the rate of 2 bytes a second for more than an hour, so the second put is refused.
+    /// </summary>
     [Fact]
     public async Task ByteRate_IsSetShownAndEnforced()
     {

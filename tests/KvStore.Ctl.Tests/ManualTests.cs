@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The written pages about kvctl agree with the program.</summary>
+/// <summary>Checks that the handwritten pages about kvctl agree with the program.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ManualTests(OneMember member)
 {
@@ -22,7 +22,7 @@ public sealed class ManualTests(OneMember member)
             .Be(new ProcessResult(0, "FAILURE\n\njob/owner\nworker 1\n", ""));
     }
 
-    /// <summary>The program fails, which also ends the watch.</summary>
+    /// <summary>The child program exits with an error, so that `kvctl watch` ends too.</summary>
     [Theory]
     [InlineData("ETCD_LOCK_", "lock", "manual")]
     [InlineData("ETCD_WATCH_", "watch", "manual", "--rev=1")]
@@ -50,7 +50,9 @@ public sealed class ManualTests(OneMember member)
         Names(result.Output).Should().NotBeEmpty().And.BeEquivalentTo(Names(Manual));
     }
 
-    /// <summary>Method: a program without any help leaves only the fixed sections of the page.</summary>
+    /// <summary>
+    /// /bin/echo stands in for kvctl and prints no help, so the man page has only its fixed sections.
+    /// </summary>
     [Fact]
     public async Task ManPage_HasTheTransactionsAndVariablesOfTheManual()
     {

@@ -8,19 +8,19 @@ using static KvStore.Ctl.Tests.Consultation;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Members without a vote beside one real voter.</summary>
+/// <summary>Tests read replicas and learners in a cluster with one real voter.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ReadReplicaTests : IAsyncLifetime
 {
     private const string Usual = $"{Open},{Slow}";
 
     /// <summary>
-    /// These keys need 1.1 times the room in a budget of 64 MiB. Such a member still takes entries, so it always gets
-    /// its name and becomes ready.
+    /// This many thousand keys need 1.1 times the key memory of a 64 MiB budget. Such a member still applies entries,
+    /// so it always publishes its name and becomes ready.
     /// </summary>
     private const int ThousandsTooManyToServe = 34;
 
-    /// <summary>These keys need 1.5 times the room in a budget of 64 MiB.</summary>
+    /// <summary>This many thousand keys need 1.5 times the key memory of a 64 MiB budget.</summary>
     private const int ThousandsTooManyToFollow = 45;
 
     private readonly TestFolder _folder = new();
@@ -103,7 +103,8 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// A member that has never connected has announced nothing, as an older release does not announce replicas.
+    /// A member that has never connected stands in for an older release: neither has announced support for read
+    /// replicas.
     /// </summary>
     [Fact]
     public async Task Replica_BesideAMemberThatMayNotKnowThem_IsRefusedWithItsName()
@@ -159,7 +160,8 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         for (var batch = 0; (await small.Maintenance.StatusAsync()).Errors.Count == 0; batch++)
         {
             await FillAsync(client, thousands: 1, first: batch);
-            // So that it is found full before it is too full to follow.
+            // Waits for the replica after each batch, so that it reports being full before it is too full to apply
+            // entries.
             var written = (await client.Maintenance.StatusAsync()).RaftAppliedIndex;
             while (
                 (await small.Maintenance.StatusAsync()).RaftAppliedIndex < written
@@ -184,8 +186,8 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Method: large values follow the replica's addition in the log, so it stops before it has caught up. On a machine
-    /// that delays its check of the memory, it may be ready first.
+    /// Large values follow the replica's addition in the log, so the replica stops before it has caught up. If a slow
+    /// machine delays its memory check, the replica may become ready first.
     /// </summary>
     [Fact]
     public async Task Replica_ThatIsTooFullToFollow_Returns_WhenTheKeysAreCompactedAway()
@@ -211,7 +213,10 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         (await RunAsync(replica, "get", "last")).Should().Be("last\nwrite\n");
     }
 
-    /// <summary><c>MemberComparisonTests</c> shows how a replica comes to have this file.</summary>
+    /// <summary>
+    /// The test writes the marker file member/differs itself. <c>MemberComparisonTests</c> covers how a real difference
+    /// is found.
+    /// </summary>
     [Fact]
     public async Task Replica_WhoseDataDiffered_DoesNotServeAfterARestart()
     {

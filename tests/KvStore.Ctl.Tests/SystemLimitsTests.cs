@@ -2,7 +2,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>A command that cannot work on a system says so, before it calls a member or changes a file.</summary>
+/// <summary>
+/// A command that the operating system cannot support fails with an explanation, before it calls a member or changes a
+/// file.
+/// </summary>
 public sealed class SystemLimitsTests
 {
     [Theory]

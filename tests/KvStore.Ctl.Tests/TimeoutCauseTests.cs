@@ -2,7 +2,10 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The line before `context deadline exceeded`, for a member that takes a call and never answers.</summary>
+/// <summary>
+/// Tests the explanation that kvctl prints before `context deadline exceeded` when a member accepts a call and never
+/// answers.
+/// </summary>
 public sealed class TimeoutCauseTests
 {
     private const string Detail = "m1:2379: connected, but no answer; the member may have no leader or be overloaded";

@@ -42,7 +42,7 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
             .Should()
             .Contain("the server uses TLS; use https://");
 
-    /// <summary>A slow machine only makes fewer attempts.</summary>
+    /// <summary>The test checks an upper bound on connection attempts, so a slow machine cannot make it fail.</summary>
     [Fact]
     public async Task Get_WithoutACertificate_ConnectsOncePerBackOff()
     {
@@ -73,8 +73,8 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
     }
 
     /// <summary>
-    /// Method: a member of its own, which no other client reaches. The line about a second client shows that the log is
-    /// complete.
+    /// The test has its own member, so no other test writes to the log. The log line about a second client proves that
+    /// all lines about the first client are written.
     /// </summary>
     [Fact]
     public async Task Client_WithAForeignCertificate_SendsNoClearText()
@@ -112,7 +112,7 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
         own.Server.Process.Errors.Should().Contain("x509").And.NotContain("clear text to a TLS port");
     }
 
-    /// <summary>Several attempts, because closing the connection could overtake the alert.</summary>
+    /// <summary>The test connects 20 times, because closing the connection races with sending the TLS alert.</summary>
     [Fact]
     public async Task Client_WithAnOldTlsVersion_GetsAnAlertWithTheCause()
     {

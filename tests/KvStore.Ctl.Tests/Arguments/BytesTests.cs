@@ -2,11 +2,14 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Words and lines are bytes, one char each. KvStore.Interop.Tests/Terminals has them from a shell.</summary>
+/// <summary>
+/// kvctl treats arguments and input lines as bytes, stored one per char. KvStore.Interop.Tests/Terminals tests the same
+/// from a real shell.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BytesTests(OneMember member)
 {
-    /// <summary>The last byte of "voilà" is one that .NET calls a blank.</summary>
+    /// <summary>In UTF-8, "voilà" ends with the byte 0xA0, which .NET treats as whitespace when it is a char.</summary>
     [Theory]
     [InlineData("put k voil\u00c3\u00a0", "put", "k", "voil\u00c3\u00a0")]
     [InlineData("put \u0085k\u00a0 \u00a0", "put", "\u0085k\u00a0", "\u00a0")]
@@ -24,7 +27,9 @@ public sealed class BytesTests(OneMember member)
         line.Should().Be("c");
     }
 
-    /// <summary>With their bytes replaced, the passwords of two users would be one.</summary>
+    /// <summary>
+    /// If invalid bytes were replaced instead of refused, two different passwords could become equal.
+    /// </summary>
     [Theory]
     [InlineData("the password or token", "user", "add", "u:caf\u00e9")]
     [InlineData("the password or token", "--user", "root:caf\u00e9", "get", "a")]

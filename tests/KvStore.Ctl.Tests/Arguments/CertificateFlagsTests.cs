@@ -6,7 +6,7 @@ namespace KvStore.Ctl.Tests;
 public sealed class CertificateFlagsTests
 {
     /// <summary>
-    /// Method: a member that wants a client's certificate; the authority is known, skipped, or missing.
+    /// The member requires a client certificate. kvctl runs with the CA, with verification skipped, and without the CA.
     /// </summary>
     [Fact]
     public async Task Certificates_AreShownAndVerified()

@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`--cluster`: asked at one member, every member is meant.</summary>
+/// <summary>With `--cluster`, a command that is given one endpoint acts on every member.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ClusterFlagTests
 {

@@ -1,6 +1,6 @@
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The grammar is pflag's, also where System.CommandLine alone would read something else.</summary>
+/// <summary>kvctl parses arguments as Go's pflag does, even where System.CommandLine's own rules differ.</summary>
 public sealed class CommandLineTests
 {
     [Theory]

@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The global flags reach the client that they describe, and the cluster.</summary>
+/// <summary>Checks that kvctl's global flags take effect in its client and in its requests.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ConnectionFlagsTests(OneMember member)
 {
@@ -108,7 +108,7 @@ public sealed class ConnectionFlagsTests(OneMember member)
                 )
                     .Should()
                     .Be((0, 0, 0));
-                // somebody else has written meanwhile, which the header's revision shows
+                // Retries if another test wrote between the two plain gets, which changes the header's revision.
             } while (plain.Output != again.Output);
 
             plain.Output.Should().NotBe("");

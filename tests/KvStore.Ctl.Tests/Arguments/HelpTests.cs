@@ -3,11 +3,11 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The text of help is this program's own; what it names is all that etcdctl's names.</summary>
+/// <summary>kvctl's help has its own wording, but must name every command and flag that etcdctl's help names.</summary>
 [Trait("Tier", "e2e")]
 public sealed partial class HelpTests
 {
-    /// <summary>A comparison that lost its commands would be green (C18).</summary>
+    /// <summary>Without this minimum, a comparison that found no commands would pass (C18).</summary>
     private const int CommandsMin = 50;
 
     [Fact]
@@ -109,7 +109,7 @@ public sealed partial class HelpTests
     private static List<string> Names(string section, Regex name) =>
         [.. name.Matches(section).Select(match => match.Value)];
 
-    /// <summary>From its title to the empty line behind it.</summary>
+    /// <summary>Returns the lines of a help section, from its title to the next empty line.</summary>
     private static string Section(string help, string title) =>
         Regex.Match(help, $@"(?s)(?<=\n{title}:\n).*?\n(?=\n)").Value;
 

@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Input without an end is refused in words, after a small part of it.</summary>
+/// <summary>kvctl refuses endless input with an error message, after reading only a small part of it.</summary>
 [Trait("Tier", "e2e")]
 public sealed class HugeInputTests(OneMember member)
 {

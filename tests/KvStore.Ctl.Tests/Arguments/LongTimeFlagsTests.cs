@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Durations that people set to "for ever", and those that switch a limit off.</summary>
+/// <summary>Tests duration flags with huge values that mean "forever", and with values that turn a limit off.</summary>
 [Trait("Tier", "e2e")]
 public sealed class LongTimeFlagsTests(OneMember member)
 {
@@ -37,7 +37,7 @@ public sealed class LongTimeFlagsTests(OneMember member)
         run.Errors.Should().Be("Error: context deadline exceeded\nError: context deadline exceeded\n");
     }
 
-    /// <summary>More keys than a server sorts for a stream.</summary>
+    /// <summary>A server does not sort a streamed range as a whole, so kvctl must sort these 15 keys itself.</summary>
     [Fact]
     public async Task Stream_WithASortTarget_IsSortedAsWithoutIt()
     {

@@ -10,7 +10,8 @@ namespace KvStore.Ctl.Tests;
 public sealed class TokenTests
 {
     /// <summary>
-    /// Method: a token fetched elsewhere is enough; a wrong one and none are refused in the server's words.
+    /// A token that another client fetched is accepted. A wrong or missing token is refused with the server's error
+    /// text.
     /// </summary>
     [Fact]
     public async Task AuthJwtToken_IsWhatTheServerJudges()

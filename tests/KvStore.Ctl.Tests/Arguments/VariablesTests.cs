@@ -2,11 +2,11 @@ using System.Text.Json;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The environment: what it sets, and what it says that nobody knows.</summary>
+/// <summary>Tests the environment variables that set kvctl's flags, and the warnings about unknown variables.</summary>
 public sealed class VariablesTests
 {
     /// <summary>
-    /// Nobody is asked: an empty list of endpoints ends the command after the environment has been read.
+    /// This command contacts no server: its empty endpoint list makes it fail after it has read the environment.
     /// </summary>
     private static readonly string[] AnyCommand = ["get", "a", "--endpoints", ""];
 

@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// `check` against a member, with loads that are over in a second. The verdict is the machine's: what it says must fit
-/// the exit.
+/// Runs `kvctl check` with loads that last about a second. The verdict depends on the machine, so the tests require
+/// only that it matches the exit code.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<OneMember>
@@ -39,7 +39,7 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
         lines[7..].Should().Equal(passed ? "PASS" : "FAIL", "");
         run.Errors.Should().Be("");
         (await CountAsync("/etcdctl-check-perf/")).Should().Be("0");
-        // Compacted at the revision of the delete: the one before is gone.
+        // The check compacted at the revision of its delete, so earlier revisions are gone.
         var old = new CtlRun();
         (await old.RunAtAsync(member.Endpoint, "get", "a", "--rev", "1")).Should().Be(1);
         old.Errors.Should().Be("Error: etcdserver: mvcc: required revision has been compacted\n");
@@ -64,7 +64,7 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
             }
         );
         var found = await run.RunAsync(CancellationToken.None);
-        // The first at once, then one each 20 ms: never more, whatever the machine does.
+        // The first put is sent at once, and then one every 20 ms, so no machine can exceed 50 puts.
         found.Done.Should().BeInRange(1, 50);
         found.Failures.Should().BeEmpty();
         (await CountAsync("rate/")).Should().Be(found.Done.ToString(System.Globalization.CultureInfo.InvariantCulture));

@@ -29,7 +29,9 @@ public sealed class CompletionTests
             Completer.Of(CommandTree.Root, [.. words, ""]).Should().Contain($"{command.Name}\t{command.Description}");
     }
 
-    /// <summary>Method: a bash that knows nothing else reads the script and is asked as the terminal asks it.</summary>
+    /// <summary>
+    /// A bash without startup files sources the script, and calls the completion function as the Tab key would.
+    /// </summary>
     [Theory]
     [InlineData("snapshot restore --da", "--data-dir")]
     [InlineData("make-m", "make-mirror")]
@@ -54,7 +56,7 @@ public sealed class CompletionTests
         result.Should().Be(new ProcessResult(0, $"complete -o default -F _kvctl kvctl\n{expected}\n", ""));
     }
 
-    /// <summary>A bar marks where bash splits a word.</summary>
+    /// <summary>In the rows, "|" marks where bash splits a word for completion.</summary>
     [Theory]
     [InlineData("--endpoints 127.0.0.1|:|2379 member li", "list")]
     [InlineData("--endpoints|=|http|:|//a|:|1,b|:|2 member li", "list")]
@@ -82,7 +84,7 @@ public sealed class CompletionTests
         result.Should().Be(new ProcessResult(0, expected + "\n", ""));
     }
 
-    /// <summary>Method: the program is on the PATH only under the name of a link.</summary>
+    /// <summary>The program is on the PATH only under the name of a link.</summary>
     [Theory]
     [InlineData("etcdctl", "etcdctl")]
     [InlineData("kv-prod", "~/kv-prod")]

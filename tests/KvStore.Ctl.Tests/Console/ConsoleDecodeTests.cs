@@ -11,7 +11,7 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ConsoleDecodeTests(OneMember member)
 {
-    /// <summary>Its length divides by three, so its base64 is the same at the end of any text.</summary>
+    /// <summary>The password's length is a multiple of three, so its base64 has no padding.</summary>
     private const string Password = "hunter-hunter-0";
 
     [Theory]
@@ -186,7 +186,9 @@ public sealed class ConsoleDecodeTests(OneMember member)
         }
     }
 
-    /// <summary>All strings of an answer, and what those in base64 stand for.</summary>
+    /// <summary>
+    /// Returns all strings of a JSON response, plus the decoded form of each string that is valid base64.
+    /// </summary>
     private static IEnumerable<string> Texts(JsonNode? node) =>
         node switch
         {

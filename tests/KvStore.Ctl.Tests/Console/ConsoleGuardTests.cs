@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// Requests without a body, where one is refused unread: closing a socket with unread data may reset it before the
-/// answer arrives.
+/// Requests that the console refuses unread have no body in these tests, because closing a socket with unread data may
+/// reset it before the response arrives.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ConsoleGuardTests(OneMember member)

@@ -47,7 +47,10 @@ public sealed class ConsoleScanTests(OneMember member)
             .Equal((150, 450), (150, 300), (150, 150));
     }
 
-    /// <summary>Top has no row for a folder that begins with the delimiter, and takes no prefix of 255 bytes.</summary>
+    /// <summary>
+    /// Includes two folders that the Top RPC cannot measure: a name that begins with the delimiter, and a prefix of 255
+    /// bytes or more.
+    /// </summary>
     [Fact]
     public async Task Sizes_FromTopAndFromReading_AreThoseOfKeysAndValues()
     {

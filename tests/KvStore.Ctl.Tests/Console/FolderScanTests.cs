@@ -6,8 +6,8 @@ namespace KvStore.Ctl.Tests;
 public sealed class FolderScanTests
 {
     /// <summary>
-    /// Method: random keys, delimiters and permissions, compared with grouping all keys. Overstated counts make the
-    /// scan guess ranges.
+    /// Scans random keys with random delimiters and permissions, and compares with a model that groups all keys.
+    /// Overstated key counts make the scan guess ranges.
     /// </summary>
     [Fact]
     public async Task Pages_HaveEveryReadableChildOnce()
@@ -52,7 +52,8 @@ public sealed class FolderScanTests
     }
 
     /// <summary>
-    /// etcd visits all keys of each range. Without guessed ranges, a page of a thousand folders would visit 95 million.
+    /// etcd visits all keys of each range. Without guessed ranges, a page of a thousand folders would visit 95 million
+    /// keys.
     /// </summary>
     [Theory]
     [InlineData("000000", 100, 1)]
@@ -81,7 +82,10 @@ public sealed class FolderScanTests
         (page.Children.Count, page.Next).Should().Be((3, GoText.ToBytes("0020")));
     }
 
-    /// <summary>Otherwise the tree would offer more rows behind an only child, and not open it.</summary>
+    /// <summary>
+    /// If the page were incomplete, the console's tree would offer more rows after an only child instead of expanding
+    /// that child.
+    /// </summary>
     [Fact]
     public async Task Page_OfOneChild_IsCompleteHoweverSlowTheClusterIs()
     {

@@ -17,8 +17,8 @@ public sealed class KeyWalkTests : IDisposable
     public void Dispose() => _pace.Dispose();
 
     /// <summary>
-    /// Method: random keys and ranges, compared with filtering all keys. Overstated counts make the walk narrow its
-    /// ranges.
+    /// Walks random keys and ranges, and compares with a model that filters all keys. Overstated key counts make the
+    /// walk narrow its ranges.
     /// </summary>
     [Fact]
     public async Task Walk_HasEveryKeyOfItsRangesOnce()
@@ -50,7 +50,10 @@ public sealed class KeyWalkTests : IDisposable
         }
     }
 
-    /// <summary>etcd visits all keys of each range. Asking for the rest each time would visit 500 million.</summary>
+    /// <summary>
+    /// etcd visits all keys of each range. If every call asked for all remaining keys, etcd would visit 500 million
+    /// keys.
+    /// </summary>
     [Theory]
     [InlineData("000000")]
     [InlineData("/pods/team-000/a-long-name-of-a-pod-000")]

@@ -5,7 +5,7 @@ using System.Text.Json.Nodes;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`kvctl console` inside the test, called as its page calls it.</summary>
+/// <summary>Runs `kvctl console` in the test's process, and calls its API as the web page does.</summary>
 internal sealed class RunningConsole : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
@@ -43,7 +43,7 @@ internal sealed class RunningConsole : IAsyncDisposable
     public static string Bytes(JsonNode? base64) =>
         Encoding.Latin1.GetString(Convert.FromBase64String((string)base64!));
 
-    /// <summary>A string is sent as it is, anything else as JSON.</summary>
+    /// <summary>Builds an API request. A string body is sent unchanged, and any other body as JSON.</summary>
     public static HttpRequestMessage Request(string name, object body) =>
         new(HttpMethod.Post, "api/" + name)
         {
@@ -58,7 +58,9 @@ internal sealed class RunningConsole : IAsyncDisposable
         return answer;
     }
 
-    /// <summary>All lines of a search or a measurement.</summary>
+    /// <summary>
+    /// Returns all JSON lines of a streamed response, such as that of a search or a size measurement.
+    /// </summary>
     public async Task<List<JsonNode>> LinesAsync(string name, object body)
     {
         using var response = await Http.SendAsync(Request(name, body));

@@ -7,7 +7,8 @@ using static KvStore.Ctl.Tests.Consultation;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// A new member gets its snapshot over a slow link, which then breaks. Everything that an operator can look at says so.
+/// A new member gets its snapshot over a slow link, which then breaks. Every tool that an operator uses must show both
+/// states.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CatchingUpTests : IDisposable
@@ -91,7 +92,7 @@ public sealed class CatchingUpTests : IDisposable
         console["catchUp"]!["text"]!.ToString().Should().MatchRegex($"^is catching up: {Figures}");
         console["error"]!.ToString().Should().Be("the member serves clients when it has caught up");
 
-        // Otherwise the new member would call back.
+        // Both directions are broken, or the new member would reconnect from its side.
         back.Set(LinkFault.Resets);
         link.Set(LinkFault.Resets);
         var broken = await UntilAsync(["MemberCannotCatchUp"], endpoint, Ignored);

@@ -9,8 +9,8 @@ namespace KvStore.Ctl.Tests;
 internal sealed record Consultation(int ExitCode, string Output)
 {
     /// <summary>
-    /// A test's machine may be slow and full, and tests run at loopback addresses. Tests of these findings ask for
-    /// them.
+    /// Groups of findings that tests ignore, because a test machine may be slow or full, and test members run without
+    /// TLS or users. The tests of these findings do not ignore them.
     /// </summary>
     public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow," + Machine,
         Machine = "LeaderChangesOften,DiskLow",
@@ -42,7 +42,8 @@ internal sealed record Consultation(int ExitCode, string Output)
         Findings.First(finding => finding.GetProperty("name").GetString() == name).GetProperty("advice").GetString()!;
 
     /// <summary>
-    /// Runs the advice's kvctl commands that begin with these words, in its order. Returns the output of the last.
+    /// Runs, in order, the kvctl commands in a finding's advice that match <c>beginning</c>. Returns the last command's
+    /// output.
     /// </summary>
     public async Task<string> FollowAsync(
         string name,
@@ -64,7 +65,7 @@ internal sealed record Consultation(int ExitCode, string Output)
                     .Value.Split(' ')
                     .Select(word => $"{values.FirstOrDefault(value => value.Placeholder == word).Value ?? word}"),
             ];
-            // A cluster refuses changes of members for some seconds after one has connected.
+            // A cluster refuses membership changes for some seconds after a member has connected.
             await Until.TrueAsync(
                 IsAcceptedAsync,
                 interval: TimeSpan.FromMilliseconds(250),
@@ -98,7 +99,7 @@ internal sealed record Consultation(int ExitCode, string Output)
             }
         );
 
-    /// <summary>Later words override the defaults.</summary>
+    /// <summary>Runs doctor once. The flags in <c>words</c> override the default flags.</summary>
     public static async Task<Consultation> AtAsync(string endpoints, string ignored, params string[] words)
     {
         var run = new CtlRun();
@@ -114,7 +115,9 @@ internal sealed record Consultation(int ExitCode, string Output)
         return new Consultation(code, run.Output);
     }
 
-    /// <summary>Asks until exactly these findings come, in this order, because a fault takes a while to show.</summary>
+    /// <summary>
+    /// Reruns doctor until it reports exactly these findings, in this order, because a fault takes a while to show.
+    /// </summary>
     public static async Task<Consultation> UntilAsync(
         string[] names,
         string endpoints,

@@ -7,7 +7,8 @@ using static KvStore.Ctl.Tests.Consultation;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// Clusters of both servers that look sound from each member, and sound ones that look broken from where doctor runs.
+/// Runs doctor on clusters of KvStore and etcd: broken clusters whose members each look healthy, and healthy clusters
+/// that look broken from doctor's machine.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorAgreementTests : IDisposable
@@ -51,8 +52,8 @@ public sealed class DoctorAgreementTests : IDisposable
     }
 
     /// <summary>
-    /// etcd's members take each other's data on trust. KvStore's refuse a restore of another revision, but not one of
-    /// other values.
+    /// etcd's members accept a peer with any data. KvStore's members refuse a peer that was restored at another
+    /// revision, but not a peer that only has other values.
     /// </summary>
     [Theory]
     [InlineData(true, 3, "after entry")]
@@ -118,7 +119,8 @@ public sealed class DoctorAgreementTests : IDisposable
     }
 
     /// <summary>
-    /// etcd's alarm may name a sound member, as here. KvStore's names the one that differs from a majority.
+    /// etcd's CORRUPT alarm may name a healthy member, as in the first row. KvStore's alarm names the member that
+    /// differs from the majority.
     /// </summary>
     [Theory]
     [InlineData(true, "m2", "MembersDiffer")]
@@ -192,7 +194,9 @@ public sealed class DoctorAgreementTests : IDisposable
         (await UntilAsync([], members[0].Endpoint, Usual + ",EvenVoters", "--hash")).Unchecked.Should().BeEmpty();
     }
 
-    /// <summary>The other members advertise a port that never answers.</summary>
+    /// <summary>
+    /// Every member advertises a client URL that never answers, so doctor reaches only the endpoints that it is given.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -275,7 +279,9 @@ public sealed class DoctorAgreementTests : IDisposable
         await UntilAsync([], members[0].Endpoint, Usual, "--user=root:secret");
     }
 
-    /// <summary>Two members with closed peer ports reach only the third.</summary>
+    /// <summary>
+    /// Both followers stop listening on their advertised peer ports, so they can reach the leader but not each other.
+    /// </summary>
     [Fact]
     public async Task Followers_WithoutALink_AreFound_AndSoIsALeadershipThatMovesOften()
     {
@@ -310,7 +316,7 @@ public sealed class DoctorAgreementTests : IDisposable
     }
 
     /// <summary>
-    /// The member has a small disk in a namespace of its own. The test reaches it through the member's root.
+    /// The member has a small tmpfs in its own mount namespace. The test writes to it through /proc/PID/root.
     /// </summary>
     [Fact]
     public async Task Disk_ThatAnotherProgramFills_IsLow_UntilThatIsDeleted()
@@ -351,7 +357,10 @@ public sealed class DoctorAgreementTests : IDisposable
     private ServerProcess[] Cluster(bool isEtcd) =>
         ServerProcess.Cluster(isEtcd ? Checkout.Etcd : Checkout.Server, _folder.Path, 3, "http", static _ => []);
 
-    /// <summary>The third member gets a file with another value, and without the last puts.</summary>
+    /// <summary>
+    /// Restores and starts three members. The third member's snapshot has a different value, and lacks the last
+    /// <c>missingPuts</c> puts.
+    /// </summary>
     private async Task<ServerProcess[]> RestoreAsync(bool isEtcd, int missingPuts, bool isOddCompacted = false)
     {
         var (members, sound, odd) = (
@@ -381,7 +390,8 @@ public sealed class DoctorAgreementTests : IDisposable
             restored.ExitCode.Should().Be(0, restored.Errors);
         }
 
-        // etcd loses a change of the members that it passes to a leader which has just been removed.
+        // m3 starts last so that it does not lead: etcd loses a membership change that is forwarded to a leader that
+        // has just been removed.
         await StartAsync(members[..2]);
         await StartAsync(members[2]);
         return members;

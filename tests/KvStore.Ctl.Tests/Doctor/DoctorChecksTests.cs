@@ -11,9 +11,9 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// The exact limits of the findings, which the other tests plant in real members. Method: the faults are written into
-/// the metrics of a real member, which must have each of the names. The cluster is three such members, and the first
-/// has the fault.
+/// Tests the exact thresholds of doctor's findings. Each test edits a copy of a real member's metrics page, which must
+/// already have the edited metrics. Doctor then checks a cluster of three such members, of which the first has the
+/// fault.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
@@ -30,7 +30,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
         using var client = new KvClient(
             new KvClientOptions { Endpoints = [member.Endpoint], ConnectTimeout = TimeSpan.FromMinutes(1) }
         );
-        // Other tests use the member, so its figures are set to zero.
+        // All metric values are reset to zero, because other tests share this member.
         _page = Regex.Replace(await client.Maintenance.MetricsAsync(), @"(?m)^([^#].*) \S+$", "$1 0");
     }
 
@@ -599,7 +599,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
                     $"# TYPE {change.Name.Split('{')[0].Replace("_count", "", StringComparison.Ordinal)} "
                 )
             );
-        // The first sample of a name counts.
+        // MetricsPage uses the first sample of each name, so the prepended samples override the real samples.
         return new MetricsPage(
             string.Concat(
                 changes.Select(static change => FormattableString.Invariant($"{change.Name} {change.Value}\n"))

@@ -5,8 +5,8 @@ using static KvStore.Ctl.Tests.Consultation;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// Faults in clusters of real processes. A test plants several, one after the other, because starting members is what
-/// costs time.
+/// Runs doctor on faulty clusters of real processes. Each test injects several faults in turn, because starting members
+/// is slow.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorClusterTests : IDisposable
@@ -58,7 +58,7 @@ public sealed class DoctorClusterTests : IDisposable
             .Should()
             .Be($"m3: no answer at https://{members[2].Endpoint} (i/o timeout: the TLS handshake takes too long).");
 
-        // Nobody can log in now, so only the metrics tell.
+        // Without a quorum doctor cannot log in, so it must find the fault from the metrics alone.
         await members[1].KillAsync();
         await UntilAsync(["NoLeader", "Unreachable"], endpoint, Slow, [.. root, "--command-timeout=2s"]);
     }
@@ -212,7 +212,7 @@ public sealed class DoctorClusterTests : IDisposable
         slow.TextOf("PeersSlow")
             .Should()
             .MatchRegex(@"m\d: \d+ of \d+ round trips to m\d .* took longer than \d+ ms\.");
-        // The members count slow round trips from their start.
+        // The members are restarted, because their counts of slow round trips are reset only at a start.
         link.Set(LinkFault.None);
         await Task.WhenAll(members.Select(static member => member.TerminateAsync()));
         await StartAsync(members[0].With(), members[1].With());
@@ -280,7 +280,7 @@ public sealed class DoctorClusterTests : IDisposable
         await UntilAsync([], endpoint, Ignored);
 
         var learner = (await client.Cluster.ListAsync(new())).Members.Single(static member => member.IsLearner);
-        // The leader refuses until the learner is nearer than the finding's limit.
+        // The leader may still refuse the promotion, because it allows less lag than the finding MemberBehind does.
         await Until.TrueAsync(
             async () => await new CtlRun().RunAtAsync(endpoint, "member", "promote", $"{learner.ID:x}") == 0,
             TimeSpan.FromMinutes(2),
@@ -382,7 +382,8 @@ public sealed class DoctorClusterTests : IDisposable
         var bytes = await File.ReadAllBytesAsync(file);
         while (bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(release)) is >= 0 and var at)
             Encoding.UTF8.GetBytes(other).CopyTo(bytes, at);
-        // A process that another test is just starting would inherit an open file, and the program could not run then.
+        // cp writes the executable. If this process wrote it, a child that another test is starting could inherit the
+        // open file, and the program would fail to start (ETXTBSY).
         await File.WriteAllBytesAsync(_folder.Combine("changed"), bytes);
         (await ChildProcess.RunAsync("cp", [_folder.Combine("changed"), file])).Errors.Should().BeEmpty();
         return copy;

@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>What the findings point to exists, and the manual and the alerts agree with them.</summary>
+/// <summary>
+/// Checks that everything doctor's findings refer to exists, and that the manual and the alerts agree with the
+/// findings.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorManualTests
 {
@@ -36,8 +39,8 @@ public sealed class DoctorManualTests
             );
 
     /// <summary>
-    /// <see cref="Consultation.UntilAsync"/> runs the command at real members, and fails unless it reports exactly the
-    /// given findings.
+    /// Searches the tests' sources for calls of <see cref="Consultation.UntilAsync"/>, which runs doctor on real
+    /// members and requires exactly the given findings.
     /// </summary>
     [Fact]
     public void EveryFinding_IsPlantedInARealMember()

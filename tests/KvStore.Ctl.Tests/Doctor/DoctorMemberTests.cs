@@ -58,7 +58,7 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         while ((await client.Maintenance.StatusAsync()).DbSize < 17_200_000)
         {
             await client.Kv.PutAsync("key", large);
-            // etcd's size counts only what it has committed to its file, which a hash makes it do.
+            // etcd's DbSize counts only data that is committed to its file, and HashKV forces such a commit.
             await client.Maintenance.HashKvAsync(new HashKVRequest());
         }
 
@@ -171,8 +171,8 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
     }
 
     /// <summary>
-    /// A sync that is held and released takes 50 ms. The archive's folder becomes a file, so nothing can be written
-    /// into it.
+    /// The test makes each sync take 50 ms by holding and releasing it. It breaks the archive by replacing its folder
+    /// with a file.
     /// </summary>
     [Fact]
     public async Task Disk_ThatIsSlowAndThenHangs_AndALostArchive_AreFound()
@@ -235,7 +235,7 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         Directory.Move(archive + ".lost", archive);
         await UntilAsync([], member.Endpoint, Usual);
 
-        // To move to a faster disk, a member is started again.
+        // Restarts the member without the slow disk, as an operator would after moving it to a faster disk.
         await member.TerminateAsync();
         using var moved = await StartAsync(NewMember(Checkout.Server));
         await UntilAsync([], moved.Endpoint, $"{Open},{Machine},StoreWriteSlow");
@@ -306,7 +306,7 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         return member;
     }
 
-    /// <summary>At most 80 kB a second, which take two minutes to fill half of the quota.</summary>
+    /// <summary>Writes at most 80 kB a second, so filling half of the quota takes two minutes.</summary>
     private static async Task WriteAsync(KvClient client, CancellationToken stopping)
     {
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));

@@ -109,7 +109,7 @@ public sealed class DoctorResourceTests : IDisposable
     }
 
     /// <summary>
-    /// The store takes writes in memory. It makes them wait only when its buffers are full, and their file hangs.
+    /// RocksDB buffers writes in memory. A write stalls only when the buffers are full and their flush hangs.
     /// </summary>
     [Fact]
     public async Task StoreThatHangsNowAndThen_IsSlow()
@@ -195,7 +195,7 @@ public sealed class DoctorResourceTests : IDisposable
         }
         catch (GrpcException late) when (late.Code == StatusCode.Unavailable)
         {
-            // The member has given up waiting, and stores the value later.
+            // The put timed out, but the member still applies it later.
         }
     }
 

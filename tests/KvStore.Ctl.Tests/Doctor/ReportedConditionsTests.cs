@@ -9,8 +9,8 @@ using KvStore.Protocol.Memberships;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// kvctl decides by fields, and reads sentences only from older members. The sentences here are those that released
-/// programs send and read, so never change one to make a test pass.
+/// kvctl decides by structured fields, and parses message texts only from older members. Released programs send and
+/// parse exactly the texts in this class, so never change a text to make a test pass.
 /// </summary>
 public sealed class ReportedConditionsTests
 {

@@ -9,7 +9,9 @@ namespace KvStore.Ctl.Tests;
 
 public sealed class ExportFileTests
 {
-    /// <summary>As etcdctl 3.5 prints it: an empty value and a missing lease have no field.</summary>
+    /// <summary>
+    /// The JSON output of etcdctl 3.5's `get`, which omits the fields of an empty value and of a missing lease.
+    /// </summary>
     public const string OfEtcdctl =
         """{"header":{"cluster_id":14841639068965178418,"member_id":10276657743932975437,"revision":3,"raft_term":2},"kvs":[{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1,"value":"MQ==","lease":7587869753120155141},{"key":"Yg==","create_revision":3,"mod_revision":3,"version":1}],"count":2}""";
 

@@ -9,7 +9,7 @@ internal static class ExportFiles
 {
     public const string Last = "{\"end\":true}\n";
 
-    /// <summary>What editors, shells and JSON libraries are known to change.</summary>
+    /// <summary>Pieces of text that editors, shells and JSON libraries are known to alter.</summary>
     private static readonly string[] _pieces =
         "a| |/|\"|\\|\\u0041|\n|\r\n|\r|\t|é|e\u0301|日本|😀|\u2028|\ufeff|\u0085|\ufffd|{\"end\":true}".Split('|');
 
@@ -57,7 +57,10 @@ internal static class ExportFiles
         return new KeyRecord(pair) { TtlSeconds = ttl };
     }
 
-    /// <summary>Text, any bytes, or text with one byte that may spoil it. It may be empty.</summary>
+    /// <summary>
+    /// Returns random UTF-8 text, random bytes, or text with one random byte that may make it invalid. The result may
+    /// be empty.
+    /// </summary>
     public static ByteString RandomBytes(Random random)
     {
         var length = random.Next(50) == 0 ? random.Next(20_000) : random.Next(8);

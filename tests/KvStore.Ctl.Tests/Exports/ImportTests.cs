@@ -94,7 +94,9 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
         (await SucceedAsync("export", "part")).Should().Be(Of("part", "-copy/x=1", "/a/stays=1"));
     }
 
-    /// <summary>Key 100 is changed after it was compared, and key 999 before.</summary>
+    /// <summary>
+    /// Another client changes key 100 after the import has compared it, and key 999 before the import compares it.
+    /// </summary>
     [Theory]
     [InlineData("overwritten/", "--overwrite")]
     [InlineData("deleted/", "--delete-missing", "--force")]
@@ -493,7 +495,7 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
         return new ProcessResult(await run.RunAtAsync(member.Endpoint, words), run.Output, run.Errors);
     }
 
-    /// <summary>Acts before the first line is written.</summary>
+    /// <summary>Runs an action just before the command's first output.</summary>
     private sealed class InterferingOutput(Func<Task> act) : StringWriter(CultureInfo.InvariantCulture)
     {
         public override void Write(string? value)

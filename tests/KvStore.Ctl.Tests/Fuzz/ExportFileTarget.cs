@@ -5,7 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// The file of `kvctl import`. The keys of an accepted file must survive being written and read again.
+/// The input is a file for `kvctl import`. The keys of an accepted file must survive being written and read again.
 /// </summary>
 public sealed class ExportFileTarget : FuzzTarget
 {

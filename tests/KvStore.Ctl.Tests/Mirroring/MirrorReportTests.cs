@@ -8,7 +8,8 @@ namespace KvStore.Ctl.Tests;
 public sealed class MirrorReportTests(OneMember member)
 {
     /// <summary>
-    /// Method: a clock that runs a hundred times as fast; the mirror is a second prefix of the same member.
+    /// The clock runs a hundred times as fast as real time. The mirror's destination is a second prefix on the same
+    /// member.
     /// </summary>
     [Fact]
     public async Task Total_IsPrintedEveryThirtySeconds()
@@ -82,7 +83,7 @@ public sealed class MirrorReportTests(OneMember member)
         (await mirroring).Should().Be(ExitCode.Interrupted);
     }
 
-    /// <summary>Each text written, as it comes.</summary>
+    /// <summary>Queues each written text, so that a test can await it.</summary>
     private sealed class Printed : StringWriter
     {
         private readonly System.Threading.Channels.Channel<string> _texts =

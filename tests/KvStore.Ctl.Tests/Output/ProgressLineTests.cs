@@ -28,7 +28,7 @@ public sealed class ProgressLineTests
             .Be((7, ""));
     }
 
-    /// <summary>Method: the work ends when it has been asked for the third time how far it is.</summary>
+    /// <summary>The work finishes when its progress is polled for the third time.</summary>
     [Fact]
     public async Task LongWork_IsShownAsItGoes_AndTheLineWipedAtItsEnd()
     {

@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>etcdctl's exit codes, each from the program as a script runs it.</summary>
+/// <summary>Runs kvctl as a process, and checks that its exit codes are those of etcdctl.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
 {
@@ -33,7 +33,9 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         (result.ExitCode, result.Errors).Should().Be((code, errors));
     }
 
-    /// <summary>2: there is nobody to connect to; etcdctl says so of leases, and of a user who cannot log in.</summary>
+    /// <summary>
+    /// Exit code 2 means a bad connection. etcdctl also uses it for failed lease commands and failed logins.
+    /// </summary>
     [Fact]
     public async Task NobodyToConnectTo_EndsWithBadConnection()
     {
@@ -47,7 +49,7 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         nobody.Errors.Should().Be("Error: context deadline exceeded\n");
     }
 
-    /// <summary>6: a script that keeps the output must hear that it is not whole.</summary>
+    /// <summary>Exit code 6 tells a script that the saved output is incomplete.</summary>
     [Fact]
     public async Task OutputOnAFullDisk_EndsWithIo()
     {
@@ -66,8 +68,9 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     }
 
     /// <summary>
-    /// 5: the server has ended the watch. An interactive one says so and reads its next line; whether etcdctl still
-    /// says it when its input ends is chance, so that the scripts which compare the two cannot ask for it.
+    /// Exit code 5 means that the server cancelled the watch. An interactive watch prints the reason and reads its next
+    /// line. The comparisons with etcdctl cannot cover this, because etcdctl may reach the end of its input before it
+    /// prints the reason.
     /// </summary>
     [Fact]
     public async Task WatchOfCompactedHistory_EndsWithInterrupted_UnlessInteractive()
@@ -100,7 +103,7 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         await child.WaitForExitAsync(Patience);
     }
 
-    /// <summary>1: an interactive watch ends with its program's failure, as one that is not.</summary>
+    /// <summary>Like a plain watch, an interactive watch exits with code 1 when its child program fails.</summary>
     [Fact]
     public async Task ProgramOfAnInteractiveWatch_Fails_EndsWithError()
     {
@@ -114,7 +117,7 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         child.Errors.Should().Contain("false");
     }
 
-    /// <summary>6: what was asked for cannot be written here; said before the load and not after it.</summary>
+    /// <summary>An unwritable report file must give exit code 6 before the load runs, not after it.</summary>
     [Fact]
     public async Task ReportThatCannotBeWritten_EndsWithIo()
     {

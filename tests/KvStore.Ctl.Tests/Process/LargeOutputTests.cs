@@ -8,7 +8,9 @@ public sealed class LargeOutputTests(OneMember member) : IClassFixture<OneMember
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    /// <summary>Linux counts the writes of a process. In pieces of a kilobyte, these values would need 4,000.</summary>
+    /// <summary>
+    /// /proc/PID/io counts a process's write calls. Written a kilobyte at a time, these values would need 4,000 calls.
+    /// </summary>
     [Fact]
     public async Task LargeValues_AreWrittenWhole_InFewSystemCalls()
     {

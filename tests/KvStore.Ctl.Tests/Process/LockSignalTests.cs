@@ -32,8 +32,8 @@ public sealed class LockSignalTests(OneMember member)
     }
 
     /// <summary>
-    /// Method: the program reports the signal, and then waits for a file. `timeout` also sends the signal twice, and
-    /// one interrupt may follow.
+    /// The child program prints a line at SIGTERM, and then waits for a file. kvctl must survive a second SIGTERM,
+    /// which `timeout` sends, and one SIGINT.
     /// </summary>
     [Fact]
     public async Task Terminate_ReachesTheProgram_AndTheLockIsHeldUntilItHasEnded()
@@ -54,8 +54,8 @@ public sealed class LockSignalTests(OneMember member)
     }
 
     /// <summary>
-    /// Method: the program signals kvctl, and prints the signals that it ignores itself. Signals above 31 belong to the
-    /// C library.
+    /// The program signals kvctl, and prints the signals that it ignores itself. Signals above 31 belong to the C
+    /// library.
     /// </summary>
     [Fact]
     public async Task SignalsThatGoIgnores_DoNotEndTheHolder_AndItsProgramDoesNotIgnoreThem()
@@ -108,12 +108,13 @@ public sealed class LockSignalTests(OneMember member)
         await own.Server.KillAsync();
         holder.Signal(ChildProcess.SignalTerminate);
         await holder.WaitForExitAsync(Limit);
-        // 143: the call was sent before the program noticed that the connection was closed.
+        // The code is 143 if kvctl sent its last call before it noticed that the connection was closed.
         holder.ExitCode.Should().BeOneOf(1, 143);
     }
 
     /// <summary>
-    /// With the signal settings that a shell gives to `command &amp;`, whatever the test run has inherited.
+    /// Starts kvctl with the signal dispositions that a shell gives to `command &amp;`, whatever the test run has
+    /// inherited.
     /// </summary>
     private static ChildProcess StartInBackground(string endpoint, params string[] words) =>
         ChildProcess.Start(

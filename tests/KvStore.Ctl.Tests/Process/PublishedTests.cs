@@ -3,12 +3,12 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The program as it is handed out; the other tests start it.</summary>
+/// <summary>Checks the published kvctl executable, which the other process tests start.</summary>
 [Trait("Tier", "e2e")]
 public sealed class PublishedTests
 {
     /// <summary>
-    /// Code compiled ahead of time is what makes a command start fast; the time itself is the machine's.
+    /// Checks for ahead-of-time compilation instead of measuring the startup time, which depends on the machine.
     /// </summary>
     [Fact]
     public void Program_IsCompiledAheadOfTime()

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>An operator sees which release runs, and scripts for etcd see what they know.</summary>
+/// <summary>
+/// Version output shows operators the KvStore release, and keeps the form that scripts for etcd expect.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ReleaseTests(OneMember member)
 {

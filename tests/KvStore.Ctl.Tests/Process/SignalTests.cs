@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// A signal ends the program as it ends etcdctl: the shell that waits for it is told of the signal, and not of a number
-/// that stands for it.
+/// Like etcdctl, kvctl dies from the signal itself, instead of exiting with code 128 + N. The waiting shell can tell
+/// the difference.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SignalTests(OneMember member)
@@ -14,7 +14,9 @@ public sealed class SignalTests(OneMember member)
 
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
-    /// <summary>Method: what bash prints of a job that ended; one that exited with 130 is "Exit 130".</summary>
+    /// <summary>
+    /// The test reads bash's job status line, which would say "Exit 130" if kvctl had merely exited with that code.
+    /// </summary>
     [Theory]
     [InlineData(ChildProcess.SignalInterrupt, "Interrupt")]
     [InlineData(ChildProcess.SignalTerminate, "Terminated")]
@@ -55,8 +57,8 @@ public sealed class SignalTests(OneMember member)
     }
 
     /// <summary>
-    /// A shell goes on after a program that dealt with the interrupt itself. `cat` ends by it too, which the program
-    /// must not take for the cause.
+    /// A shell continues its loop if the program handled SIGINT instead of dying from it. `cat` dies from the same
+    /// SIGINT, and kvctl must not mistake the broken pipe for the cause.
     /// </summary>
     [Theory]
     [InlineData("")]
@@ -77,8 +79,8 @@ public sealed class SignalTests(OneMember member)
     }
 
     /// <summary>
-    /// The words of a watch that has something to print at once. Programs in the background of a script ignore
-    /// interrupts unless told otherwise.
+    /// Returns the command line of a watch that prints an event at once. It resets SIGINT, because programs in the
+    /// background of a script ignore interrupts.
     /// </summary>
     private async Task<string> WatchAsync()
     {

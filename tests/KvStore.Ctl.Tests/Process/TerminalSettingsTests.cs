@@ -3,7 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// The terminal is left as it was. Method: a script on a terminal of its own compares `stty -g` before and after.
+/// kvctl must leave the terminal's settings unchanged. Each test runs a script on a pseudo-terminal, and compares `stty
+/// -g` before and after.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class TerminalSettingsTests(OneMember member)
@@ -25,7 +26,8 @@ public sealed class TerminalSettingsTests(OneMember member)
         ).Should().Contain($"unchanged after {code}");
 
     /// <summary>
-    /// The settings are those of an editor that was started later. A shell's `bg` and `kill` send SIGCONT.
+    /// `stty` stands in for an editor that starts after kvctl and changes the terminal. A shell's `bg` and `kill` send
+    /// SIGCONT.
     /// </summary>
     [Fact]
     public async Task LockInTheBackground_ContinuedAndEnded_KeepsTheSettingsOfOtherPrograms() => (

@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Long work on a terminal of its own (util-linux `script`), which is typed into as a user does.</summary>
+/// <summary>Runs long commands on a pseudo-terminal (util-linux `script`), and types into it as a user would.</summary>
 [Trait("Tier", "e2e")]
 public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
 {
@@ -11,14 +11,15 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     private const char Interrupt = '\u0003';
 
     /// <summary>
-    /// Before each word of progress; what returns to the line's begin is the end of a line to who reads it here.
+    /// Matches the erase-line sequence before each progress update. The carriage return before it is left out, because
+    /// the test's reader treats that as a line end.
     /// </summary>
     private const string Wiped = "\u001b\\[K";
 
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// Method: two seconds of a light load, once with a terminal of its own and once with its output in pipes.
+    /// Runs a light load for two seconds, once on a pseudo-terminal and once with its output in pipes.
     /// </summary>
     [Fact]
     public async Task Progress_IsShownOnATerminal_AndNowhereElse()
@@ -47,7 +48,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         pipes.Output.Should().NotContain("\u001b");
     }
 
-    /// <summary>Method: the member is stopped until the first word of progress is there.</summary>
+    /// <summary>The member stays frozen until the first progress update appears.</summary>
     [Fact]
     public async Task SnapshotSave_OfAMemberThatIsSlow_ShowsThatItWaits()
     {
@@ -114,8 +115,8 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     }
 
     /// <summary>
-    /// Method: what is restored is a pipe, and to open it takes until somebody opens its other end: here, when the
-    /// first word of progress is there.
+    /// The snapshot is a FIFO, so opening it blocks. The test opens the other end once the first progress update
+    /// appears.
     /// </summary>
     [Fact]
     public async Task SnapshotRestore_ThatTakesLong_ShowsItsProgress()
@@ -136,7 +137,9 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         Directory.Exists(made).Should().BeFalse();
     }
 
-    /// <summary>The package that finds the near command would write in red, and change the keyboard's mode.</summary>
+    /// <summary>
+    /// By default, the library that suggests similar commands would write in red and switch the keypad mode.
+    /// </summary>
     [Fact]
     public async Task UnknownCommand_IsToldAsPlainText()
     {
@@ -147,8 +150,8 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     }
 
     /// <summary>
-    /// The tests may have been started in the background of a script, whose programs ignore interrupts, as do theirs
-    /// unless told otherwise.
+    /// Starts kvctl on a pseudo-terminal. SIGINT is reset to its default, because a test run in the background of a
+    /// script inherits it as ignored.
     /// </summary>
     private static ChildProcess Start(params string[] words) =>
         ChildProcess.Start(

@@ -5,7 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`cluster` and `cert` without a running cluster.</summary>
+/// <summary>Tests `kvctl cluster` and `kvctl cert` without a running cluster.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ClusterFolderTests : IDisposable
 {

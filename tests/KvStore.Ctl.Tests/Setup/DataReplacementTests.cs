@@ -32,7 +32,7 @@ public sealed class DataReplacementTests : IDisposable
             .Contain("a running member uses");
         await _member!.TerminateAsync();
 
-        // The second file has a valid structure, and only a wrong hash.
+        // cut.db is truncated. changed.db has a valid structure, but a wrong hash.
         await _machine.ShellAsync(
             "head -c 5000 saved.db > cut.db; { head -c -32 saved.db; printf %32s; } > changed.db"
         );
@@ -101,7 +101,8 @@ public sealed class DataReplacementTests : IDisposable
 
         await _machine.RunAsync(Restore(1000));
         await RefusedAsync("was restored with --wal-dir", "--wal-dir=");
-        // As after a kill that followed the exchange, and damage to the new data.
+        // Simulates a restore that was killed after it swapped the old and new data, and whose new data was then
+        // damaged.
         await _machine.ShellAsync(
             "cd disk/data; kept=$(echo before-*); mv $kept restoring; touch restoring/$kept; echo > member/restored"
         );

@@ -2,7 +2,9 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The rules of systemd.exec(5). tests/machines compares them with systemd itself.</summary>
+/// <summary>
+/// Tests the EnvironmentFile syntax of systemd.exec(5). tests/machines compares the parser with systemd itself.
+/// </summary>
 public sealed class EnvironmentFileTests
 {
     [Theory]

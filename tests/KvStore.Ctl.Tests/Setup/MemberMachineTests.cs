@@ -2,7 +2,9 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`member install` and `member configure`, with members that run on what they have written.</summary>
+/// <summary>
+/// Tests `member install` and `member configure` by starting members on the files that these commands write.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MemberMachineTests : IDisposable
 {
@@ -36,7 +38,10 @@ public sealed class MemberMachineTests : IDisposable
             .ContainAll("etc-a/certs/a.crt: it has expired", "nothing was changed");
     }
 
-    /// <summary>The address is one for documentation, which no machine has. It is only bound, not dialled.</summary>
+    /// <summary>
+    /// 203.0.113.7 is reserved for documentation, so no machine has it. The command only tries to bind the address, and
+    /// never dials it.
+    /// </summary>
     [Fact]
     public async Task Install_OnAnotherMachine_SaysWhoseFileItIs()
     {
@@ -65,7 +70,7 @@ public sealed class MemberMachineTests : IDisposable
         (await _machine.RefusedAsync([.. add, "--replace", "nobody"]))
             .Should()
             .Contain("no member has the name nobody");
-        // As after a kill between the call and the files.
+        // Simulates a kill after the membership call, but before the cluster's folder was updated.
         await _machine.ShellAsync("cp -a cluster kept");
         await _machine.ChangesOnceAsync([.. add, "--replace", "a"]);
         await _machine.ShellAsync("rm -r cluster; mv kept cluster");

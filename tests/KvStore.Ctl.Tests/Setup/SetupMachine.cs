@@ -23,7 +23,10 @@ internal sealed class SetupMachine : IDisposable
 
     public string PathOf(string name) => _folder.Combine(name);
 
-    /// <summary>The member as `cluster create` takes it, on three free ports in a row.</summary>
+    /// <summary>
+    /// Returns the NAME=HOST:PORT argument for `cluster create`, where PORT is the first of three consecutive free
+    /// ports.
+    /// </summary>
     public string Address(string name)
     {
         while (!_ports.ContainsKey(name))
@@ -39,7 +42,9 @@ internal sealed class SetupMachine : IDisposable
 
     public string SettingsOf(string name) => Path.Combine(ConfigOf(name), "kvstore.env");
 
-    /// <summary>Gives the next member files a data directory in the test's folder.</summary>
+    /// <summary>
+    /// Writes settings.env, so that member files created from now on have their data directory in the test's folder.
+    /// </summary>
     public void PlaceData(string name)
     {
         Directory.CreateDirectory(Cluster);
@@ -88,7 +93,10 @@ internal sealed class SetupMachine : IDisposable
         return result.Errors;
     }
 
-    /// <summary>A dry run changes nothing, a run changes something, and a second run nothing.</summary>
+    /// <summary>
+    /// Asserts that a command is idempotent: a dry run changes no file, a real run changes files, and a second run
+    /// changes none.
+    /// </summary>
     public async Task ChangesOnceAsync(params string[] words)
     {
         var before = Files();
@@ -101,7 +109,7 @@ internal sealed class SetupMachine : IDisposable
         Files().Should().Equal(after);
     }
 
-    /// <summary>Starts a member as its unit does.</summary>
+    /// <summary>Starts a member from its environment file, as its systemd unit does.</summary>
     public async Task<ServerProcess> StartAsync(string name)
     {
         var member = new ServerProcess(
@@ -164,7 +172,8 @@ internal sealed class SetupMachine : IDisposable
     }
 
     /// <summary>
-    /// The names and hashes of all files below a folder. Without one, of all but the data of members, which may run.
+    /// Returns the names and hashes of all files in a folder. By default, covers the test's folder except for data
+    /// directories, which running members change.
     /// </summary>
     public List<string> Files(string? folder = null) =>
         [
@@ -182,7 +191,7 @@ internal sealed class SetupMachine : IDisposable
         _folder.Dispose();
     }
 
-    /// <summary>Of the first part only: the rest of a log is reserved space.</summary>
+    /// <summary>Hashes only the first 256 KiB, because the rest of a log file is preallocated space.</summary>
     private static string HashOf(string path)
     {
         using var file = File.OpenRead(path);

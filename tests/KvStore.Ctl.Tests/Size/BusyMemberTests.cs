@@ -46,7 +46,7 @@ public sealed class BusyMemberTests
     {
         if (_calls.AddOrUpdate(method, 1, static (_, calls) => calls + 1) <= refusals)
             throw new RpcException(new Status(StatusCode.Unknown, EtcdErrors.TooManyRequests.Text));
-        // The header is the first field of every response.
+        // A TxnResponse can answer any method, because the header is the first field of every response.
         return new TxnResponse
         {
             Header = new ResponseHeader { Revision = 1 },

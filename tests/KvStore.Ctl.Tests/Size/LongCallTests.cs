@@ -19,7 +19,7 @@ public sealed class LongCallTests
         "get --prefix a --sort-by MODIFY --limit 1",
     ];
 
-    /// <summary>Method: the member answers after the seventh probe, and the probes are a second apart.</summary>
+    /// <summary>The member answers after the seventh probe, and the probes are a second apart.</summary>
     [Fact]
     public async Task Call_ThatOutlastsTheDefaultTimeout_SucceedsAndShowsProgress()
     {
@@ -34,7 +34,8 @@ public sealed class LongCallTests
                 {
                     if (method != "MemberList")
                         return done.Task.WaitAsync(ended);
-                    // The answers of all four calls have the header as their first field.
+                    // A CompactionResponse can answer all four commands, because each response has the header as its
+                    // first field.
                     if (Interlocked.Increment(ref probes) == 1 + 7)
                         done.SetResult(new CompactionResponse { Header = new ResponseHeader() });
                     return Task.FromResult<IMessage>(new MemberListResponse());

@@ -60,7 +60,7 @@ internal sealed class MeasuredSteps(string folder, Func<int?> memberProcess, ITe
 
     public void Skip(string name, string reason) => Print($"| {name} | | | | | skipped: {reason} |");
 
-    /// <summary>A running member deletes files meanwhile, and those count as empty.</summary>
+    /// <summary>Returns a directory's size. Files that a running member deletes during the count are skipped.</summary>
     public static long BytesIn(string path)
     {
         try

@@ -8,7 +8,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`get` of a range that takes many answers. A low `--max-recv-bytes` makes the pages small.</summary>
+/// <summary>Tests `kvctl get` on a range of many pages. A low `--max-recv-bytes` makes the pages small.</summary>
 [Trait("Tier", "e2e")]
 public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, IDisposable
 {
@@ -232,7 +232,9 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
         limits.Should().Equal(expectedLimits);
     }
 
-    /// <summary>Method: the range has no end, and each of its pages comes at once.</summary>
+    /// <summary>
+    /// The stub returns pages at once and forever, so only a timeout for the whole command can end it.
+    /// </summary>
     [Fact]
     public async Task GivenTimeout_LimitsAllPagesTogether()
     {

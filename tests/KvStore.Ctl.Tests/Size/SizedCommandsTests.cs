@@ -2,7 +2,9 @@ using System.CommandLine;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Every command is tried on a large store, unless its time and memory do not depend on the store.</summary>
+/// <summary>
+/// Every command must be part of the large-store test, unless its time and memory are independent of the store's size.
+/// </summary>
 public sealed class SizedCommandsTests
 {
     /// <summary><see cref="StoreSizeTests"/> fails if it does not run exactly these commands.</summary>
@@ -68,7 +70,7 @@ public sealed class SizedCommandsTests
         listed.Should().OnlyHaveUniqueItems().And.BeSubsetOf(commands);
     }
 
-    /// <summary>The words of a command, without the name of the program.</summary>
+    /// <summary>Returns a command's full name, such as "archive get", without the program's name.</summary>
     internal static string NameOf(Command command) => Usage.PathOf(command).Split(' ', 2)[1];
 
     private static IEnumerable<Command> Leaves(Command command) =>

@@ -23,7 +23,10 @@ internal sealed class SizedData
     private const int ValueBytes = 1500;
     private const int Writers = 4;
 
-    /// <summary>Values are slices of these random bytes, which are far more than a compressor looks back.</summary>
+    /// <summary>
+    /// Values are slices of these random bytes. The buffer is far larger than a compressor's window, so the values do
+    /// not compress.
+    /// </summary>
     private readonly byte[] _random = new byte[16 << 20];
 
     public SizedData(double gigabytes)
@@ -73,7 +76,7 @@ internal sealed class SizedData
         output.ReadByte().Should().Be(-1, "the output ends after {0} keys", keys);
     }
 
-    /// <summary>Reads as much as `watch` prints for both versions of the first tenth.</summary>
+    /// <summary>Consumes the events that `watch` prints for both versions of the first tenth of the keys.</summary>
     public void SkipEvents(Stream output)
     {
         var read = new byte[$"PUT\n{KeyOf(0)}\n\n".Length + ValueBytes];

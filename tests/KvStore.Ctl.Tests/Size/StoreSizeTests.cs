@@ -51,7 +51,9 @@ public sealed class StoreSizeTests : IDisposable
         );
     }
 
-    /// <summary>8 GiB for 30 GB, which leaves room for a third version of each key.</summary>
+    /// <summary>
+    /// The memory budget is 8 GiB per 30 GB of data, which leaves room for a third version of each key.
+    /// </summary>
     private static int BudgetMebibytes => (int)Math.Max(1024, _gigabytes / 30 * 8192);
 
     private static bool MakesCopies => _gigabytes <= CopiedGigabytesMax;
@@ -403,7 +405,7 @@ public sealed class StoreSizeTests : IDisposable
         return command;
     }
 
-    /// <summary>An export has a line for each key, and one at each end.</summary>
+    /// <summary>An export has a line for each key, plus a header line and a closing line.</summary>
     private void ExpectExport(Stream output) => Count(output, '\n').Should().Be(_data.Keys + 2);
 
     private static long Count(Stream output, char wanted)

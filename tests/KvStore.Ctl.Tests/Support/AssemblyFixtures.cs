@@ -1,4 +1,4 @@
 using KvStore.Testing;
 
-// For the tests that neither compact it nor stop it.
+// This member is shared by all tests that neither compact it nor stop it.
 [assembly: AssemblyFixture(typeof(OneMember))]

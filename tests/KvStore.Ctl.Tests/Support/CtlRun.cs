@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The program run inside the test, with an environment and a clock of the test's own.</summary>
+/// <summary>Runs kvctl in the test's process, with an environment and a clock that the test controls.</summary>
 internal sealed class CtlRun
 {
     private readonly StringWriter _errors = new();
@@ -64,11 +64,11 @@ internal sealed class CtlRun
     public async Task<int> RunAsync(params string[] words) =>
         (int)await Ctl.Program.RunAsync([.. words], Environment, CancellationToken.None);
 
-    /// <summary>Runs a command at a member that answers, however busy the machine is.</summary>
+    /// <summary>Runs a command against a live member, with timeouts that are long enough for a busy machine.</summary>
     public Task<int> RunAtAsync(string endpoint, params string[] words) =>
         RunAsync([.. CtlWords.At(endpoint), .. words]);
 
-    /// <summary>A command as it would be run, for parts of it.</summary>
+    /// <summary>Parses a command without running it, for tests of a command's individual steps.</summary>
     public Invocation Parse(params string[] words) =>
         new()
         {

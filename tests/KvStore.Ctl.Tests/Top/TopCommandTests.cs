@@ -8,7 +8,9 @@ public sealed class TopCommandTests(OneMember member)
 {
     private static readonly string[] Patient = ["--command-timeout=1m", "--dial-timeout=1m"];
 
-    /// <summary>Some charts let each member advertise a service in front of all members, beside its own URL.</summary>
+    /// <summary>
+    /// Some Helm charts make each member advertise a load-balanced service in addition to its own URL.
+    /// </summary>
     [Fact]
     public async Task Members_ThatAlsoAdvertiseASharedUrl_AreEachAskedAtTheirOwn()
     {
@@ -26,7 +28,7 @@ public sealed class TopCommandTests(OneMember member)
             (await RunAsync(first.Endpoint, "member", "list")).Contains("localhost", StringComparison.Ordinal)
         );
 
-        // A client begins at a random one of its endpoints.
+        // Runs ten times, because a client starts at a random endpoint.
         for (var run = 0; run < 10; run++)
         {
             var report = JsonNode.Parse(await RunAsync(first.Endpoint, "top", "-w", "json", "--interval=0"))!;
@@ -124,7 +126,7 @@ public sealed class TopCommandTests(OneMember member)
         var stages = JsonNode.Parse(
             await RunAsync(server.Endpoint, "top", "a", "--window=5m", "--interval=0", "-w", "json")
         )!["slowest"]![0]!["stages_ms"]!.AsObject();
-        // A sync may take no time on a file system in memory.
+        // The disk stage is not required, because a sync may take no time on an in-memory file system.
         stages
             .Where(stage => (double)stage.Value! > 0)
             .Select(stage => stage.Key)
@@ -214,7 +216,7 @@ public sealed class TopCommandTests(OneMember member)
         terminal.Output.Should().NotContain("OUT/s");
         await ChildProcess.RunAsync("sh", ["-c", $"stty -F $(cat {folder.Combine("tty")}) cols 150"]);
         await UntilShownAsync("OUT/s");
-        // F2, Shift+F2 and the keypad's 1 end with a Q or q.
+        // The escape sequences of F2, Shift+F2 and the keypad's 1 end with Q or q, but must not quit the view.
         await TypeAsync("\eOQ\e[1;2Q\eOq" + "s+");
         await UntilShownAsync("sort (writes)   + -: depth (2)");
         await TypeAsync(key);
