@@ -6,8 +6,8 @@ using static KvStore.Testing.KubernetesSamples;
 namespace KvStore.Decoding.Tests;
 
 /// <summary>
-/// Examples. <c>KubernetesDecodingTests</c> compares with a real kubectl, and <c>FieldTableTests</c> with Kubernetes'
-/// samples.
+/// Tests the decoder on handwritten examples. <c>KubernetesDecodingTests</c> compares with a real kubectl, and
+/// <c>FieldTableTests</c> with Kubernetes' samples.
 /// </summary>
 public sealed class DecodedValueTests
 {
@@ -56,8 +56,8 @@ public sealed class DecodedValueTests
             );
 
     /// <summary>
-    /// An API server up to 1.24 stores an empty `clusterName` in every object. As a number, it would make kubectl
-    /// refuse the output.
+    /// An API server up to 1.24 stores an empty `clusterName` in every object. If the decoder printed that field by its
+    /// number, kubectl would refuse the output.
     /// </summary>
     [Fact]
     public void FieldsAndKindsOfEarlierReleases_HaveTheirNames()

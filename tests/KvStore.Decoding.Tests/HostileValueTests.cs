@@ -9,7 +9,7 @@ using static KvStore.Testing.KubernetesSamples;
 namespace KvStore.Decoding.Tests;
 
 /// <summary>
-/// Seeded properties: no value makes the decoder throw, or gets a control character to the terminal, or out of its
+/// Property tests with fixed seeds: no value makes the decoder throw, print a control character, or break out of its
 /// quotes.
 /// </summary>
 public sealed partial class HostileValueTests

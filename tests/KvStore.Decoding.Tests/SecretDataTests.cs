@@ -129,7 +129,7 @@ public sealed class SecretDataTests
         {
             for (var place = 0; place < secret.Length; place++)
             {
-                // Each bit, and the lengths that take in the next field.
+                // Flips each bit of the byte, and also adds amounts that make a length field swallow the next field.
                 foreach (
                     var other in Enumerable
                         .Range(0, 8)
@@ -152,7 +152,7 @@ public sealed class SecretDataTests
             + value.ToJsonNode()
             + value.Summary
             + string.Concat(Changes(Decode(whole, key), value));
-        // A dump has 16 letters on a line, so one of these parts is whole in it.
+        // A hex dump breaks its lines after 16 bytes, so a leak would leave at least one of these short parts intact.
         string[] parts =
         [
             "correct",

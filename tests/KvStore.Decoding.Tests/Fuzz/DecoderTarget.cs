@@ -6,7 +6,8 @@ using static KvStore.Testing.KubernetesSamples;
 namespace KvStore.Decoding.Tests;
 
 /// <summary>
-/// A stored value, and perhaps its next version. Both must be shown and compared safely, and their JSON must be JSON.
+/// The input is a stored value and, optionally, its next version. Printing and comparing them must be safe, and their
+/// JSON output must be valid.
 /// </summary>
 public sealed class DecoderTarget : FuzzTarget
 {

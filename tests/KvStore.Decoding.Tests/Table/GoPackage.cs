@@ -57,7 +57,7 @@ internal sealed partial class GoPackage
 
     public Dictionary<string, GoType> Types { get; } = [];
 
-    /// <summary>By message, and then by the field's name in protobuf.</summary>
+    /// <summary>The protobuf field numbers, indexed by message and then by field name.</summary>
     public Dictionary<string, Dictionary<string, int>> Numbers { get; } = [];
 
     private static GoField FieldOf(Match field)
@@ -105,8 +105,10 @@ internal sealed partial class GoPackage
     private static partial Regex Numbered();
 }
 
-/// <summary>A struct with its fields, or a name for another type.</summary>
+/// <summary>A Go struct with its fields, or a named type whose underlying type is <c>Other</c>.</summary>
 internal sealed record GoType(string Other, GoField[] Fields, Dictionary<string, string> Imports);
 
-/// <summary>The parts of the JSON tag are the name and its options.</summary>
+/// <summary>
+/// A field of a Go struct. <c>Json</c> holds the parts of its JSON tag: the name, and then the options.
+/// </summary>
 internal sealed record GoField(string Name, string Type, string[]? Json, string ProtobufName);

@@ -19,7 +19,10 @@ internal sealed class TableMaker(string sources)
 
         """;
 
-    /// <summary>Messages that JSON has in a form of their own. <c>ProtobufObject</c> knows these names.</summary>
+    /// <summary>
+    /// The messages that have a custom JSON encoding, each with the name by which <c>ProtobufObject</c> knows that
+    /// encoding.
+    /// </summary>
     private static readonly Dictionary<string, string> OwnForms = new()
     {
         ["Time"] = "time",
@@ -82,8 +85,7 @@ internal sealed class TableMaker(string sources)
             );
         foreach (var field in fields)
         {
-            // A field without a JSON tag belongs to a message with a form of its own, in which an empty field is not
-            // chosen.
+            // A field without a JSON tag belongs to a message with a custom JSON encoding, which omits empty fields.
             var json = field.Json ?? [field.Name, "omitempty"];
             var number = new[] { field.ProtobufName, json[0], field.Name }
                 .Where(numbers.ContainsKey)
@@ -100,7 +102,9 @@ internal sealed class TableMaker(string sources)
         }
     }
 
-    /// <summary>A message's API version is in angle brackets.</summary>
+    /// <summary>
+    /// Translates a Go type into the table's notation, in which a message's API version is in angle brackets.
+    /// </summary>
     private string TypeOf(string path, GoType user, string type)
     {
         switch (type)
