@@ -2,7 +2,9 @@ using System.Net.Sockets;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Durations that people write for "for ever" end neither in a timer's limit nor in a socket's.</summary>
+/// <summary>
+/// Huge durations that people write to mean "forever" must not exceed the limits of timers or socket options.
+/// </summary>
 public sealed class LongTimesTests
 {
     public static TheoryData<TimeSpan> Times =>
@@ -25,7 +27,7 @@ public sealed class LongTimesTests
         SilentConnections.GiveUp(socket, time, time);
         var probes = (int)socket.GetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount)!;
         var interval = (int)socket.GetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval)!;
-        // As long as asked for, or as long as the system can: 48 days.
+        // The keep-alive probes span the requested time, up to the kernel's maximum of 48 days.
         ((long)probes * interval)
             .Should()
             .BeInRange(

@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// The step that only Windows takes. This shows that it keeps the pair; whether Windows accepts the result is not
-/// tested.
+/// Tests the storing of a certificate's private key, which only Windows needs. The certificate must keep its key;
+/// whether Windows accepts the result is not tested.
 /// </summary>
 public sealed class StoredKeyTests
 {

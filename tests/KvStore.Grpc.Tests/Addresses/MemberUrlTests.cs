@@ -8,7 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// The one reader of URLs: it takes what etcd takes and what can be dialled, and refuses the rest with etcd's texts.
+/// MemberUrl accepts the URLs that etcd accepts and that can be dialled. It refuses other URLs with etcd's error texts.
 /// </summary>
 public sealed class MemberUrlTests
 {
@@ -58,7 +58,9 @@ public sealed class MemberUrlTests
         (url.Host, problem).Should().Be((host, $"URL address does not have the form \"host:port\": {text}"));
     }
 
-    /// <summary>Whatever is read is refused, or names an address that the platform takes; nothing is dialled.</summary>
+    /// <summary>
+    /// Each random URL is either refused, or yields an address that .NET accepts. The test dials nothing.
+    /// </summary>
     [Fact]
     public void OddUrl_IsRefusedOrCanBeDialled()
     {
@@ -83,7 +85,8 @@ public sealed class MemberUrlTests
     }
 
     /// <summary>
-    /// All short names of letters, digits, dots and marks: the platform's types differ about the odd ones.
+    /// Tries all short names of letters, digits and punctuation, because .NET's types disagree about which unusual
+    /// names are valid.
     /// </summary>
     [Fact]
     public void ShortHostName_IsRefusedOrCanBeDialled()
@@ -102,7 +105,7 @@ public sealed class MemberUrlTests
         accepted.Should().BeInRange(5_000, 15_000);
     }
 
-    /// <summary>The other spelling of addresses, that of clients: a scheme and a port may be missing.</summary>
+    /// <summary>Unlike a member's URL, a client's endpoint may omit the scheme and the port.</summary>
     [Fact]
     public void OddEndpoint_IsRefusedInOneLineOrCanBeDialled()
     {
@@ -128,7 +131,7 @@ public sealed class MemberUrlTests
         accepted.Should().BeInRange(250, 4_750);
     }
 
-    /// <summary>As in Go: no host, and the addresses that listeners have, are this machine.</summary>
+    /// <summary>As in Go, an empty host and the wildcard addresses mean this machine.</summary>
     [Theory]
     [InlineData("http://0.0.0.0:7", "127.0.0.1:7")]
     [InlineData("0.0.0.0:7", "127.0.0.1:7")]

@@ -1,7 +1,7 @@
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// One flag has the name of a host, another its address: names of this machine alone are looked up here.
+/// Tests URLs that name the same member by host name and by IP address. Only this machine's names are resolved.
 /// </summary>
 public sealed class SameMemberTests
 {

@@ -20,7 +20,7 @@ public sealed class AnswerBudgetTests
         var first = _budget.TryTake(80, Nothing)!;
         _budget.TryTake(30, Nothing).Should().BeNull();
         var second = _budget.TakeAsync(30, Nothing, _limit, default).AsTask();
-        // It would fit, but others wait already.
+        // Ten bytes would fit, but must not overtake the waiting request.
         _budget.TryTake(10, Nothing).Should().BeNull();
         second.IsCompleted.Should().BeFalse();
 
@@ -77,7 +77,7 @@ public sealed class AnswerBudgetTests
         unread.OnOffered();
         read.OnOffered();
         _time.Advance(AnswerBudget.StallMax);
-        // Nobody waited: there was no need.
+        // The stalled answers are not evicted, because no call is waiting for memory.
         _budget.HeldBytes.Should().Be(100);
 
         var waiting = _budget.TakeAsync(50, Nothing, _limit, default).AsTask();
@@ -108,7 +108,7 @@ public sealed class AnswerBudgetTests
         var greedy = Enumerable.Range(0, 30).Select(_ => WaitAsync(10, "greedy")).ToList();
         (_budget.HeldBytes, _budget.Waiting).Should().Be((50, 25));
 
-        // Also a connection that holds something does not wait behind them.
+        // Another connection does not wait behind the greedy connection's requests, even when it already holds memory.
         WaitAsync(10, "other").IsCompleted.Should().BeTrue();
         var second = await WaitAsync(10, "other");
         _budget.GiveBack(second!);
@@ -184,7 +184,7 @@ public sealed class AnswerBudgetTests
     private Task<HeldAnswer?> WaitAsync(long bytes, string connection) =>
         _budget.TakeAsync(bytes, On(connection), _limit, default).AsTask();
 
-    /// <summary>An answer whose call ends as soon as it is told to.</summary>
+    /// <summary>Takes memory for an answer that releases it as soon as it is evicted.</summary>
     private HeldAnswer Hold(long bytes, string? connection)
     {
         HeldAnswer? held = null;

@@ -4,7 +4,7 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>The pieces in which a large answer is sent.</summary>
+/// <summary>Tests how a large response is split into pieces for sending.</summary>
 public sealed class LargeAnswerTests
 {
     private const int KiB = 1024;

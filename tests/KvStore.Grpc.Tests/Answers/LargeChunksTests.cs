@@ -12,7 +12,7 @@ public sealed class LargeChunksTests
 {
     private const int MiB = 1 << 20;
 
-    /// <summary>The clients' memory that has room for one large chunk.</summary>
+    /// <summary>The size that the clients' memory budget must have to allow one large chunk.</summary>
     private const int MemoryPerChunk = 16 * AnswerChunks.BytesMax;
 
     [Theory]
@@ -62,7 +62,7 @@ public sealed class LargeChunksTests
     {
         Task WriteAsync(EncodedRequest request, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
         {
-            // As in a watch, the events are the further pieces of the message.
+            // As in a watch response, the events are passed separately, as the `Rest` of the message.
             ReadOnlyMemory<byte>[] events = [new byte[MiB]];
             var answer = new EncodedAnswer
             {

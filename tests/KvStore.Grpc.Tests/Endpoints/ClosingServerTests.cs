@@ -4,7 +4,9 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Servers that end the connection with a reason, for which .NET has no type of its own.</summary>
+/// <summary>
+/// Tests servers that close the connection with a reason for which .NET has no specific exception type.
+/// </summary>
 public sealed class ClosingServerTests : IDisposable
 {
     private const byte Headers = 1;

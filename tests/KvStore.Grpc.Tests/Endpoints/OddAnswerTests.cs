@@ -12,8 +12,8 @@ using Microsoft.Extensions.DependencyInjection;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Answers of proxies and of other servers: callers read what etcd's client says of them, and decide by the code
-/// whether to go on.
+/// Tests unusual responses of proxies and other servers. Callers get the same error texts as from etcd's client, and
+/// decide by the status code whether to retry.
 /// </summary>
 public sealed class OddAnswerTests : IAsyncLifetime
 {

@@ -12,8 +12,8 @@ using Microsoft.Extensions.DependencyInjection;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A server that is about to stop refuses requests that it has not looked at, and the platform's client sends them
-/// again by itself: with all that was written to the first.
+/// A stopping server refuses unprocessed requests with REFUSED_STREAM, and .NET's HTTP client retries them
+/// automatically. The retry must carry all messages that were written to the first attempt.
 /// </summary>
 public sealed class RefusedRequestTests : IAsyncLifetime
 {
@@ -82,7 +82,7 @@ public sealed class RefusedRequestTests : IAsyncLifetime
         (await call.MoveNextAsync().AsTask().WaitAsync(Patience)).Should().BeFalse();
     }
 
-    /// <summary>Refuses the first request after its first bytes, and sends the next one back.</summary>
+    /// <summary>Refuses the first request after its first bytes, and echoes the next request.</summary>
     private async Task AnswerAsync(HttpContext http)
     {
         var first = new byte[64];

@@ -6,8 +6,8 @@ using KvStore.Grpc.Server;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Endpoints that take connections and say nothing, as a stopped process does for which the kernel accepts. Nothing
-/// here waits for the time to connect, which is an hour unless a test says otherwise.
+/// Tests endpoints that accept connections but never answer, like a frozen process. No call may wait for the connect
+/// timeout, which is an hour unless a test sets it.
 /// </summary>
 public sealed class SilentEndpointTests : IDisposable
 {
@@ -41,7 +41,7 @@ public sealed class SilentEndpointTests : IDisposable
         await using var host = await StartAsync(tls);
         var scheme = tls ? "https://" : "http://";
         using var channel = Channel(TimeSpan.FromHours(1), scheme + Silent, tls ? host.TlsEndpoint : host.Endpoint);
-        // More calls than endpoints: every turn is had.
+        // There are more calls than endpoints, so the round robin reaches each endpoint.
         for (var i = (byte)0; i < 4; i++)
         {
             var answer = await channel
@@ -122,7 +122,8 @@ public sealed class SilentEndpointTests : IDisposable
     [Fact]
     public async Task Connection_ThatWaitedTooLong_IsMadeAgain()
     {
-        // It said the preface and no more; a server ends it in time, and a put must not be what finds out.
+        // A server eventually closes a connection that has sent only the HTTP/2 preface. The client must replace such a
+        // connection before a put fails on it.
         var time = new FakeTimeProvider();
         await using var host = await GrpcHost.StartAsync(TestMethods.AddAll);
         using var endpoint = new Endpoint(

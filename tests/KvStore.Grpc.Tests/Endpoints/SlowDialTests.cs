@@ -5,7 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>An attempt to connect that may still succeed is kept, and a dead address delays nobody.</summary>
+/// <summary>A slow connection attempt is kept while it may still succeed, and a dead address delays no call.</summary>
 public sealed class SlowDialTests : IDisposable
 {
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(60);
@@ -59,7 +59,10 @@ public sealed class SlowDialTests : IDisposable
         await Awaiting(() => connecting.WaitAsync(_patience)).Should().NotThrowAsync();
     }
 
-    /// <summary>The first stands for a slow link, the other for a member that has returned.</summary>
+    /// <summary>
+    /// An answer to the first attempt simulates a slow link. An answer to the second attempt simulates a member that
+    /// has come back.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

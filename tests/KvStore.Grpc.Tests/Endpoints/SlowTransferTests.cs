@@ -5,7 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A slow upload or download is no dead server. The HTTP handler's pings run in real time, so each test takes seconds.
+/// A slow upload or download must not be mistaken for a dead server. The HTTP handler's pings run in real time, so each
+/// test takes seconds.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SlowTransferTests
@@ -13,7 +14,10 @@ public sealed class SlowTransferTests
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(3);
 
-    /// <summary>The request is less than half of a window, so the web server itself says nothing for 5 s.</summary>
+    /// <summary>
+    /// The request fills less than half of a flow-control window, so Kestrel sends no WINDOW_UPDATE during the 5 s
+    /// upload.
+    /// </summary>
     [Fact]
     public async Task Upload_ThatOutlastsTheSilenceTimeout_Succeeds()
     {
@@ -30,7 +34,9 @@ public sealed class SlowTransferTests
         answer.ToArray().Should().Equal("done"u8.ToArray());
     }
 
-    /// <summary>Method: one link holds the ping back until the response is waiting in the other, slow one.</summary>
+    /// <summary>
+    /// Two links are chained. The first link holds the ping back until the response is queued in the second, slow link.
+    /// </summary>
     [Fact]
     public async Task Download_AheadOfTheAnswerToAPing_Succeeds()
     {

@@ -2,7 +2,7 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>The rules of keep-alive enforcement, on a clock that stands still.</summary>
+/// <summary>Tests the enforcement of the minimum time between a client's pings, on a fake clock.</summary>
 public sealed class ClientPingsTests
 {
     private static readonly FrameHead _ping = new(8, FrameHead.Ping, 0, 0);
@@ -44,14 +44,14 @@ public sealed class ClientPingsTests
     {
         Open(1);
         _pings.OnWritten(new FrameHead(0, FrameHead.Headers, 0x5, 1));
-        // The answer forgave the strikes before it, and the ping that finds it is no strike.
+        // The response resets the strike count, and the first ping after a response is not a strike.
         Ping(4, TimeSpan.FromSeconds(6)).Should().Equal(true, true, true, false);
     }
 
     [Fact]
     public void AnswersInBetween_ForgiveAll()
     {
-        // What .NET's and Go's clients do while they receive: a ping to measure the way after each turn of data.
+        // .NET's and Go's clients ping after each batch of received data, to measure the round-trip time.
         Open(1);
         for (var i = 0; i < 1000; i++)
         {

@@ -5,10 +5,10 @@ using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Frames for a call that the server has ended and forgotten never cost the connection.</summary>
+/// <summary>Late frames for a stream that the server has closed and forgotten must not close the connection.</summary>
 public sealed class LateFrameTests
 {
-    /// <summary>With so few streams, Kestrel remembers only a hundred ended ones.</summary>
+    /// <summary>With this low stream limit, Kestrel remembers only a hundred closed streams.</summary>
     private static readonly GrpcKestrelOptions _limits = new()
     {
         StreamsPerConnectionMax = 10,
@@ -68,7 +68,8 @@ public sealed class LateFrameTests
         release.SetResult();
         await client.UntilAsync(Http2Frame.ResetStream);
         await client.SendAsync(data[50..]);
-        // Kestrel itself would collect far more before it gives any of the window back.
+        // This update is for the dropped frame: Kestrel itself would wait for far more bytes before it sends a
+        // WINDOW_UPDATE.
         (await client.UntilAsync(Http2Frame.WindowUpdate)).Payload.Should().Equal(0, 0, 0, 100);
     }
 
@@ -147,7 +148,8 @@ public sealed class LateFrameTests
     }
 
     /// <summary>
-    /// Kestrel forgets a stream after five seconds, or at once when it needs the place for streams that it refuses.
+    /// Makes Kestrel forget its closed streams now, instead of after five seconds, by filling its list with refused
+    /// streams.
     /// </summary>
     private async Task ForgetAsync(Http2Wire client)
     {

@@ -59,7 +59,10 @@ public sealed class UploadPingsTests
         pipes.TakeOutput().Should().Equal(_answer);
     }
 
-    /// <summary>Method: the server's clock races, so it pings at every chance, while it also writes answers.</summary>
+    /// <summary>
+    /// The server's clock advances a second at each reading, so the server pings as often as it can while it writes
+    /// responses.
+    /// </summary>
     [Fact]
     public async Task Pings_AmongAnswers_DamageNoFrame()
     {

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// The first part says what the others are: a chain, name constraints with names, a revocation list, or a file of
-/// certificates.
+/// The input's first part says what the other parts are: a chain, name constraints with names, a revocation list, or a
+/// file of certificates.
 /// </summary>
 public sealed class CertificatesTarget : FuzzTarget
 {
@@ -16,7 +16,7 @@ public sealed class CertificatesTarget : FuzzTarget
 
     public override IEnumerable<byte[]> StartingInputs()
     {
-        // One case for each fault, at the CA in the middle.
+        // Adds one seed input for each fault, with the fault in the intermediate CA.
         foreach (
             var made in Faults
                 .All.Select(static (_, i) => ChainCase.Of((3 * i) + 1))
@@ -91,7 +91,7 @@ public sealed class CertificatesTarget : FuzzTarget
     }
 
     /// <summary>
-    /// A changed certificate has a wrong signature, so the checks behind that are also called directly.
+    /// A mutated certificate fails the signature check, so the checks that come after it are also called directly.
     /// </summary>
     private static bool CheckChain(List<CertificateFacts> chain)
     {
@@ -127,7 +127,9 @@ public sealed class CertificatesTarget : FuzzTarget
         return read.Constraints.Refusal(read.Names) is null;
     }
 
-    /// <summary>OpenSSL reads the same certificates.</summary>
+    /// <summary>
+    /// Parses a PEM file, and compares our fields of each certificate with the fields that OpenSSL reads.
+    /// </summary>
     private static bool CheckFile(string text)
     {
         try

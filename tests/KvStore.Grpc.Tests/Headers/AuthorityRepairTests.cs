@@ -55,10 +55,10 @@ public sealed class AuthorityRepairTests
     }
 
     [Theory]
-    [InlineData("f8", null)] // '&'
-    [InlineData("07", "0")] // one character and three bits of padding
-    [InlineData("ff", null)] // a byte of padding
-    [InlineData("00", null)] // padding with zeros
+    [InlineData("f8", null)] // The code of '&'.
+    [InlineData("07", "0")] // One character and three bits of padding.
+    [InlineData("ff", null)] // A whole byte of padding is invalid.
+    [InlineData("00", null)] // Padding with zeros is invalid.
     [InlineData("ffdfff8f", null)]
     [InlineData("", "")]
     public void Huffman_EndsAsItShouldOrIsNotRead(string coded, string? expected) =>
@@ -67,7 +67,6 @@ public sealed class AuthorityRepairTests
     [Fact]
     public void Huffman_BracketsAndNames_AreRead()
     {
-        // "[::1]:80" and "a-B.z"
         AuthorityHuffman
             .Decode(Bits("1111111111011 1011100 1011100 00001 1111111111100 1011100 011110 00000"))
             .Should()

@@ -4,7 +4,7 @@ using CoreCode = Grpc.Core.StatusCode;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>A byte-level service that does what tests ask of it.</summary>
+/// <summary>Test RPC methods whose requests and responses are raw bytes.</summary>
 internal static class TestMethods
 {
     public static readonly RpcMethod Echo = new("test.Test", "Echo", RpcShape.Unary);
@@ -27,7 +27,7 @@ internal static class TestMethods
     public static Task<EncodedAnswer> Answer(ReadOnlyMemory<byte> message = default) =>
         Task.FromResult(new EncodedAnswer { Body = message });
 
-    /// <summary>Ends the call without an exception.</summary>
+    /// <summary>Ends the call with an error status, without throwing an exception.</summary>
     public static Task<EncodedAnswer> Refuse(this ServerCallContext context, StatusCode code, string text)
     {
         context.Status = new Status((CoreCode)(int)code, text);
@@ -36,7 +36,9 @@ internal static class TestMethods
 
     public static void AddEcho(this GrpcServiceTable table) => table.Unary(Echo, (request, _) => Answer(request.Bytes));
 
-    /// <summary>Answers with what a text says of the call, whatever is asked.</summary>
+    /// <summary>
+    /// Adds an Echo method that ignores the request, and answers with the text that the function derives from the call.
+    /// </summary>
     public static void AddText(this GrpcServiceTable table, Func<GrpcCall, string> text) =>
         table.Unary(Echo, (_, context) => Answer(System.Text.Encoding.ASCII.GetBytes(text(GrpcCall.Of(context)))));
 
@@ -47,7 +49,7 @@ internal static class TestMethods
             [ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(Chat), ChatAsync).Build()]
         );
 
-    /// <summary>Waits until the call's token ends; tells when it has begun.</summary>
+    /// <summary>Adds a method that completes <c>begun</c>, and then waits until the call is cancelled.</summary>
     public static void AddHang(this GrpcServiceTable table, TaskCompletionSource begun) =>
         table.Unary(Hang, async (_, context) =>
         {
@@ -72,7 +74,10 @@ internal static class TestMethods
         table.AddSum(static _ => { });
     }
 
-    /// <summary>Answers once with the number of bytes of all requests; tells each.</summary>
+    /// <summary>
+    /// Adds a client-streaming method that passes each request to the callback, and answers with the total number of
+    /// bytes.
+    /// </summary>
     public static void AddSum(this GrpcServiceTable table, Action<byte[]> onRequest)
     {
         table.MapGrpcService([Sum], () =>

@@ -18,7 +18,7 @@ internal sealed class WireHost : IAsyncDisposable
     private CertificateFolder? _certificates;
     private GrpcHost _host = null!;
 
-    /// <summary>The causes that the server has logged.</summary>
+    /// <summary>The reasons for refusals that the server has logged.</summary>
     public ChannelReader<string> Refusals => _refusals.Reader;
 
     public static async Task<WireHost> StartAsync(bool tls, RequestDelegate answer, GrpcKestrelOptions? limits = null)
@@ -116,7 +116,7 @@ internal sealed class WireHost : IAsyncDisposable
 
     private static async Task<SslStream> HandshakeAsync(TcpClient client)
     {
-#pragma warning disable CA5359 // The certificate is not what is tested.
+#pragma warning disable CA5359 // These tests do not check the server's certificate.
         var ssl = new SslStream(client.GetStream(), leaveInnerStreamOpen: false, static (_, _, _, _) => true);
 #pragma warning restore CA5359
         await ssl.AuthenticateAsClientAsync("localhost");

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>A call in memory is a call like any other, but for where it comes from.</summary>
+/// <summary>An in-memory call behaves like a network call, except for its origin.</summary>
 public sealed class LocalChannelTests
 {
     private const int LargeBytes = 1_000_000;
@@ -125,7 +125,10 @@ public sealed class LocalChannelTests
             .Be(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
     }
 
-    /// <summary>As the JSON gateway makes them: the answer, and what is made of it.</summary>
+    /// <summary>
+    /// The budget counts at least twice the response's size, because the JSON gateway holds both the response and its
+    /// JSON form.
+    /// </summary>
     [Fact]
     public async Task LargeAnswer_IsCountedUntilTheChannelIsDisposed()
     {

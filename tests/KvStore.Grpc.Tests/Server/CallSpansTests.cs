@@ -37,7 +37,8 @@ public sealed class CallSpansTests
         else
             await Awaiting(() => call).Should().ThrowExactlyAsync<GrpcException>();
 
-        // Other tests' servers have spans, too. The span ends after the answer.
+        // The span is found by its port, because other tests' servers emit spans too. The test waits, because the span
+        // ends after the response.
         Activity? span = null;
         SpinWait
             .SpinUntil(
@@ -58,7 +59,7 @@ public sealed class CallSpansTests
                 ("server.address", "127.0.0.1"),
                 ("server.port", host.Port),
                 ("rpc.response.status_code", name),
-                // Of the conventions before.
+                // These attributes belong to the older OpenTelemetry conventions.
                 ("rpc.system", "grpc"),
                 ("rpc.service", path[..path.LastIndexOf('/')]),
                 ("rpc.grpc.status_code", (int)code),

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Malformed calls are refused as Go's gRPC server refuses them, to the letter.</summary>
+/// <summary>Malformed calls are refused with exactly the codes and texts of Go's gRPC server.</summary>
 public sealed class DispatchTests : IAsyncLifetime, IDisposable
 {
     private readonly RawCall _raw = new();

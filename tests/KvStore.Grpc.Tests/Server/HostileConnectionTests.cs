@@ -33,7 +33,7 @@ public sealed class HostileConnectionTests
     [Fact]
     public async Task RapidReset_ThirtyConnections_IsBoundedAndHonestCallsAreServed()
     {
-        // CVE-2023-44487: open and reset as fast as possible.
+        // CVE-2023-44487: clients open and reset streams as fast as possible.
         var begun = new TaskCompletionSource();
         await using var host = await GrpcHost.StartAsync(
             table =>
@@ -69,7 +69,7 @@ public sealed class HostileConnectionTests
     [Fact]
     public async Task ContinuationFlood_IsCutAtTheHeaderLimit()
     {
-        // CVE-2023-45288: headers without end.
+        // CVE-2023-45288: a client sends CONTINUATION frames without end.
         await using var host = await GrpcHost.StartAsync(TestMethods.AddAll);
         using var socket = await Http2Wire.ConnectAsync(host.Port);
         await socket.SendAsync([
@@ -106,7 +106,8 @@ public sealed class HostileConnectionTests
     [Fact]
     public async Task SlowHeaders_AreCutAtTheirTime()
     {
-        // #22143: a head that never ends. Kestrel's own clock checks it, so this waits for the real second.
+        // #22143: a client never finishes its headers. Kestrel checks this timeout on its own clock, so the test takes
+        // a real second.
         await using var host = await GrpcHost.StartAsync(
             TestMethods.AddAll,
             kestrel: new GrpcKestrelOptions { HeadersTimeout = TimeSpan.FromSeconds(1) }

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Requests of HTTP/1 that Go's server answers, from clients that close their sending side.</summary>
+/// <summary>Tests HTTP/1 requests that Go's server answers, from clients that half-close the connection.</summary>
 public sealed class Http1Tests
 {
     [Theory]
@@ -32,7 +32,7 @@ public sealed class Http1Tests
         foreach (var tls in (bool[])[false, true])
         {
             await using var host = await WireHost.StartAsync(tls, EchoAsync);
-            // The end of the input races with the request.
+            // Runs ten times, because the half-close races with the handling of the request.
             for (var round = 0; round < 10; round++)
                 (await host.PipeAsync(request)).Should().StartWith("HTTP/1.1 200").And.EndWith(expected);
         }
@@ -73,7 +73,7 @@ public sealed class Http1Tests
         var aborted = new TaskCompletionSource();
         await using var host = await WireHost.StartAsync(tls: false, async http =>
         {
-            // A reset aborts every request, and an orderly close those that wait.
+            // A TCP reset aborts any request. An orderly close aborts only a request that has called EndsWait.
             using var wait = isReset ? null : HalfClose.EndsWait(http);
             await using var registration = http.RequestAborted.Register(aborted.SetResult);
             begun.SetResult();

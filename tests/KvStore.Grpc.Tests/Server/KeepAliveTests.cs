@@ -31,7 +31,8 @@ public sealed class KeepAliveTests
         using var wire = await Http2Wire.ConnectAsync(host.Port, tls);
         await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, TestMethods.Echo.Path, [1, 2])]);
         await wire.UntilAnsweredAsync(1);
-        // One that the answer forgives, two strikes, each answered; and the one too many.
+        // The first ping after a response is free, and the next two are strikes. All three are answered, but the fourth
+        // closes the connection.
         for (var i = 0; i < 3; i++)
         {
             await wire.SendAsync(Ping(i));
@@ -59,7 +60,8 @@ public sealed class KeepAliveTests
         await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, TestMethods.Chat.Path, [1], isLast: false)]);
         await wire.UntilAsync(Http2Frame.Data);
         await wire.SendAsync([.. Enumerable.Range(0, 100_000).SelectMany(Ping)]);
-        // The reason may be lost on the way: a connection that is closed with bytes unread is reset.
+        // The GOAWAY frame is not checked, because it may be lost: closing a socket with unread bytes resets the
+        // connection.
         await wire.DrainAsync();
         while (host.Middleware.CallsInFlight > 0)
             await Task.Yield();

@@ -5,7 +5,9 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Any split of a request's bytes gives the same messages, and no bytes are the server's fault.</summary>
+/// <summary>
+/// A request body gives the same messages however its bytes are split, and no input causes a server fault.
+/// </summary>
 public sealed class RequestBodyTests
 {
     private const int LengthMax = 1000;
@@ -60,7 +62,7 @@ public sealed class RequestBodyTests
             prng.Fill(bytes);
             if (bytes.Length > 4 && prng.Chance(1, 2))
             {
-                // Short lengths are the interesting ones.
+                // Makes the length prefix small, because a random length would nearly always exceed the size limit.
                 bytes[1] = 0;
                 bytes[2] = 0;
                 bytes[3] = 0;
@@ -85,7 +87,7 @@ public sealed class RequestBodyTests
         return http.Response.Headers.GrpcStatus.ToString();
     }
 
-    /// <summary>Gives as much as it likes at a time.</summary>
+    /// <summary>A stream that returns a random number of bytes from each read.</summary>
     private sealed class Pieces(byte[] bytes, Prng prng) : MemoryStream(bytes)
     {
         public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>

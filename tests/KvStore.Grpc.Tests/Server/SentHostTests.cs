@@ -44,7 +44,7 @@ public sealed class SentHostTests
         }
 
         (await AskAsync([])).Should().Be("<>");
-        // ":2379" in Huffman's code, added to the dynamic table, and then by its index.
+        // Sends ":2379" Huffman-coded and adds it to HPACK's dynamic table. The next request refers to it by its index.
         (await AskAsync([0x41, 0x84, 0xb8, 0x26, 0x5d, 0x7f])).Should().Be("<:2379>");
         (await AskAsync([0xbe])).Should().Be("<:2379>");
 

@@ -4,7 +4,9 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>The four shapes, our client against our server.</summary>
+/// <summary>
+/// Tests unary, client-streaming, server-streaming and duplex calls between our client and our server.
+/// </summary>
 public sealed class ShapeTests : IAsyncLifetime
 {
     private GrpcHost _host = null!;
@@ -39,7 +41,7 @@ public sealed class ShapeTests : IAsyncLifetime
             .BeTrue();
     }
 
-    /// <summary>The connection is sound: the call is not for another member to answer.</summary>
+    /// <summary>An unparsable response is not a connection failure, so the call must not be retried.</summary>
     [Fact]
     public async Task Unary_AnswerThatIsNoMessage_IsInternal()
     {
@@ -90,8 +92,7 @@ public sealed class ShapeTests : IAsyncLifetime
         (await call.MoveNextAsync()).Should().BeFalse();
     }
 
-    // One flush for all of them: they lie across the pieces of memory that the server's pipe lends, and across those of
-    // the client's reads.
+    // The messages are flushed together, so they straddle the buffers of the server's pipe and of the client's reads.
     [Fact]
     public async Task ServerStreaming_ManyMessagesInOneFlush_ArriveWholeAndInOrder()
     {
@@ -109,7 +110,7 @@ public sealed class ShapeTests : IAsyncLifetime
         _host.Middleware.BytesSent.Should().Be(lengths.Sum(length => 5L + length));
     }
 
-    // The first two are there when the third, which is refused, is looked at.
+    // All three messages arrive together. The client must deliver the first two before it refuses the third.
     [Fact]
     public async Task ServerStreaming_ATooLargeMessageBehindOthers_EndsTheCallAfterThem()
     {

@@ -3,7 +3,7 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>How a handler's end becomes the caller's status.</summary>
+/// <summary>Tests how a handler's result or exception maps to the caller's gRPC status.</summary>
 public sealed class StatusTests
 {
     public static TheoryData<StatusCode> Errors()

@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Deadlines and cancellation. Time is a fake: nothing here waits for a clock.</summary>
+/// <summary>Tests deadlines and cancellation on a fake clock.</summary>
 public sealed class TimeTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>An authority and what it signs, as PEM files in a folder of their own.</summary>
+/// <summary>A test CA and the certificates that it signs, as PEM files in a temporary folder.</summary>
 internal sealed class CertificateFolder : IDisposable
 {
     private const string ServerUsage = "1.3.6.1.5.5.7.3.1";
@@ -43,7 +43,7 @@ internal sealed class CertificateFolder : IDisposable
         File.WriteAllText(CaFile, _authority.ExportCertificatePem());
     }
 
-    /// <summary>The authority that signs here.</summary>
+    /// <summary>The CA that signs this folder's certificates.</summary>
     public X509Certificate2 Authority => _authority;
 
     public string CaFile => Path.Combine(_folder, "ca.pem");
@@ -88,7 +88,8 @@ internal sealed class CertificateFolder : IDisposable
     }
 
     /// <summary>
-    /// An authority between ours and what it signs in a folder of its own; its certificates carry it behind them.
+    /// Creates an intermediate CA in a new folder. Each certificate file there has the intermediate's certificate
+    /// appended.
     /// </summary>
     public CertificateFolder MakeIntermediate()
     {
@@ -114,7 +115,7 @@ internal sealed class CertificateFolder : IDisposable
         Directory.Delete(_folder, recursive: true);
     }
 
-    // As operators' tools do: a whole file takes the place of the old one, with another time.
+    // Replaces the file by a rename, as operators' tools do, so it changes atomically and gets a new modification time.
     private void Replace(string name, string text)
     {
         var path = PathOf(name);

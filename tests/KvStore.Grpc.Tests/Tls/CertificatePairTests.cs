@@ -5,8 +5,8 @@ using System.Text;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Certificate and key files as people have them, each as etcd 3.5.30 checks it. The exceptions: files with a
-/// byte-order mark serve here, and keys and signatures that the system's OpenSSL finds too weak do not.
+/// Certificate and key files in common formats are accepted or refused as by etcd 3.5.30, with two exceptions. KvStore
+/// accepts a byte-order mark, and refuses keys and signatures that the system's OpenSSL finds too weak.
 /// </summary>
 public sealed class CertificatePairTests : IClassFixture<CertificatePairTests.Keys>, IDisposable
 {
@@ -95,7 +95,10 @@ public sealed class CertificatePairTests : IClassFixture<CertificatePairTests.Ke
         return CertificatePair.Load(certificateFile, keyFile);
     }
 
-    /// <summary>Each form as the text of both files. Made once: RSA keys take their time.</summary>
+    /// <summary>
+    /// The certificate file and the key file for each format. They are created once, because generating RSA keys is
+    /// slow.
+    /// </summary>
     public sealed class Keys
     {
         private const string ByteOrderMark = "\uFEFF";
@@ -120,7 +123,7 @@ public sealed class CertificatePairTests : IClassFixture<CertificatePairTests.Ke
         private IEnumerable<(string Name, string Certificate, string Key)> Rsa()
         {
             using var rsa = RSA.Create(2048);
-            using var small = RSA.Create(512); // Systems set the limit: 1024 or 2048 bits.
+            using var small = RSA.Create(512); // A system requires at least 1024 or 2048 bits.
             var certificate = Sign(rsa);
             var key = rsa.ExportPkcs8PrivateKeyPem();
             yield return ("RSA, PKCS#8", certificate, key);
@@ -211,7 +214,7 @@ public sealed class CertificatePairTests : IClassFixture<CertificatePairTests.Ke
             var key = Ed25519Certificate.KeyPem;
             yield return ("Ed25519", certificate, key);
             yield return ("Ed25519, key and certificate in one file", $"{key}\n{certificate}", $"{key}\n{certificate}");
-            // The public key of the RFC's second example.
+            // This public key is from the second example of RFC 8032, section 7.1.
             yield return (
                 "Ed25519, another key",
                 Ed25519Certificate

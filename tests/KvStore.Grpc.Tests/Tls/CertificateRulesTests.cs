@@ -9,7 +9,7 @@ using KvStore.Primitives;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Rules about certificates that are not a matter of the chain: names, revocation lists, and what a handshake may do.
+/// Tests the certificate rules other than chain validation: names, revocation lists, and side effects of a handshake.
 /// </summary>
 public sealed class CertificateRulesTests : IDisposable
 {
@@ -131,7 +131,7 @@ public sealed class CertificateRulesTests : IDisposable
         RevocationList.Parse(der).Contains(revoked.SerialNumberBytes.Span).Should().BeTrue();
         foreach (var whole in new[] { pem, der, [.. pem, (byte)'\n', .. pem] })
         {
-            // Without the last byte of PEM nothing is missing.
+            // The loop stops early, because a PEM file without its last byte is still complete.
             for (var length = 0; length < whole.Length - 1; length++)
                 AssertRefusedOrWhole(whole[..length], revoked);
         }
@@ -141,7 +141,7 @@ public sealed class CertificateRulesTests : IDisposable
         {
             var damaged = der.ToArray();
             damaged[prng.Below(damaged.Length)] ^= (byte)(1 + prng.Below(255));
-            TryParse(damaged); // no input may do anything but be refused or read
+            TryParse(damaged); // Parsing may refuse the list, but must not fail in any other way.
         }
     }
 

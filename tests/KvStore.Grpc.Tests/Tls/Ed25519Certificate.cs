@@ -6,8 +6,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Certificates with an Ed25519 key: .NET can sign them, though it cannot make the key. That is one of RFC 8032,
-/// section 7.1.
+/// Creates certificates with an Ed25519 key. .NET cannot generate such a key, so the key is a test vector from RFC
+/// 8032, section 7.1.
 /// </summary>
 internal static class Ed25519Certificate
 {
@@ -54,7 +54,7 @@ internal static class Ed25519Certificate
         return writer.Encode();
     }
 
-    // RFC 8410, section 7: an octet string within an octet string.
+    // RFC 8410, section 7: the private key is an octet string nested in another octet string.
     private static byte[] PrivateKey()
     {
         var writer = new AsnWriter(AsnEncodingRules.DER);

@@ -6,7 +6,7 @@ namespace KvStore.Grpc.Tests;
 
 public sealed class Ed25519Tests
 {
-    /// <summary>As between members: the same kind of key on both sides.</summary>
+    /// <summary>Both sides have Ed25519 keys, as two members of one cluster would.</summary>
     [Theory]
     [InlineData(SslProtocols.Tls12)]
     [InlineData(SslProtocols.Tls13)]

@@ -4,8 +4,8 @@ using KvStore.Grpc.Server;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Peers and operators choose host names, and the platform throws at some of them: that is a server that cannot be
-/// reached, the next time, too.
+/// .NET throws on some host names that peers and operators may choose. Such a server must count as unreachable, on
+/// later calls too.
 /// </summary>
 public sealed class OddServerNameTests
 {

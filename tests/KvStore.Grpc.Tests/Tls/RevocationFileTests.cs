@@ -4,7 +4,7 @@ using KvStore.Grpc.Server;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A revocation list that cannot be read says nothing about who is revoked: until it can, nobody is let in.
+/// While the revocation list is unreadable, every client is refused, because any certificate might be revoked.
 /// </summary>
 public sealed class RevocationFileTests : IDisposable
 {
@@ -43,7 +43,7 @@ public sealed class RevocationFileTests : IDisposable
             (await IsServedAsync(host, revocations: null)).Should().BeTrue();
         }
 
-        // Members look at their list also when they call.
+        // The revocation list is also checked on outgoing connections, such as those between members.
         (await IsServedAsync(host, _folder.CrlFile)).Should().BeTrue();
         (await IsServedAsync(host, _folder.PathOf("nowhere"))).Should().BeFalse();
     }

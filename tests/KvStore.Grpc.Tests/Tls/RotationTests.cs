@@ -5,13 +5,14 @@ using KvStore.Grpc.Server;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Certificates that are replaced while both sides run (C16): two authorities at once, links that are swapped, chains.
+/// C16: certificates are replaced while both sides run. The tests cover two CAs at once, swapped symbolic links, and
+/// chains.
 /// </summary>
 public sealed class RotationTests : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
-    // Both authorities have one name, as tools that renew an authority make them.
+    // Both CAs have the same name, as is usual after a tool has renewed a CA.
     private readonly CertificateFolder _old = new("the authority");
     private readonly CertificateFolder _new = new("the authority");
     private readonly string _folder = Directory.CreateTempSubdirectory("kvstore-rotation-").FullName;
@@ -82,8 +83,8 @@ public sealed class RotationTests : IDisposable
     [Fact]
     public async Task MountedSecret_SwappedByItsLink_IsSeen()
     {
-        // As the kubelet mounts it: name -> ..data/name, ..data -> ..generation; only ..data is replaced. Length and
-        // time of the links named in the options never change.
+        // The kubelet mounts a secret as links: name -> ..data/name, and ..data -> ..generation. It replaces only
+        // ..data, so the configured paths keep their own size and modification time.
         var second = MakeGeneration("..2");
         var first = MakeGeneration("..1");
         Directory.CreateSymbolicLink(Own("..data"), "..1");

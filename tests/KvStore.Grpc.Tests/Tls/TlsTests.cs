@@ -36,7 +36,9 @@ public sealed class TlsTests : IDisposable
         _rejected.Should().BeEmpty();
     }
 
-    /// <summary>Clients with several certificates choose by the names of the authorities.</summary>
+    /// <summary>
+    /// A client with several certificates chooses among them by the CA names in the server's request.
+    /// </summary>
     [Fact]
     public async Task CertificateRequest_NamesTheAuthorities()
     {
@@ -109,7 +111,7 @@ public sealed class TlsTests : IDisposable
     [Fact]
     public async Task Revocation_WrittenWhileRunning_HoldsForTheNextConnection()
     {
-        // C16 and GHSA-3wh4: the list counts on the gRPC listener, also after it was replaced.
+        // C16 and GHSA-3wh4: the gRPC listener enforces the revocation list, also after the file was replaced.
         var alice = _folder.Sign("alice", forServer: false);
         _folder.Sign("bob", forServer: false);
         _folder.Revoke();
@@ -333,7 +335,6 @@ public sealed class TlsTests : IDisposable
             }
         );
 
-    // With TLS 1.3 the client may have sent already when it hears that it is refused; either way nothing was served.
     private static async Task AssertRefusedAsync(GrpcChannel channel)
     {
         var thrown = (
@@ -341,7 +342,8 @@ public sealed class TlsTests : IDisposable
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).Which;
-        // With TLS 1.3 the client is done with the handshake before it is refused; no call may have left by then.
+        // With TLS 1.3, the client finishes its handshake before it learns of the refusal. Even so, it must not have
+        // sent the call.
         (thrown.Code, thrown.NeverSent).Should().Be((StatusCode.Unavailable, true));
     }
 
@@ -367,12 +369,12 @@ public sealed class TlsTests : IDisposable
             var buffer = new byte[1000];
             while (await socket.GetStream().ReadAsync(buffer).AsTask().WaitAsync(Patience) > 0)
             {
-                // an alert, perhaps
+                // Discards the TLS alert that the server may send before it closes.
             }
         }
         catch (IOException)
         {
-            // reset: closed as well
+            // A reset also means that the server has closed the connection.
         }
     }
 }

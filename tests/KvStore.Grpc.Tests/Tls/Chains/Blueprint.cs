@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A certificate before it is signed. Everything in it can be changed, also into what no CA would sign: the class
-/// library's own builder is too careful for that.
+/// An unsigned certificate whose fields can all be changed, even to invalid values that .NET's own builder would
+/// refuse.
 /// </summary>
 internal sealed class Blueprint
 {
@@ -18,12 +18,12 @@ internal sealed class Blueprint
 
     public string KeyName { get; set; } = "p256";
 
-    /// <summary>The hash that the issuer's key signs.</summary>
+    /// <summary>The hash algorithm of the issuer's signature.</summary>
     public string Hash { get; set; } = "sha256";
 
     public byte[] Subject { get; set; } = [];
 
-    /// <summary>Null: the subject of the issuer.</summary>
+    /// <summary>The encoded issuer name. If it is null, the subject of the signing certificate is used.</summary>
     public byte[]? Issuer { get; set; }
 
     public DateTimeOffset From { get; set; } = DateTimeOffset.UtcNow.AddDays(-1);
@@ -37,7 +37,7 @@ internal sealed class Blueprint
 
     public TestKey Key => TestKey.Of(KeyName);
 
-    /// <summary>In place of one of the same kind.</summary>
+    /// <summary>Adds the extension, replacing any extension with the same OID.</summary>
     public void Set(X509Extension extension) => Set(extension.Oid!.Value!, extension.Critical, extension.RawData);
 
     public void Set(string oid, bool isCritical, byte[] value)

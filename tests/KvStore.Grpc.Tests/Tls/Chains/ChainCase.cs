@@ -3,18 +3,18 @@ using KvStore.Primitives;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A client's certificates, and those that the server trusts. The first cases go through all faults, one at a time at
-/// each place of a chain; the others draw several from their number. The same number gives the same case, with fresh
-/// keys.
+/// A client's certificate chain, and the certificates that the server trusts. The first cases put each fault at each
+/// position of a chain. Later cases combine random faults, seeded by the case's number. The same number gives the same
+/// case, with fresh keys.
 /// </summary>
 internal sealed class ChainCase
 {
     public const int Count = 700;
 
-    /// <summary>A case whose client is let in.</summary>
+    /// <summary>The number of a case whose client is accepted.</summary>
     public const int Plain = 2 + (3 * Depth);
 
-    private const int Depth = 3; // root, intermediate CA, client
+    private const int Depth = 3; // A chain has a root, an intermediate CA and a client.
 
     private readonly List<string> _story = [];
     private readonly List<Blueprint> _prints = [];
@@ -23,12 +23,12 @@ internal sealed class ChainCase
 
     public int Number { get; }
 
-    /// <summary>In words, for the table.</summary>
+    /// <summary>The case's description in the table of verdicts.</summary>
     public string Story => string.Join("; ", _story);
 
     public List<byte[]> Trusted { get; } = [];
 
-    /// <summary>The client's certificate first.</summary>
+    /// <summary>The certificates that the client sends, starting with its own.</summary>
     public List<byte[]> Sent { get; } = [];
 
     public TestKey Key => _prints[^1].Key;
@@ -90,8 +90,8 @@ internal sealed class ChainCase
         ];
         foreach (var (place, (name, apply)) in faults)
         {
-            // A trusted certificate that Go cannot read keeps its server from starting. The name of its issuer is a
-            // part of it.
+            // Go's server does not start if it cannot parse a trusted certificate. So neither a trusted certificate nor
+            // its issuer, whose name it contains, may be made unreadable.
             if (
                 name.StartsWith("unreadable", StringComparison.Ordinal)
                 && (IsTrusted(place, depth, trusts) || IsTrusted(place + 1, depth, trusts))

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Whom <see cref="CertificateCheck"/> lets in, against a table of what Go decides on the same certificates.
-/// KVSTORE_REWRITE=1 asks etcd, whose server is Go's, and writes the table anew.
+/// Compares the verdicts of <see cref="CertificateCheck"/> with a table of Go's verdicts on the same certificates.
+/// KVSTORE_REWRITE=1 regenerates the table from a real etcd.
 /// </summary>
 public sealed class ChainVerdictTests
 {

@@ -5,14 +5,16 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Asks a real etcd whom it lets in: one server that trusts what all cases trust, and OpenSSL's client, which shows
-/// anything.
+/// Finds out which client certificates a real etcd accepts. One server trusts the CAs of all cases. The client is
+/// OpenSSL's, because it presents any certificate.
 /// </summary>
 internal static class EtcdVerdicts
 {
     private const string Rejection = "rejected connection";
 
-    /// <summary>A line for each case: the verdict, the case in words and, after a bar, Go's reason.</summary>
+    /// <summary>
+    /// Returns a line for each case: the verdict, the case's description and, after a "|", Go's reason.
+    /// </summary>
     public static async Task<IReadOnlyList<string>> AskAsync(IReadOnlyList<ChainCase> cases)
     {
         using var folder = new TestFolder();
@@ -57,7 +59,7 @@ internal static class EtcdVerdicts
             .BeTrue();
         if (etcd.HasExited)
         {
-            await etcd.WaitForExitAsync(TimeSpan.FromSeconds(5)); // for the rest of its output
+            await etcd.WaitForExitAsync(TimeSpan.FromSeconds(5)); // This collects the rest of etcd's output.
             Assert.Fail(etcd.Errors);
         }
 

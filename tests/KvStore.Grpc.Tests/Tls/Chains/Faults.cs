@@ -23,8 +23,8 @@ internal static class Faults
     private const string Unknown = "1.3.6.1.4.1.99999.1";
 
     /// <summary>
-    /// By name. A trusted certificate must be readable, or Go's server does not start: `unreadable` ones are not for
-    /// those.
+    /// All faults with their names. A fault named `unreadable` must not be applied to a trusted certificate, or Go's
+    /// server does not start.
     /// </summary>
     public static IReadOnlyList<(string Name, Action<Blueprint> Apply)> All { get; } =
     [
@@ -192,7 +192,7 @@ internal static class Faults
     private static byte[] Value(byte[] subject, UniversalTagNumber type, byte[] value) =>
         Join(subject, TestNames.Sets([(TestNames.Organization, type, value)]));
 
-    /// <summary>Both names' sets in one name.</summary>
+    /// <summary>Concatenates the RDN sets of two distinguished names.</summary>
     private static byte[] Join(byte[] first, byte[] second)
     {
         var writer = new AsnWriter(AsnEncodingRules.DER);

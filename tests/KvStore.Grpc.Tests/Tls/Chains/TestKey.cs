@@ -4,7 +4,7 @@ using System.Security.Cryptography;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A key that signs in any way that is asked for, also in ways that nobody should accept. Made once for all tests.
+/// A key that signs with any requested algorithm, including insecure algorithms. All tests share the keys.
 /// </summary>
 internal sealed class TestKey
 {
@@ -38,7 +38,9 @@ internal sealed class TestKey
 
     public string PrivateKeyPem => _key.ExportPkcs8PrivateKeyPem();
 
-    /// <summary>The same key for the same name: a kind, and a number after a dash for one more of that kind.</summary>
+    /// <summary>
+    /// Returns the cached key with this name. A name is a key type with an optional number, such as "p256-1".
+    /// </summary>
     public static TestKey Of(string name)
     {
         lock (_known)
@@ -47,7 +49,7 @@ internal sealed class TestKey
                 : _known[name] = new TestKey(Make(name.Split('-')[0]));
     }
 
-    /// <summary>How this key signs with that hash, encoded as certificates have it.</summary>
+    /// <summary>Returns the DER AlgorithmIdentifier of a signature with this key and the given hash.</summary>
     public byte[] Algorithm(string hash)
     {
         var (oid, hashOid, name) = _algorithms[Kind + hash];

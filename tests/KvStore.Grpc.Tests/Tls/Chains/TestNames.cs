@@ -4,14 +4,14 @@ using System.Text;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Names in certificates, encoded in any way that is asked for.</summary>
+/// <summary>Encodes the names in certificates without validating them.</summary>
 internal static class TestNames
 {
     public const string CommonName = "2.5.4.3";
     public const string Organization = "2.5.4.10";
     public const string SerialNumber = "2.5.4.5";
 
-    /// <summary>A subject with one value in each of its sets.</summary>
+    /// <summary>Encodes a subject with one attribute in each RDN set.</summary>
     public static byte[] Subject(params (string Oid, string Value)[] values) =>
         Sets([
             .. values.Select(value =>
@@ -56,7 +56,7 @@ internal static class TestNames
         return writer.Encode();
     }
 
-    /// <summary>Name constraints; a rule for addresses is an address and a mask.</summary>
+    /// <summary>Encodes name constraints. An IP constraint consists of an address and a mask.</summary>
     public static byte[] Constraints(string[] permitted, string[] excluded)
     {
         var writer = new AsnWriter(AsnEncodingRules.DER);
