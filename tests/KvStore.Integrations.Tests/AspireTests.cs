@@ -16,7 +16,9 @@ public sealed class AspireTests : ApplicationFixture
         new HostApplicationBuilderSettings()
     );
 
-    /// <summary>The test server stands in for the container. A test in tests/machines runs the real one.</summary>
+    /// <summary>
+    /// The test server stands in for the container. A test in tests/machines runs the real container.
+    /// </summary>
     [Fact]
     public async Task Resource_ItsConnectionString_GivesTheServiceAHealthyClient()
     {

@@ -26,7 +26,8 @@ public sealed class DataProtectionTests : ApplicationFixture
     {
         var running = Protector();
         var cookie = running.Protect("user");
-        // Creating the first key makes the next call read the ring again.
+        // After it has created the first key, Data Protection reloads its key ring at the next call. This call does
+        // that before the outage.
         running.Unprotect(cookie);
         await Server.StopAsync();
         running.Unprotect(cookie).Should().Be("user");

@@ -95,9 +95,7 @@ public sealed class KvStoreCacheTests : ApplicationFixture
         (await Client.Lease.ListAsync()).Leases.Should().BeEmpty();
     }
 
-    /// <summary>
-    /// Method: the cancellations are spread over the time of a write, so they hit each of its three calls.
-    /// </summary>
+    /// <summary>The cancellations are spread over the time of a write, so they hit each of its three calls.</summary>
     [Fact]
     public async Task SetAndRemove_Cancelled_LeaveNoEmptyLease()
     {
@@ -188,8 +186,8 @@ public sealed class KvStoreCacheTests : ApplicationFixture
 
         await Hybrid().SetAsync("key", "value", tags: ["tag"]);
         await UntilWrittenAsync("cache/key", 1);
-        // An instance counts a tag as removed if its read takes some seconds, so a busy machine may need another
-        // attempt.
+        // HybridCache treats a tag as removed if reading the tag takes some seconds, so a busy machine may need a
+        // retry.
         (await ReadAsync() ?? await ReadAsync() ?? await ReadAsync()).Should().Be("value");
         await Server.AdvanceAsync(TimeSpan.FromSeconds(1));
         await Hybrid().RemoveByTagAsync("tag");

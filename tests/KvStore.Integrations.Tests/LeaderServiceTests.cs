@@ -52,7 +52,8 @@ public sealed class LeaderServiceTests : ApplicationFixture
         using var service = await StartAsync("only");
         var term = await NextTermAsync();
         await Server.RestartAsync();
-        // The client may not have noticed yet that its connection broke, and it repeats only reads.
+        // A read comes first, because the client may not have noticed the broken connection yet, and it retries only
+        // reads.
         await service.Kv.GetAsync(term.Leadership.Key);
         await term.Leadership.ProclaimAsync("still here");
         term.Cancelled.Task.IsCompleted.Should().BeFalse();
@@ -144,7 +145,9 @@ public sealed class LeaderServiceTests : ApplicationFixture
                 period
             );
 
-        /// <summary>The first renewal is earlier by the time that the grant took.</summary>
+        /// <summary>
+        /// A renewal is due after a third of the TTL. The first renewal is earlier, by the time that the grant took.
+        /// </summary>
         private static bool IsOfRenewal(TimeSpan dueTime) => dueTime > Hour / 4 && dueTime <= Hour / 3;
     }
 }

@@ -1,2 +1,2 @@
-// These tests start .NET's hosts, which takes seconds for each.
+// These tests are in the e2e tier, because each takes seconds to start a .NET host.
 [assembly: Trait("Tier", "e2e")]
