@@ -1,2 +1,2 @@
-// These tests check the load generators and benchmarks, which take long to compile.
+// These tests are in the e2e tier, because the load generators and benchmarks take long to compile.
 [assembly: Trait("Tier", "e2e")]

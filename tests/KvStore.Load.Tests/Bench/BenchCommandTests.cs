@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>`kvctl bench` against a member.</summary>
+/// <summary>Runs `kvctl bench` against a real member.</summary>
 [Trait("Tier", "e2e")]
 public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMember>
 {
@@ -76,8 +76,8 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
         result.GetProperty("missing").GetInt64().Should().Be(0);
     }
 
-    // Twenty puts are due in the measured time and forty in the warm-up, of which a slow machine makes up for some
-    // later.
+    // Twenty puts are scheduled in the measured time, and forty in the warm-up. A slow machine sends some of the
+    // warm-up's puts late.
     [Fact]
     public async Task BenchWatch_CountsNoEventsOfTheWarmUp()
     {

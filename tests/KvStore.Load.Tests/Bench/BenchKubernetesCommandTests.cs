@@ -23,7 +23,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     ];
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
-    // Whether the times pass depends on the machine.
+    // The test accepts either verdict on the latencies, because they depend on the machine.
     [Fact]
     public async Task Run_MakesEveryKindOfCall_AndLeavesNothing()
     {
@@ -78,8 +78,8 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         await ShouldBeEmptyAsync();
     }
 
-    // SIGTERM takes the same way as Ctrl-C, which the tests' children may ignore. The first grant belongs to the fill,
-    // and the first compaction to the load.
+    // The test sends SIGTERM, which kvctl handles like Ctrl-C, because child processes of tests may ignore SIGINT. The
+    // first LeaseGrant happens during the fill, and the first Compact during the load.
     [Theory]
     [InlineData("LeaseGrant")]
     [InlineData("Compact")]

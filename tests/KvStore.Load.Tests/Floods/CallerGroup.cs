@@ -8,7 +8,9 @@ namespace KvStore.Load.Tests;
 /// <summary>Callers of one kind, on connections that no other group uses. Each has one call open at a time.</summary>
 internal sealed record CallerGroup(string Name, IWorkload Workload, int Callers)
 {
-    /// <summary>Far beyond the request timeout, so that the server decides whether a call fails.</summary>
+    /// <summary>
+    /// This timeout is far longer than the server's request timeout, so that the server decides whether a call fails.
+    /// </summary>
     public static readonly CallOptions Patient = new() { Timeout = TimeSpan.FromSeconds(30) };
 
     /// <summary>The 5 MB that <see cref="Lists"/> reads. Fill the store with them first.</summary>
@@ -25,7 +27,8 @@ internal sealed record CallerGroup(string Name, IWorkload Workload, int Callers)
     private static readonly KeySpace _quietKeys = new() { Prefix = "quiet/", Count = 10 };
 
     /// <summary>
-    /// A client with small puts and linearizable reads. It has enough callers to keep its rate up to the timeout.
+    /// A client with small puts and linearizable reads. It has enough callers to keep its rate even if each call lasts
+    /// until its timeout.
     /// </summary>
     public static CallerGroup Quiet { get; } =
         new("quiet client", new MixedWorkload(_quietKeys, _inTime, readPercent: 50), Callers: 100) { PerSecond = 20 };

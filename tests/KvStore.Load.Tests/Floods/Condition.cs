@@ -3,13 +3,15 @@ using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>A row of <see cref="Conditions"/>: a fresh cluster, what hinders it, and who calls it.</summary>
+/// <summary>A row of <see cref="Conditions"/>: a fresh cluster, its faults, and its groups of callers.</summary>
 internal sealed record Condition(string Name)
 {
-    /// <summary>A server that adapts to its load has seen the normal state by then.</summary>
+    /// <summary>
+    /// The stall starts this late, so that a server that adapts to its load first sees normal conditions.
+    /// </summary>
     private static readonly TimeSpan _stallStart = TimeSpan.FromSeconds(3);
 
-    /// <summary>Short enough for the timeout of a quiet client.</summary>
+    /// <summary>The stall is shorter than the quiet client's timeout.</summary>
     private static readonly TimeSpan _stallLength = TimeSpan.FromSeconds(3);
 
     public required CallerGroup[] Groups { get; init; }
@@ -23,7 +25,7 @@ internal sealed record Condition(string Name)
     /// <summary>The keys that the store has before the calls begin.</summary>
     public KeySpace? Stored { get; init; }
 
-    /// <summary>What each sync of each member takes longer.</summary>
+    /// <summary>The delay that is added to each sync of each member.</summary>
     public TimeSpan? SyncDelay { get; init; }
 
     /// <summary>Impairs the links between the members.</summary>
@@ -34,7 +36,7 @@ internal sealed record Condition(string Name)
     /// <summary>Some call must take this long, which proves that the disk or the link was slow.</summary>
     public int LongestMillisMin { get; init; }
 
-    /// <summary>Whether the processors are the limit. If so, two servers cannot run at the same time.</summary>
+    /// <summary>True if the load is CPU-bound, so that the two servers cannot be measured at the same time.</summary>
     public bool IsBusy => SyncDelay is null && Links is null && Stall == Stall.None;
 
     public async Task<GroupResult[]> RunAsync(string program)
@@ -69,7 +71,7 @@ internal sealed record Condition(string Name)
     }
 }
 
-/// <summary>What stands still once, for some seconds.</summary>
+/// <summary>The part of the cluster that stalls once during a run, for some seconds.</summary>
 internal enum Stall
 {
     None,

@@ -3,15 +3,18 @@ using static KvStore.Load.Tests.CallerGroup;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>The table of <see cref="BesideEtcdSoakTests"/>. etcd must be able to carry each row on two cores.</summary>
+/// <summary>
+/// The load scenarios of <see cref="BesideEtcdSoakTests"/>. etcd must be able to handle each scenario on two cores.
+/// </summary>
 internal static class Conditions
 {
-    /// <summary>Longer than the request timeout of 7 s, so that a call that never gets its turn fails.</summary>
+    /// <summary>A run lasts longer than the request timeout of 7 s, so that a starved call fails.</summary>
     private const int BusySeconds = 8;
 
     public static IReadOnlyList<Condition> All { get; } =
     [
-        // A cloud disk without credits. Several members of etcd would hold elections on such disks.
+        // Simulates a cloud disk that has used up its burst credits. There is one member, because a larger etcd cluster
+        // would hold elections on such disks.
         new("slow-disk")
         {
             Members = 1,
@@ -96,7 +99,8 @@ internal static class Conditions
             }
         ),
         OnSlowLinks("bulk-writers-on-one-connection", Puts(callers: 50, bytes: 100_000), Quiet),
-        // With equal shares for the connections, each put on the shared one would wait longer than the request timeout.
+        // With equal shares for the connections, each put on the shared connection would wait longer than the request
+        // timeout.
         OnSlowLinks("uneven-bulk-writers", BulkWriters, Puts(callers: 16, bytes: 100_000), Quiet),
         new("large-values-on-one-connection")
         {

@@ -10,7 +10,7 @@ internal sealed class ConfigMapWorkload : IWorkload
     private const string Path = "/api/v1/namespaces/default/configmaps";
     private const int Maps = 32;
 
-    /// <summary>In Base64, these are 200 kB.</summary>
+    /// <summary>This many bytes become 200 kB in base64.</summary>
     private const int RandomBytes = 150_000;
 
     private readonly Func<int, Prng, Task> _call;

@@ -48,7 +48,9 @@ internal sealed class ElectedComponent : IDisposable
         Assert.False(_process.HasExited, $"{_name} exited: {_process.Errors}");
     }
 
-    /// <summary>The exit, and the errors that the leader election has logged, which include its timeouts.</summary>
+    /// <summary>
+    /// Reports whether the component has exited, and each error or timeout that its leader election has logged.
+    /// </summary>
     public IEnumerable<string> Faults()
     {
         var log = _process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries);

@@ -101,7 +101,10 @@ public sealed class KubernetesFloodSoakTests(ITestOutputHelper output)
         compacted.Should().BePositive("the API server's compactions must get through");
     }
 
-    /// <summary>The API server counts the updates by their status, also those of its own Lease.</summary>
+    /// <summary>
+    /// Checks in the API server's metrics that every update of a Lease succeeded, including the updates of its own
+    /// Lease.
+    /// </summary>
     private async Task CheckLeaseUpdatesAsync(ApiServer api)
     {
         var metrics = await api.Http.GetStringAsync(new Uri("/metrics", UriKind.Relative));

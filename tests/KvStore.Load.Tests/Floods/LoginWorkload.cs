@@ -6,14 +6,14 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>Programs that start together: each logs in, and puts a key with its token.</summary>
+/// <summary>Simulates programs that start together: each logs in, and puts a key with its token.</summary>
 internal sealed class LoginWorkload : IWorkload
 {
     private const string Service = "/etcdserverpb.Auth/";
     private const string Root = "root";
     private const string Password = "secret";
 
-    /// <summary>etcd's Go client repeats a login only after `Unavailable`.</summary>
+    /// <summary>etcd's Go client retries a login only after `Unavailable`.</summary>
     private static readonly CallOptions _options = new()
     {
         Timeout = TimeSpan.FromMinutes(1),

@@ -25,7 +25,10 @@ internal sealed class WatchStreamsWorkload(int streams, bool closesWatches) : IW
     private static readonly ByteString _key = ByteString.CopyFromUtf8("watched");
     private static readonly ParallelOptions _atOnce = new() { MaxDegreeOfParallelism = 100 };
 
-    /// <summary>For each step. The streams have no deadline, because it would make room on the connection.</summary>
+    /// <summary>
+    /// The timeout of each step. The streams themselves have no deadline, because an expired stream would free a slot
+    /// on the connection.
+    /// </summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(10);
 
     public string Name => FormattableString.Invariant($"a put after {streams:N0} streams");

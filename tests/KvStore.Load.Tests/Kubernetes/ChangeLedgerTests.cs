@@ -16,7 +16,7 @@ public sealed class ChangeLedgerTests
     [InlineData("p4 5 p5 6 p9", "")]
     [InlineData("6", "the event of key5 at revision 5 never came to API server 3")]
     [InlineData("5 p6", "the event of key6 at revision 6 never came to API server 3")]
-    [InlineData("5", "")] // the watch is only slow
+    [InlineData("5", "")] // The watch is merely slow, which is not a fault.
     [InlineData("c6 6", "")]
     [InlineData("c6 p6", "the event of key6 at revision 6 never came to API server 3")]
     [InlineData("5 5 6", "the event of key5 at revision 5 came again")]

@@ -10,7 +10,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>A gRPC proxy on loopback before a member. A test changes its calls, to play a store with a fault.</summary>
+/// <summary>
+/// A gRPC proxy on loopback in front of a member. A test alters the calls to simulate a faulty store.
+/// </summary>
 internal sealed class FaultyStore(string member) : IAsyncDisposable
 {
     private const int HeadBytes = 5;
@@ -27,7 +29,8 @@ internal sealed class FaultyStore(string member) : IAsyncDisposable
     public Func<string, byte[], Task<byte[]?>> OnCall { get; init; } = static (_, _) => Task.FromResult<byte[]?>(null);
 
     /// <summary>
-    /// Gets the same, and may return a function that replaces each answer of the call or throws a status.
+    /// Gets the method and the first request of a call. It may return a function that replaces each answer of the call
+    /// or throws a status.
     /// </summary>
     public Func<string, byte[], Func<byte[], IEnumerable<byte[]>>?> AnswersOf { get; init; } = static (_, _) => null;
 

@@ -3,7 +3,9 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>The sizes, the schedule and the values are those that the manual names.</summary>
+/// <summary>
+/// Checks that the Kubernetes load has the sizes, the schedule and the values that the manual states.
+/// </summary>
 public sealed class KubernetesModelTests
 {
     [Theory]

@@ -8,11 +8,12 @@ using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>Whole runs against a member, behind a proxy that adds one fault.</summary>
+/// <summary>Runs the whole Kubernetes load against a member, through a proxy that injects one fault.</summary>
 [Trait("Tier", "e2e")]
 public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMember>
 {
-    // In 300 ms: 15 writes of the one node's lease, 1 of its status, 21 of pods, 3 of other objects, and 15 events.
+    // A run of 300 ms makes 40 watched writes (15 of the node's lease, 1 of its status, 21 of pods, 3 of other
+    // objects), and creates 15 events.
     private const int WatchedWrites = 40;
     private const int Writes = WatchedWrites + 15;
 
@@ -104,7 +105,7 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
     [InlineData(false)]
     public async Task WriteThatFails_IsAFailedCall_WhetherOrNotItTookEffect(bool takesEffect)
     {
-        // The next write of the lease compares a revision that may be outdated.
+        // Fails an update of the node's lease, so that the next update compares a revision that may be outdated.
         bool Fails(string method, byte[] request) =>
             method == "Txn"
             && TxnRequest.Parser.ParseFrom(request).Compare is [{ ModRevision: > 1 } compare]
@@ -268,7 +269,9 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         && TxnRequest.Parser.ParseFrom(request).Compare is [{ ModRevision: 0 } compare]
         && Is(compare.Key, resource);
 
-    /// <summary>Changes what one watch of the pods gets in place of its first and its second event.</summary>
+    /// <summary>
+    /// Runs the load, while the callbacks replace the first and the second event of one watch on pods.
+    /// </summary>
     private Task<KubernetesResult> RunWithFirstEventAsync(
         Func<Event, Event[]> atFirst,
         Func<Event, Event, Event[]> atSecond
@@ -315,7 +318,9 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         return await run.RunAsync(CancellationToken.None);
     }
 
-    /// <summary>The period is too long for a compaction, which could overtake a watch on a busy machine.</summary>
+    /// <summary>
+    /// With a period of an hour, no compaction runs. A compaction could overtake a watch on a busy machine.
+    /// </summary>
     private KubernetesPlan PlanOf(GrpcChannel channel, KubernetesModel model) =>
         new()
         {

@@ -2,8 +2,8 @@ using KvStore.Primitives;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>Calls that a test answers.</summary>
-/// <param name="call">Given the number of the client and of its call; the bytes answered.</param>
+/// <summary>A workload whose calls are answered by a test's callback.</summary>
+/// <param name="call">Gets the client's number and the call's number, and returns the response's size in bytes.</param>
 internal sealed class FakeWorkload(Func<int, int, CancellationToken, ValueTask<long>> call) : IWorkload
 {
     private int _disposed;

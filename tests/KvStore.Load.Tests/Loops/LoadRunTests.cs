@@ -23,8 +23,8 @@ public sealed class LoadRunTests : IDisposable
         load.Disposed.Should().Be(3);
     }
 
-    // Coordinated omission: the nine calls that were due while the first stalled waited, too, and their latency says
-    // so.
+    // Avoids coordinated omission: nine calls were due while the first call stalled, and their latency must include
+    // that wait.
     [Fact]
     public async Task Run_AtARateBehindAStall_CountsLatencyFromWhenACallWasDue()
     {
@@ -42,7 +42,7 @@ public sealed class LoadRunTests : IDisposable
         );
 
         result.Done.Should().Be(10);
-        result.Latency.Micros(100).Should().BeInRange(50_000, 50_100); // three digits of precision
+        result.Latency.Micros(100).Should().BeInRange(50_000, 50_100); // The histogram keeps three digits.
         result.Latency.Micros(0).Should().BeInRange(40_900, 41_100);
     }
 
@@ -145,7 +145,7 @@ public sealed class LoadRunTests : IDisposable
             }
         );
 
-        // Measuring begins when the call is under way, and its time is over at once.
+        // The measurement begins while the call is in flight, and ends at once.
         var plan = Plan(clients: 1) with
         {
             WarmUp = TimeSpan.FromTicks(1),
@@ -165,7 +165,7 @@ public sealed class LoadRunTests : IDisposable
     {
         var calls = 0;
         var load = new FakeWorkload((_, _, _) => new ValueTask<long>(Interlocked.Increment(ref calls)));
-        // A client that already runs has time for a call before the count begins.
+        // OnMeasuring blocks briefly, so that a client that was started too early would make an uncounted call.
         var plan = Plan(clients: 1) with
         {
             WarmUp = TimeSpan.Zero,
@@ -177,7 +177,7 @@ public sealed class LoadRunTests : IDisposable
         (await new LoadRun(load, plan).RunAsync(CancellationToken.None)).Done.Should().Be(calls);
     }
 
-    // The run's own token follows the caller's a moment later.
+    // The call fails after the caller's token is cancelled, but before the run's linked token is.
     [Fact]
     public async Task Run_WithACallThatFailsAsTheRunIsCancelled_KeepsWhatItMeasured()
     {

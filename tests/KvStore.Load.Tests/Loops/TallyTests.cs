@@ -37,7 +37,7 @@ public sealed class TallyTests
             _time.Advance(TimeSpan.FromSeconds(1));
         }
 
-        _time.Advance(TimeSpan.FromMilliseconds(5)); // nobody ends a run to the millisecond
+        _time.Advance(TimeSpan.FromMilliseconds(5)); // A real run ends slightly after a full second.
         _tally.End();
 
         _tally.Result("x").Timeline.Should().Equal(2L, 0L, 5L);

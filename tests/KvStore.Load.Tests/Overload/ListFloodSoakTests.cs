@@ -62,7 +62,7 @@ public sealed class ListFloodSoakTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// A member that works on all lists at once, or only on those whose time is nearly up, finishes none of them.
+    /// A member would finish no list in time if it worked on all lists at once, or only on lists whose timeout is near.
     /// </summary>
     [Fact(Skip = "set KVSTORE_LIST_FLOOD_SECONDS", SkipUnless = nameof(IsAskedFor))]
     public async Task SomeLists_OfAFloodWithTimeouts_FinishInTime()
@@ -85,7 +85,7 @@ public sealed class ListFloodSoakTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// The lists have a process of their own, because their answers would hold up the probes in this one.
+    /// Sends the lists from a separate process, because their responses would delay the probes in the test's process.
     /// </summary>
     private static Task<ProcessResult> FloodAsync(MeasuredCluster cluster)
     {

@@ -8,9 +8,9 @@ using static System.FormattableString;
 namespace KvStore.Load.Tests;
 
 /// <summary>
-/// Three members with mutual TLS get four times the puts that they carry, for KVSTORE_OVERLOAD_SECONDS. Leases, health
-/// checks, compactions, lists, a watch and quiet clients run beside the puts from the start, so the limit includes
-/// their cost. The flooder is promised no rate and no latency.
+/// Three members with mutual TLS get four times the puts that they can handle, for KVSTORE_OVERLOAD_SECONDS. Leases,
+/// health checks, compactions, lists, a watch and quiet clients run beside the puts from the start, so the measured
+/// capacity includes their cost. The flooding client is promised no rate and no latency.
 /// </summary>
 [Trait("Tier", "soak")]
 public sealed class OverloadSoakTests(ITestOutputHelper output)
@@ -22,15 +22,17 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private const int ListedKeys = 500;
 
     /// <summary>
-    /// The flooder has up to 7 s of work queued, which takes 14 s beside its half load. The members get 5 s more.
+    /// The flooding client has up to 7 s of work queued, which takes 14 s to drain at half load. The members get 5 s of
+    /// slack.
     /// </summary>
     private const int SecondsToNormalMax = 19;
 
-    /// <summary>The last step must show three normal seconds in a row.</summary>
+    /// <summary>The last step is long enough for the recovery, followed by three seconds of normal service.</summary>
     private const int ReturnSeconds = SecondsToNormalMax + 3;
 
     /// <summary>
-    /// How long the limit is measured. Ten seconds on a shared machine can be a third faster than its usual rate.
+    /// How long the maximum throughput is measured. On a shared machine, a sample of ten seconds can be a third too
+    /// high.
     /// </summary>
     private const int LimitSecondsMax = 20;
 
@@ -40,7 +42,9 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     /// </summary>
     private const int LogLinesMax = 20;
 
-    /// <summary>A line about refusals and one about late heartbeats, each every ten seconds.</summary>
+    /// <summary>
+    /// A member may log one line about refusals and one line about late heartbeats every ten seconds.
+    /// </summary>
     private const int LogLinesPerMinuteMax = 12;
 
     private static readonly string? _seconds = Environment.GetEnvironmentVariable("KVSTORE_OVERLOAD_SECONDS");

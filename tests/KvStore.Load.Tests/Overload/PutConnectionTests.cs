@@ -6,7 +6,7 @@ using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>The test plays the server, frame by frame.</summary>
+/// <summary>The test acts as the HTTP/2 server of the load generator's connection, frame by frame.</summary>
 public sealed class PutConnectionTests
 {
     private const byte Last = Http2Frame.EndHeaders | Http2Frame.EndStream;

@@ -39,7 +39,10 @@ internal sealed class PutLedger(KeySpace keys)
             EntryOf(number).Events++;
     }
 
-    /// <summary>The first faults in the events of a watch that has reached this revision.</summary>
+    /// <summary>
+    /// Describes the first few puts whose events are missing, duplicated or unexpected. The watch must have reached
+    /// <c>revision</c>.
+    /// </summary>
     public string[] FaultsOfEvents(long revision)
     {
         string? FaultOf(Entry put, int number) =>
@@ -56,7 +59,7 @@ internal sealed class PutLedger(KeySpace keys)
             return [.. _puts.Select(FaultOf).OfType<string>().Take(ExamplesMax)];
     }
 
-    /// <summary>The first faults in a list of all keys.</summary>
+    /// <summary>Describes the first few stored keys that contradict the outcomes of the puts.</summary>
     public string[] FaultsOfStore(IEnumerable<KeyValue> stored)
     {
         var pairs = stored.ToDictionary(static pair => pair.Key);

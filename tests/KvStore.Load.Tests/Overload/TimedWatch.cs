@@ -19,7 +19,8 @@ internal sealed class TimedWatch : IAsyncDisposable
     private readonly Task _reading;
     private readonly RepeatedCall _sampling;
 
-    // The revisions that puts had reached at some moments, and that the watch has not reached yet.
+    // Timestamped samples of the revision that the puts had reached. A sample stays until the watch reaches its
+    // revision.
     private readonly Queue<(long Timestamp, long Revision)> _ahead = new();
     private long _revision;
 

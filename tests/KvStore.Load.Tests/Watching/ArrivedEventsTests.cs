@@ -28,7 +28,7 @@ public sealed class ArrivedEventsTests
 
         var result = _tally.Result("x");
         (result.Done, result.Latency.Count, result.BytesReceived).Should().Be((3L, 3L, 3L * EventStamp.Length));
-        result.Latency.Micros(0).Should().BeInRange(1990, 2010); // three digits of precision
+        result.Latency.Micros(0).Should().BeInRange(1990, 2010); // The histogram keeps three digits.
         result.Latency.Micros(100).Should().Be(result.Latency.Micros(0));
     }
 

@@ -8,8 +8,8 @@ namespace KvStore.Load.Tests;
 public sealed class BatchPutWorkloadTests
 {
     [Theory]
-    [InlineData(250, 256, 3)] // 100 puts each: servers refuse more than 128 operations
-    [InlineData(50, 10_240, 2)] // 25 each: no transaction is larger than a quarter of a mebibyte
+    [InlineData(250, 256, 3)] // A batch has 100 puts, because servers refuse more than 128 operations.
+    [InlineData(50, 10_240, 2)] // A batch has 25 puts, to stay within 256 KiB.
     [InlineData(2, 1_048_576, 2)]
     public void Batches_WriteEveryKeyOnce(long count, int valueBytes, long calls)
     {
