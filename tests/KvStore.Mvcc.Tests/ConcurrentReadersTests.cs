@@ -5,16 +5,15 @@ using KvStore.Simulation;
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// Readers on real threads while the writer writes, deletes, compacts and reclaims. The data carries its own proof: all
-/// keys are written in one transaction with one number, so a view must see one number everywhere, and the number that
-/// belongs to its revision.
+/// Readers run on real threads while the writer puts, deletes, compacts and reclaims memory. Each transaction writes
+/// its round number to all keys, so every key of a view must have the number that belongs to the revision being read.
 /// </summary>
 public sealed class ConcurrentReadersTests
 {
     private const int Keys = 300;
     private const int Rounds = 50;
 
-    /// <summary>M14, and the reclaim of nodes, records, key bytes and revisions under readers.</summary>
+    /// <summary>M14: views stay consistent while tree nodes, records, key bytes and revisions are reclaimed.</summary>
     [Fact]
     public async Task Views_ReadWhileTheWriterRuns_SeeOneWholeTransaction()
     {
@@ -117,7 +116,7 @@ public sealed class ConcurrentReadersTests
         for (var cursor = view.Seek([0], [0], revision); cursor.MoveNext(); seen++)
         {
             Assert.True(cursor.Key.SequenceEqual(KeyOf(seen, round)));
-            // Not Assert.Equal: the readers are to read, not to compare.
+            // Assert.Equal is avoided, because it is so slow that the readers would spend little time reading.
             Assert.True(cursor.Version.Modified.Main.Value == at);
             if (seen % 50 != 0)
                 continue;

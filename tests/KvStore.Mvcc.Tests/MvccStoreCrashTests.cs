@@ -3,12 +3,12 @@ using KvStore.Simulation;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>The store against the model, while its member crashes or its writes fail.</summary>
+/// <summary>Compares the store with the model after crashes and failed writes.</summary>
 public sealed class MvccStoreCrashTests
 {
     /// <summary>
-    /// M1, M2, M8, M10: a crash loses a suffix of the writes; what is left is the state of exactly the batch whose
-    /// consistent index is stored, and the sweep goes on from it.
+    /// M1, M2, M8, M10: a crash loses a suffix of the writes. The store must then hold exactly the state at its stored
+    /// consistent index, and the sweep must resume from there.
     /// </summary>
     [Theory]
     [MemberData(nameof(MvccStoreModelTests.Seeds), MemberType = typeof(MvccStoreModelTests))]
@@ -29,8 +29,8 @@ public sealed class MvccStoreCrashTests
     }
 
     /// <summary>
-    /// M1, M5, M10: the first, the second, … write fails, whatever it is (a batch, a compaction mark, a step of the
-    /// sweep), and the member restarts: always at the state of the stored consistent index, until a run gets through.
+    /// M1, M5, M10: fails the first write, then the second, and so on, until a run succeeds. The write may be a batch,
+    /// a compaction mark or a step of the sweep. Each restart must find the state at the stored consistent index.
     /// </summary>
     [Fact]
     public void Store_EachWriteFailsInTurn_RestartsAtItsConsistentIndex()

@@ -2,9 +2,7 @@ using KvStore.RocksDb;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>
-/// The store against the dumb model, under seeded random operations. A failing seed is the reproduction.
-/// </summary>
+/// <summary>Compares the store with a naive model under random operations. The seed reproduces a failure.</summary>
 public sealed class MvccStoreModelTests
 {
     public static TheoryData<ulong, int> Seeds()
@@ -70,7 +68,7 @@ public sealed class MvccStoreModelTests
         }
     }
 
-    /// <summary>The same operations on the real store: Mvcc and RocksDB agree about the interface.</summary>
+    /// <summary>Runs the random operations on RocksDB instead of the simulated store.</summary>
     [Theory]
     [InlineData(1, 6)]
     [InlineData(2, 60)]

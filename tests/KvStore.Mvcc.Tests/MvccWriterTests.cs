@@ -51,7 +51,6 @@ public sealed class MvccWriterTests
         view.Count([0], [0], Revision.Zero).Should().Be(0);
     }
 
-    /// <summary>A transaction that changes nothing consumes no revision.</summary>
     [Fact]
     public void EndTxn_NothingChanged_ConsumesNoRevision()
     {
@@ -61,7 +60,7 @@ public sealed class MvccWriterTests
     }
 
     /// <summary>
-    /// M13: delete, then put within one transaction: sub-revisions in order, the version begins again at 1.
+    /// M13: the delete and the put get consecutive sub-revisions, and the key's version restarts at 1.
     /// </summary>
     [Fact]
     public void Put_AfterADeleteInTheSameTxn_BeginsANewLife()
@@ -105,7 +104,9 @@ public sealed class MvccWriterTests
         history.Select(one => one.Previous).Should().Equal(expected);
     }
 
-    /// <summary>M14: what a transaction has written is read within it, and by nobody else before the commit.</summary>
+    /// <summary>
+    /// M14: the writer reads its own uncommitted writes, but views do not see them before the commit.
+    /// </summary>
     [Fact]
     public void TryGet_UncommittedPut_IsSeenByTheWriterOnly()
     {
@@ -131,7 +132,7 @@ public sealed class MvccWriterTests
         _writesUntilFailure = 1;
         Commit().Dispose();
         _disk.Crash();
-        // All of it or nothing: the crash keeps or loses the one write.
+        // The crash keeps or loses the single write as a whole, so the revision must match the consistent index.
         var survived = MvccStore.Open(_disk.Open("db"), new MvccOptions(), new SilentTrace());
         survived
             .Writer.Current.Should()
@@ -163,7 +164,7 @@ public sealed class MvccWriterTests
         restarted.ConsistentIndex.Should().NotBe(new LogIndex(9));
     }
 
-    /// <summary>A view that is closed must not be read: its memory may be somebody else's by now.</summary>
+    /// <summary>A closed view must not be read, because its memory may have been reused.</summary>
     [Fact]
     public void View_ReadAfterClosing_BreaksAnInvariant()
     {
@@ -174,7 +175,8 @@ public sealed class MvccWriterTests
     }
 
     /// <summary>
-    /// M7 is refused above; here a revision that slipped through must not be answered from freed memory.
+    /// M7: higher layers refuse compacted and future revisions. If such a read slips through, it must not be answered
+    /// from freed memory.
     /// </summary>
     [Fact]
     public void Read_OutsideTheReadableRevisions_BreaksAnInvariant()
@@ -243,7 +245,8 @@ public sealed class MvccWriterTests
     }
 
     /// <summary>
-    /// Keys of which one is a prefix of another interleave in the k table, since the revision follows the key there.
+    /// If one key is a prefix of another, their rows interleave in the k table, because each row's key ends with the
+    /// revision.
     /// </summary>
     [Fact]
     public void Open_RowsOfAKeyAmongThoseOfALongerOne_BuildsTheSameIndex()

@@ -6,8 +6,8 @@ using KvStore.Simulation;
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// Stored pairs in the order of their writing are stepped to, others searched for: each read gives the pair that was
-/// asked for.
+/// A view steps an iterator to pairs that are read in revision order, and looks up other pairs directly. Both ways must
+/// return the requested pair.
 /// </summary>
 public sealed class RevisionReadsTests : IDisposable
 {
@@ -168,8 +168,8 @@ public sealed class RevisionReadsTests : IDisposable
     }
 
     /// <summary>
-    /// Keys are written, written again and deleted at random, and reads jump between near and far, back and forth, with
-    /// places that are empty.
+    /// Keys are overwritten and deleted at random. The reads jump short and long distances in both directions, and also
+    /// ask for revisions that have no pair.
     /// </summary>
     [Fact]
     public void ReadsInAnyOrder_GiveWhatASearchGives()
@@ -261,7 +261,7 @@ public sealed class RevisionReadsTests : IDisposable
         return places.ConvertAll(place => Protocol(body.WrittenSpan[place]));
     }
 
-    /// <summary>The value is the last but the numbers before it: field 5.</summary>
+    /// <summary>Returns the value of an encoded KeyValue, which is its field 5.</summary>
     private static string Protocol(ReadOnlySpan<byte> pair)
     {
         while (Wire.TryReadField(ref pair, out var field, out _, out _, out var bytes))

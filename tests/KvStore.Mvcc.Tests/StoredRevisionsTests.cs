@@ -17,7 +17,9 @@ public sealed class StoredRevisionsTests
         StoredRevisions.ReadCompaction(_script.Disk).Should().Be((new Revision(9), new Revision(4)));
     }
 
-    /// <summary>etcd hashes the bucket's name, and the key of the empty record that its bump leaves.</summary>
+    /// <summary>
+    /// A revision bump leaves an empty record in etcd. etcd's hash covers the bucket's name and that record's key.
+    /// </summary>
     [Fact]
     public void Bump_IsInEtcdsHash_ButNotInThatForMembers()
     {

@@ -19,14 +19,17 @@ public sealed class CompactionTests
         _store = MvccStore.Open(_rows, new MvccOptions(), _trace);
     }
 
-    /// <summary>M9: the live version at r stays, older ones go, newer ones stay.</summary>
+    /// <summary>
+    /// M9: a compaction keeps the version that is live at its revision and all newer versions, and removes older
+    /// versions.
+    /// </summary>
     [Fact]
     public void Sweep_LiveKey_KeepsItsVersionAtTheCompactedRevision()
     {
-        Put("a"); // 2
-        Put("a"); // 3
-        Put("b"); // 4
-        Put("a"); // 5
+        Put("a"); // revision 2
+        Put("a"); // revision 3
+        Put("b"); // revision 4
+        Put("a"); // revision 5
         Compact(4);
         Stored().Should().Equal("3_0", "4_0", "5_0");
         using var view = _store.OpenView();
@@ -35,24 +38,24 @@ public sealed class CompactionTests
         version.Version.Should().Be(2);
     }
 
-    /// <summary>M9: a delete below r is gone with its key; nothing of the key is left in memory either.</summary>
+    /// <summary>M9: a key that was deleted before the compacted revision leaves nothing on disk or in memory.</summary>
     [Fact]
     public void Sweep_DeletedBelow_LeavesNothing()
     {
         Put("a");
-        Delete("a"); // 3
-        Put("b"); // 4
+        Delete("a"); // revision 3
+        Put("b"); // revision 4
         Compact(4);
         Stored().Should().Equal("4_0");
         _store.State.Slabs.Records.Used.Should().Be(1);
     }
 
-    /// <summary>M9: a watch from exactly r still gets the delete at r, and the next compaction removes it.</summary>
+    /// <summary>M9: a watch that starts at the compacted revision must still get a delete of that revision.</summary>
     [Fact]
     public void Sweep_DeletedAtTheCompactedRevision_KeepsTheDeleteUntilTheNextOne()
     {
         Put("a");
-        Delete("a"); // 3
+        Delete("a"); // revision 3
         Compact(3);
         Stored().Should().Equal("3_0");
         using (var view = _store.OpenView())
@@ -61,23 +64,25 @@ public sealed class CompactionTests
             view.ReadEvents(WantedKeys.All, new Revision(3), new Revision(3), 10, 1000, withPrevious: true, events);
             var deleted = events.Should().ContainSingle().Which;
             deleted.Type.Should().Be(KeyEventType.Delete);
-            // W11: the version before it is compacted, so there is no prev_kv.
+            // W11: the version before the delete is compacted, so the event has no prev_kv.
             deleted.Previous.Should().BeNull();
         }
 
-        Put("b"); // 4
+        Put("b"); // revision 4
         Compact(4);
         Stored().Should().Equal("4_0");
     }
 
-    /// <summary>M9: a key deleted below r and put again above it keeps the put alone.</summary>
+    /// <summary>
+    /// M9: if a key is deleted before the compacted revision and put again after it, only the put remains.
+    /// </summary>
     [Fact]
     public void Sweep_DeletedBelowAndCreatedAbove_KeepsTheNewLife()
     {
         Put("a");
-        Delete("a"); // 3
-        Put("b"); // 4
-        Put("a"); // 5
+        Delete("a"); // revision 3
+        Put("b"); // revision 4
+        Put("a"); // revision 5
         Compact(4);
         Stored().Should().Equal("4_0", "5_0");
         using var view = _store.OpenView();
@@ -106,7 +111,8 @@ public sealed class CompactionTests
     }
 
     /// <summary>
-    /// The compaction counts at once, the removal waits for the views that may still read what it removes.
+    /// New views see the compaction at once, but the sweep waits for older views, which may still read the compacted
+    /// versions.
     /// </summary>
     [Fact]
     public void Sweep_ViewOpenedBeforeTheCompaction_WaitsUntilItCloses()
@@ -134,7 +140,7 @@ public sealed class CompactionTests
     public void Sweep_TwoCompactionsScheduled_FinishesBothInOrder()
     {
         for (var i = 0; i < 6; i++)
-            Put("a"); // 2..7
+            Put("a"); // revisions 2 to 7
         Schedule(3);
         _store.Sweep.Next(1).Should().Be(SweepProgress.More);
         Schedule(6);
@@ -146,13 +152,13 @@ public sealed class CompactionTests
     }
 
     /// <summary>
-    /// M10: the marks are apart while batches are missing, also over a restart, and together at the end.
+    /// M10: the finished revision stays behind the scheduled revision until the sweep completes, also across a restart.
     /// </summary>
     [Fact]
     public void Sweep_RestartedInTheMiddle_Resumes()
     {
         for (var i = 0; i < 10; i++)
-            Put("a"); // 2..11
+            Put("a"); // revisions 2 to 11
         Schedule(9);
         _store.Sweep.Next(3).Should().Be(SweepProgress.More);
         Restart();
@@ -164,12 +170,12 @@ public sealed class CompactionTests
         _store.Sweep.Next(100).Should().Be(SweepProgress.Idle);
     }
 
-    /// <summary>M8: the current revision survives a compaction at it that removes every key.</summary>
+    /// <summary>M8: a compaction at the current revision must not lose that revision, even if no key is left.</summary>
     [Fact]
     public void Open_EverythingDeletedAndCompacted_KeepsTheRevision()
     {
         Put("a");
-        Delete("a"); // 3
+        Delete("a"); // revision 3
         Compact(3);
         Restart();
         _store.Writer.Current.Should().Be(new Revision(3));
@@ -177,7 +183,9 @@ public sealed class CompactionTests
         _store.Writer.Current.Should().Be(new Revision(4));
     }
 
-    /// <summary>The work of a sweep is what it removes: a large store with little garbage takes one step.</summary>
+    /// <summary>
+    /// A sweep's work depends on the number of versions that it removes, not on the size of the store.
+    /// </summary>
     [Fact]
     public void Sweep_LittleGarbageInALargeStore_TakesOneStep()
     {
@@ -211,7 +219,7 @@ public sealed class CompactionTests
     {
         Schedule(revision);
         _store.Sweep.Next(1000).Should().Be(SweepProgress.Finished);
-        // The next publication frees what the sweep has retired.
+        // The next commit frees the index memory that the sweep has retired.
         _store.Writer.Commit();
     }
 

@@ -7,7 +7,8 @@ using KvStore.Simulation;
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// M12: the hash is etcd's, byte for byte, and depends on nothing but the revision and the compacted one.
+/// M12: the hash equals etcd's hash. For the same history, it depends only on the hashed revision and the compacted
+/// revision.
 /// </summary>
 public sealed class KvHashTests
 {
@@ -45,7 +46,7 @@ public sealed class KvHashTests
         Run(revision => revision + (Cycle / 2), revision => revision + (Revisions / 2)).Should().Equal(expected);
     }
 
-    /// <summary>The same at the current revision.</summary>
+    /// <summary>The expected values are those that etcd's tests pin for hashes at the current revision.</summary>
     [Fact]
     public void Hash_EtcdsSequenceAtTheLastRevision_GivesEtcdsValues()
     {
@@ -75,8 +76,8 @@ public sealed class KvHashTests
     }
 
     /// <summary>
-    /// M11, M12: before, during and after a sweep, in slices of any size, the hash at every readable revision is what
-    /// the algorithm gives when it is computed from the model, with the index and without it.
+    /// M11, M12: the hash at every readable revision equals the model's hash. This holds before, during and after a
+    /// sweep, for slices of any size, and with or without the index.
     /// </summary>
     [Theory]
     [InlineData(1)]
@@ -159,8 +160,9 @@ public sealed class KvHashTests
     }
 
     /// <summary>
-    /// etcd 3.5.30 gave this value after a compaction and a transaction that deletes all keys and puts one of them
-    /// again: its index keeps nothing at that revision, so that what the compaction has left counts.
+    /// The expected hash is from etcd 3.5.30. After a compaction, a transaction deletes all keys and puts one key
+    /// again. etcd's index then has no version to keep at that revision, so etcd hashes everything that the compaction
+    /// left.
     /// </summary>
     [Fact]
     public void Hash_AllKeysDeletedAndOnePutAgainInTheHashedRevision_IsEtcds()
@@ -244,8 +246,8 @@ public sealed class KvHashTests
     private static uint HashOfModel(KeyModel model, long at)
     {
         var kept = model.Range([0], [0], at);
-        // With nothing kept etcd leaves nothing out: what counts is what the finished sweep has left. A key that the
-        // hashed revision deletes and puts again is not kept.
+        // If etcd's set of kept versions is empty, etcd hashes everything that the compaction left. A key that the
+        // hashed revision deletes and puts again is not in that set.
         var ignoresKept = kept.All(version =>
             version.Created == at && at > model.Compacted && model.Get(version.Key, at - 1) is not null
         );

@@ -2,12 +2,12 @@ using KvStore.Primitives;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>Past events from a view, as lagging watchers read them.</summary>
+/// <summary>Tests reading past events from a view, as lagging watchers do.</summary>
 public sealed class HistoryTests
 {
     /// <summary>
-    /// W7, W11: from any readable revision to any later one, in portions of any size, with a sweep going on: every
-    /// event once, in order, whole revisions together, with its previous version unless that is compacted.
+    /// W7, W11: reads random revision ranges in portions of random size during a sweep. Each event must come once and
+    /// in order, with its previous version unless that is compacted. No revision may be split between portions.
     /// </summary>
     [Theory]
     [InlineData(1, 4)]
@@ -39,7 +39,7 @@ public sealed class HistoryTests
     public void WantedKeys_HaveTheStartOfARange_ButNotItsEnd(string key, bool isWanted) =>
         new WantedKeys([("b"u8.ToArray(), "d"u8.ToArray())]).Contains([(byte)key[0]]).Should().Be(isWanted);
 
-    /// <summary>Single keys, ranges, and ranges without an end, which may overlap.</summary>
+    /// <summary>Returns a random mix of single keys, bounded ranges and open-ended ranges, which may overlap.</summary>
     private static List<(byte[] From, byte[]? To)> SomeRanges(StoreScript script)
     {
         var keys = script.Model.History(1, script.Model.Current).Select(static v => v.Key).Append([1]).ToArray();

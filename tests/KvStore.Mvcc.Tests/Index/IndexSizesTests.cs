@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// The model tests compare the sizes of random ranges (<see cref="StoreScript"/>), but their values are short.
+/// Tests the index's size figures with long values. The model tests (<see cref="StoreScript"/>) check these figures
+/// only with short values.
 /// </summary>
 public sealed class IndexSizesTests
 {

@@ -4,8 +4,7 @@ using KvStore.Simulation;
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// The tree at a size with several levels: it grows and shrinks by whole levels, and every rule of its nodes holds on
-/// the way.
+/// Grows the index tree to several levels and shrinks it again, checking the invariants of its nodes along the way.
 /// </summary>
 public sealed class IndexTreeTests
 {

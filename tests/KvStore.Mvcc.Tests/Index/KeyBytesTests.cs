@@ -4,9 +4,7 @@ namespace KvStore.Mvcc.Tests;
 
 public sealed class KeyBytesTests
 {
-    /// <summary>
-    /// Keys of all sizes come and go, the very large ones too; every one reads back, and the memory is used again.
-    /// </summary>
+    /// <summary>The random keys have all sizes, including very large sizes.</summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -48,7 +46,9 @@ public sealed class KeyBytesTests
         bytes.UsedBytes.Should().Be(0);
     }
 
-    /// <summary>The first key may be one that needs an array of its own; reference 0 stays "no key".</summary>
+    /// <summary>
+    /// A huge key gets an array of its own. Even as the first key, it must not get reference 0, which means "no key".
+    /// </summary>
     [Fact]
     public void KeyBytes_FirstKeyIsHuge_HasAReference()
     {

@@ -89,7 +89,7 @@ internal sealed class IndexAudit
             Holds(record.Next == next);
             next = number;
             Records++;
-            // Compaction cuts the oldest away, so a version without an older one may hide when it came to life.
+            // Compaction removes the oldest records, so the record that created the key may be missing from the chain.
             if (record.ChangesLiveness)
                 changed = Math.Max(changed, record.Main);
         }
@@ -107,7 +107,9 @@ internal sealed class IndexAudit
         }
     }
 
-    /// <summary>Asked millions of times, where xunit's comparisons would take longer than the walk.</summary>
+    /// <summary>
+    /// A cheap assertion. It runs millions of times, and xunit's assertions would take longer than the walk itself.
+    /// </summary>
     private static void Holds(bool rule, [CallerArgumentExpression(nameof(rule))] string text = "")
     {
         if (!rule)

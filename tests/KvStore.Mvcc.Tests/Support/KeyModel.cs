@@ -1,7 +1,7 @@
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// The dumb model: every version of every key ever written, in lists; every answer by looking through them all.
+/// A naive model of the store. It keeps every version of every key in lists, and answers each query by scanning them.
 /// </summary>
 internal sealed class KeyModel
 {
@@ -24,7 +24,7 @@ internal sealed class KeyModel
 
     public void Compact(long revision) => Compacted = revision;
 
-    /// <summary>A crash has lost everything after a batch.</summary>
+    /// <summary>Rolls the model back to the last batch that survived a crash.</summary>
     public void ForgetAfter(long current, long compacted)
     {
         Current = current;
@@ -77,8 +77,8 @@ internal sealed class KeyModel
             : null;
 
     /// <summary>
-    /// The versions left by a finished compaction at r: everything above r, the live version at r, the deletes at r,
-    /// and versions that the same revision built on them.
+    /// Returns the versions that a finished compaction leaves: all later versions, the versions that are live at its
+    /// revision, and the deletes at that revision with the changes that follow them.
     /// </summary>
     public List<Version> Survivors(long compacted)
     {

@@ -5,7 +5,8 @@ using KvStore.Simulation;
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// Drives a store and the model side by side with seeded random operations, and compares whatever can be asked.
+/// Applies the same seeded random operations to a store and to the model, and compares their answers to every kind of
+/// read.
 /// </summary>
 internal sealed class StoreScript
 {
@@ -16,7 +17,9 @@ internal sealed class StoreScript
     private readonly IOrderedStoreProvider _provider;
     private readonly string _directory;
 
-    /// <summary>After each batch, by its consistent index: the current and the compacted revision.</summary>
+    /// <summary>
+    /// The current and the compacted revision after each batch, indexed by the batch's consistent index.
+    /// </summary>
     private readonly List<(long Current, long Compacted)> _batches = [(1, 0)];
 
     public StoreScript(ulong seed, int keys, SimulatedStoreOptions? options = null)
@@ -90,7 +93,7 @@ internal sealed class StoreScript
             CloseView(0);
     }
 
-    /// <summary>An orderly restart: everything written is there.</summary>
+    /// <summary>Restarts the store cleanly, so that no write is lost.</summary>
     public void Restart()
     {
         CloseViews();
@@ -172,7 +175,8 @@ internal sealed class StoreScript
     }
 
     /// <summary>
-    /// A batch after the sweep frees what the sweep has retired; it may bring a compaction of its own.
+    /// Finishes all sweeps, and compares the store with the model. The extra batch frees the memory that the sweep
+    /// retired; it may schedule another compaction, so a second sweep follows.
     /// </summary>
     public void SettleAndCompare()
     {
@@ -184,8 +188,8 @@ internal sealed class StoreScript
     }
 
     /// <summary>
-    /// No view is open and no sweep is due: the memory holds what the tree refers to, the store what the model says,
-    /// and nothing else.
+    /// Checks for leaks when no view is open and no sweep is due. The memory must hold only what the tree refers to,
+    /// and the store only the model's versions.
     /// </summary>
     public void CompareAtRest()
     {
@@ -365,7 +369,7 @@ internal sealed class StoreScript
     }
 
     /// <summary>
-    /// Keys that are prefixes of each other, with the lowest and highest bytes, some behind a long common beginning.
+    /// Generates awkward keys: they are prefixes of each other, contain 0x00 and 0xff, and some share a long prefix.
     /// </summary>
     private byte[][] MakeKeys(int count)
     {
