@@ -8,7 +8,8 @@ using KvStore.Testing;
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>
-/// The member Open knows the member Closed at a port where that one does not listen. Closed can dial Open.
+/// The member Open cannot dial the member Closed, because it has a port for Closed where nothing listens. Closed can
+/// dial Open.
 /// </summary>
 public sealed class CallBackTests : IAsyncDisposable
 {
@@ -239,7 +240,8 @@ public sealed class CallBackTests : IAsyncDisposable
         await StartAsync(connectTimeout: TimeSpan.FromSeconds(1));
         await UntilConnectedAsync();
         _gateOfOpen.Refuses = true;
-        // Only this stream has no connection yet. It drops its frames when the attempt has failed.
+        // The snapshot stream is the only stream without a connection yet. It drops its frames when its attempt to
+        // connect fails.
         var dropped = Open.Network.Counters.Single().FramesDropped;
         Open.Network.TrySend(Closed.Id, PeerChannel.Snapshot, new byte[1]).Should().BeTrue();
         await Until.TrueAsync(() => Open.Network.Counters.Single().FramesDropped > dropped, Patience);

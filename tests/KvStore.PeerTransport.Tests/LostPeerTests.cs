@@ -16,8 +16,7 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>
-/// A peer that goes away without a word is an everyday event: nothing that the web server logs as an unhandled
-/// exception.
+/// A peer that vanishes without closing its connection is normal, so Kestrel must not log an unhandled exception.
 /// </summary>
 public sealed class LostPeerTests : ILoggerProvider, ILogger
 {
@@ -27,8 +26,8 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
     private readonly TaskCompletionSource _lost = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
-    /// Method: between the socket and the web server the connection ends as the kernel ends it after a cut cable, once
-    /// the stream is open.
+    /// Once the stream is open, a wrapper between the socket and Kestrel fails the connection, as the kernel does after
+    /// a cable is cut.
     /// </summary>
     [Fact]
     public async Task Stream_OfAPeerThatTimesOut_EndsWithoutAWarning()
@@ -76,7 +75,7 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
             }
         });
         await app.StartAsync();
-        _warnings.Clear(); // of the endpoint's protocols
+        _warnings.Clear(); // Discards Kestrel's startup warnings about the endpoint's protocols.
         using var peer = new TcpClient();
         await peer.ConnectAsync(
             IPAddress.Loopback,
@@ -122,7 +121,7 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
 
     void IDisposable.Dispose() { }
 
-    /// <summary>Hands on what comes, until it is cut.</summary>
+    /// <summary>Forwards the socket's input until the task <c>cut</c> completes.</summary>
     private sealed class Cable : IDuplexPipe
     {
         private readonly Pipe _arriving = new();

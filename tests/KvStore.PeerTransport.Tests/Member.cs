@@ -68,7 +68,9 @@ internal sealed class Member : IAsyncDisposable
 
     public void Start() => Network.Start(Inbox);
 
-    /// <summary>Sends until the queue takes it: frames are lost while there is no connection yet.</summary>
+    /// <summary>
+    /// Waits for the connection, and then sends the frame. A frame that is sent earlier may be dropped.
+    /// </summary>
     public async Task SendUntilTakenAsync(Member to, PeerChannel channel, byte[] frame)
     {
         while (Network.ConnectedFor(to.Id) is null)

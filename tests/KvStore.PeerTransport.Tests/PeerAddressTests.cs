@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>
-/// Addresses from a stored member list or from a peer's handshake may be anything. A member at one that cannot be
-/// dialled is not reachable, which is logged, and nothing else happens.
+/// A stored member list or a peer's handshake may contain any address. If an address cannot be dialled, the member is
+/// only logged and reported as unreachable.
 /// </summary>
 public sealed class PeerAddressTests
 {
@@ -33,7 +33,7 @@ public sealed class PeerAddressTests
         why.Should().Contain($"URL address does not have the form \"host:port\": {url}");
         (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Patience)).Should().Be(Lost);
 
-        // The operator gives it another address.
+        // Gives the unreachable member a valid address, as an operator would.
         a.Meet(b);
         await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Patience);
         (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Should().Equal(new byte[] { 1 });
@@ -62,7 +62,9 @@ public sealed class PeerAddressTests
             .Be((a.Id, 1));
     }
 
-    /// <summary>The transports are not started: those of the addresses that can be dialled would be.</summary>
+    /// <summary>
+    /// The transports are not started, because they would dial the random addresses that happen to be valid.
+    /// </summary>
     [Fact]
     public async Task OddAddresses_StoredOrInAHandshake_EndNothing()
     {

@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>A refusal is understood by its code, and by its text only if an older release sent it.</summary>
+/// <summary>
+/// A member recognizes a peer's refusal by its code. It compares the text only if an older release sent the refusal.
+/// </summary>
 public sealed class PeerAnswerTests
 {
     // These texts are those of older releases, which compare them letter by letter.

@@ -64,7 +64,7 @@ public sealed class PeerFramesTests
         return frame;
     }
 
-    /// <summary>Gives as much as it likes at a time.</summary>
+    /// <summary>A stream that returns a random number of bytes from each read.</summary>
     private sealed class Pieces(byte[] bytes, Prng random) : MemoryStream(bytes)
     {
         public int LargestRead { get; private set; }

@@ -52,7 +52,10 @@ public sealed class PeerHandshakeTests
             .Be(PeerAnswer.Refuse(PeerRefusal.OtherMember, "member ID mismatch: sent to 3, this is 2"));
     }
 
-    /// <summary>Its address may be spelled in another way than the new member's, so only the answer shows it.</summary>
+    /// <summary>
+    /// The removed member and its successor may spell the same address differently, so only the handshake's answer
+    /// reveals the replacement.
+    /// </summary>
     [Fact]
     public async Task Member_RemovedAndReplacedAtItsAddress_IsNoLongerDialled()
     {

@@ -92,7 +92,7 @@ public sealed class PeerNetworkTests
                 ReconnectMax = TimeSpan.FromHours(1),
             }
         );
-        // Nobody listens there, and the link is not started: what is sent waits.
+        // The transport is not started, so the frames stay in their queues.
         a.Network.SetPeer(new MemberId(2), ["http://127.0.0.1:1"]);
         a.Network.TrySend(new MemberId(2), PeerChannel.Control, new byte[600]).Should().BeTrue();
         a.Network.TrySend(new MemberId(2), PeerChannel.Control, new byte[600]).Should().BeFalse();
@@ -137,7 +137,8 @@ public sealed class PeerNetworkTests
     public async Task Peer_Restarts_IsLostAndConnectedAgain()
     {
         var lost = new TaskCompletionSource<string>();
-        // The log stream's own loss: what is sent before it has noticed goes down with it.
+        // Waits for the loss of the log stream in particular, because frames are lost if they are sent before that
+        // stream notices.
         await using var a = await Member.StartAsync(
             1,
             new PeerEvents
@@ -176,17 +177,18 @@ public sealed class PeerNetworkTests
             1,
             new PeerEvents { OnDisconnected = (_, channel, _) => lost.TrySetResult(channel) }
         );
-        // The receiver takes smaller frames than the sender sends, and ends the stream that carries one.
+        // The receiver has a low limit on the frame size, and closes a stream that carries a larger frame.
         await using var b = await Member.StartAsync(2, change: options => options with { FrameBytesMax = 1_000 });
         a.Meet(b);
         a.Start();
         b.Start();
         await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Patience);
-        // On a busy machine, the first attempts to connect stall, which is rightly reported.
+        // Discards earlier reports of an unreachable peer, which are correct if a busy machine stalled the first
+        // attempts to connect.
         while (a.Inbox.Unreachable.TryRead(out _)) { }
         await a.SendUntilTakenAsync(b, PeerChannel.Snapshot, new byte[2_000]).WaitAsync(Patience);
         (await lost.Task.WaitAsync(Patience)).Should().Be(PeerChannel.Snapshot);
-        // The next stream comes after everything the loss of this one causes.
+        // Once a frame arrives on a new snapshot stream, all effects of the old stream's loss have happened.
         a.Network.TrySend(b.Id, PeerChannel.Snapshot, new byte[] { 3 }).Should().BeTrue();
         (await b.Inbox.NextAsync(PeerChannel.Snapshot).AsTask().WaitAsync(Patience)).Frame.Should().Equal(3);
         a.Inbox.Unreachable.TryRead(out _).Should().BeFalse();
@@ -208,7 +210,7 @@ public sealed class PeerNetworkTests
         b.Meet(a);
         await b.SendUntilTakenAsync(a, PeerChannel.Log, [1]).WaitAsync(Patience);
         await a.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience);
-        // b is now a peer of a's. Its URL is wrong, so it calls back.
+        // Member a knows member b only from b's handshake. The URL in it is wrong, so a asks b to call back.
         await a.SendUntilTakenAsync(b, PeerChannel.Log, [2]).WaitAsync(Patience);
         (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Should().Equal(2);
         port.Should().NotBe(0);

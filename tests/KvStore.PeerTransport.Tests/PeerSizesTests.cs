@@ -3,8 +3,8 @@ using KvStore.Platform;
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>
-/// Members of different versions take frames of different sizes, and a leader's answers are as large as those to
-/// clients.
+/// Tests size limits between peers: releases accept different frame sizes, and a leader's answer to a peer may be as
+/// large as an answer to a client.
 /// </summary>
 public sealed class PeerSizesTests
 {

@@ -5,7 +5,7 @@ using KvStore.Primitives;
 
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>Takes what arrives, or refuses it as long as it is told to.</summary>
+/// <summary>An inbox that records arriving frames. A test can make it refuse them.</summary>
 internal sealed class RecordingInbox : IPeerInbox
 {
     private readonly ConcurrentDictionary<PeerChannel, Channel<(MemberId From, byte[] Frame)>> _frames = new();

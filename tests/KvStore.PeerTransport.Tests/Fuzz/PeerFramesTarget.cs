@@ -3,7 +3,8 @@ using KvStore.Testing;
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>
-/// The bytes of a connection between members. Each frame is read as a call and as an answer, and written again.
+/// The input is the bytes of a connection between members. Each frame is read as a call and as an answer, and written
+/// again.
 /// </summary>
 public sealed class PeerFramesTarget : FuzzTarget
 {
@@ -55,7 +56,7 @@ public sealed class PeerFramesTarget : FuzzTarget
         }
         catch (GrpcException)
         {
-            // Few frames are both a call and an answer.
+            // A refusal is expected, because few frames parse both as a call and as an answer.
         }
     }
 
