@@ -4,8 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>
-/// After a failure of the storage the process ends at once, whatever native libraries and the log's file are waiting
-/// for.
+/// After a storage failure the process must exit at once, even if a native library or the log file hangs.
 /// </summary>
 public sealed partial class ProcessEndTests
 {
@@ -25,8 +24,7 @@ public sealed partial class ProcessEndTests
     }
 
     /// <summary>
-    /// In the child process: what a library does when the process ends takes for ever here, and so do the last lines of
-    /// the log.
+    /// Runs in the child process. Both a native exit handler and the final flush of the log hang forever.
     /// </summary>
     internal static unsafe int EndBesideWhatHangs()
     {

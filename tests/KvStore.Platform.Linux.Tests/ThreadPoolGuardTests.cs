@@ -1,8 +1,8 @@
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>
-/// The pool is the process's: nothing else may run beside these tests. Threads are lent while nothing completes, and
-/// another test that completes its work would put that off as long as it takes.
+/// These tests run alone, because the thread pool is process-wide. The guard adds threads only while no work item
+/// completes, so the work of other tests would delay it.
 /// </summary>
 [Collection(nameof(ThreadPoolGuardTests))]
 [CollectionDefinition(nameof(ThreadPoolGuardTests), DisableParallelization = true)]
@@ -17,7 +17,7 @@ public sealed class ThreadPoolGuardTests
         using var answered = new ManualResetEvent(initialState: false);
         using (ThreadPoolGuard.Start())
         {
-            // More than the runtime would add within the time that is waited, one each half a second.
+            // Blocks more threads than the runtime itself would add during the wait, at one thread every half second.
             for (var i = 0; i < own + 40; i++)
                 ThreadPool.UnsafeQueueUserWorkItem(_ => Read(disk, over), null);
             ThreadPool.UnsafeQueueUserWorkItem(_ => answered.Set(), null);
@@ -34,12 +34,12 @@ public sealed class ThreadPoolGuardTests
         after.Should().Be(own);
     }
 
-    /// <summary>Simulates ranges of hundreds of megabytes. Short calls must get turns between them.</summary>
+    /// <summary>Simulates range reads of hundreds of megabytes, which must not starve short calls of threads.</summary>
     [Fact]
     public void Threads_AreLentWhileAllComputeForLong_ButFew()
     {
         ThreadPool.GetMinThreads(out var own, out _);
-        // More than the pool has from other tests, and than the runtime would add.
+        // Queues more items than the pool has threads, even with those that the runtime adds during the test.
         var items = ThreadPool.ThreadCount + 40;
         using var over = new CountdownEvent(items);
         var isOver = 0;
@@ -49,7 +49,7 @@ public sealed class ThreadPoolGuardTests
                 ThreadPool.UnsafeQueueUserWorkItem(_ => Compute(ref isOver, over), null);
 
             var isLent = SpinWait.SpinUntil(() => Lent() >= 8, TimeSpan.FromSeconds(10));
-            // Twenty looks more.
+            // Lets the guard poll twenty more times, to see that it adds no further thread.
             var isMoreLent = SpinWait.SpinUntil(() => Lent() > 8, TimeSpan.FromMilliseconds(200));
             Volatile.Write(ref isOver, 1);
             over.Wait();

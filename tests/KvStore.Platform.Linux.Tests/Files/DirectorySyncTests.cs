@@ -1,7 +1,8 @@
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>
-/// A new member syncs every directory above its data; some of them lie on file systems that have nothing to sync.
+/// A new member syncs every ancestor of its data directory. Some ancestors are on file systems that do not support a
+/// sync.
 /// </summary>
 public sealed class DirectorySyncTests
 {

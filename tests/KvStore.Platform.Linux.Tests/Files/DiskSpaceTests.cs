@@ -37,7 +37,9 @@ public sealed class DiskSpaceTests
             .Should()
             .Equal("OsFileSystem.cs");
 
-    /// <summary>The log and the archive's queue each take what the rule allows, from a disk of 100 GB.</summary>
+    /// <summary>
+    /// The log and the archive's queue take turns to claim all that SpareBytes allows, on a disk of 100 GB.
+    /// </summary>
     [Theory]
     [InlineData(40, 15)]
     [InlineData(20, 15)]

@@ -13,8 +13,7 @@ public sealed partial class OsFileSystemTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     /// <summary>
-    /// CVE-2020-15113: a directory that was there before and that others can enter is closed to them, and the caller is
-    /// told.
+    /// CVE-2020-15113: an existing directory that other users can access is made private, and the change is reported.
     /// </summary>
     [Fact]
     public void PrepareDataDirectory_OpenToOthers_ClosedAndReported()
@@ -32,8 +31,8 @@ public sealed partial class OsFileSystemTests : IDisposable
     }
 
     /// <summary>
-    /// CVE-2020-15113: a user who cannot close a directory learns that it stays open. Only root can act as a second
-    /// user.
+    /// CVE-2020-15113: if a user cannot make the directory private, the result says so. The test needs root to act as a
+    /// second user.
     /// </summary>
     [Fact]
     public void PrepareDataDirectory_OfAnotherUser_IsReportedAsOpen()
@@ -91,7 +90,7 @@ public sealed partial class OsFileSystemTests : IDisposable
     [Fact]
     public void WriteAt_FullDevice_NoSpace()
     {
-        // The kernel's own full disk.
+        // Every write to /dev/full fails with ENOSPC.
         using var file = new OsFileSystem().Open("/dev/full");
         Invoking(() => file.WriteAt(0, "abc"u8))
             .Should()
@@ -100,7 +99,7 @@ public sealed partial class OsFileSystemTests : IDisposable
             .Be(StorageFailure.NoSpace);
     }
 
-    /// <summary>Sets the user as whom this thread alone uses files. Returns the previous one.</summary>
+    /// <summary>Sets the file system user ID of the calling thread only, and returns the previous ID.</summary>
     [LibraryImport("libc", EntryPoint = "setfsuid")]
     private static partial uint SetFileUser(uint user);
 }

@@ -3,7 +3,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Platform.Linux.Tests;
 
-/// <summary>Large removed files become shorter step by step; files that still have a name are never touched.</summary>
+/// <summary>Large deleted files are truncated step by step. Files that still have a name are never changed.</summary>
 public sealed class SpaceReleaseTests : IDisposable
 {
     private const long Megabyte = 1 << 20;
@@ -60,7 +60,7 @@ public sealed class SpaceReleaseTests : IDisposable
             File.Delete(file);
         release.Poll();
 
-        // Two steps each.
+        // Each waiting file takes two steps to release.
         for (var i = 0; i < SpaceRelease.WaitingMax * 2; i++)
             release.Step().Should().BeTrue();
         release.Step().Should().BeFalse();
@@ -80,7 +80,7 @@ public sealed class SpaceReleaseTests : IDisposable
         release.Step().Should().BeFalse();
     }
 
-    /// <summary>A look reads all directories: an idle member should not do that twice a second.</summary>
+    /// <summary>A poll lists all directories, which an idle member should not do twice a second.</summary>
     [Fact]
     public void DirectoriesThatHaveNotChanged_NeedNoLook()
     {

@@ -4,7 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>
-/// A name server's answer. The services in it must be read as the same when the tests' name server writes them.
+/// The input is a DNS response. Its SRV records must survive being encoded by the tests' name server and parsed again.
 /// </summary>
 public sealed class DnsTarget : FuzzTarget
 {
@@ -32,7 +32,7 @@ public sealed class DnsTarget : FuzzTarget
             return false;
         }
 
-        // The writer knows neither empty labels nor long records.
+        // The tests' name server cannot encode empty labels or long records, so they are skipped.
         var services = (records ?? [])
             .Where(static record =>
                 record.Port > 0 && record.Target.Length < 190 && !record.Target.Split('.').Contains("")

@@ -82,7 +82,9 @@ public sealed class ThreadLaneTests
         nested.Should().Be(0);
     }
 
-    /// <summary>Background work during startup: its error is thrown each time a caller waits for it.</summary>
+    /// <summary>
+    /// <c>Beside</c> runs work in the background during startup. Each wait for failed work throws its exception.
+    /// </summary>
     [Fact]
     public void Beside_WorkThatFails_FailsWhoWaits()
     {
@@ -163,7 +165,7 @@ public sealed class ThreadLaneTests
         using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
         var lane = factory.Create("test", capacity: 8, batchMax: 8, threads, LaneRunPolicy.AnyPoster);
         factory.Start();
-        // The lane's own thread takes the messages until it has parked; from then on it is not needed.
+        // The lane's own thread handles messages until it parks. After that, the posting thread handles them.
         PostUntil(lane, () => threads.Last == Environment.CurrentManagedThreadId);
         var handled = threads.Handled;
         lane.TryPost(0).Should().BeTrue();
@@ -205,7 +207,7 @@ public sealed class ThreadLaneTests
         }
     }
 
-    /// <summary>Each batch posts the next message, so there is always one more.</summary>
+    /// <summary>Each batch posts the next message, so the lane's queue is never empty after a batch.</summary>
     [Theory]
     [InlineData(LaneRunPolicy.Callers, 1)]
     [InlineData(LaneRunPolicy.AnyPoster, 5)]
@@ -216,7 +218,7 @@ public sealed class ThreadLaneTests
         using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
         chain.Lane = factory.Create("test", capacity: 8, batchMax: 8, chain, policy);
         factory.Start();
-        // Until the lane's own thread has parked, it takes all of a chain.
+        // Retries until the lane's own thread has parked, because before that it handles the whole chain of messages.
         while (!chain.Threads.Contains(Environment.CurrentManagedThreadId))
         {
             chain.Threads.Clear();
@@ -241,7 +243,7 @@ public sealed class ThreadLaneTests
         var own = factory.Create("own", capacity: 64, batchMax: 64, relay, LaneRunPolicy.OwnThread);
         chain.OnBatch = () => own.TryPost(Chain);
         factory.Start();
-        // Until the other lane's thread has parked, it takes all of a chain.
+        // Retries until the other lane's thread has parked, because before that it handles the whole chain of messages.
         while (!chain.Threads.Contains(relay.Thread))
         {
             chain.Threads.Clear();
@@ -292,7 +294,10 @@ public sealed class ThreadLaneTests
                 .Equal(Enumerable.Range(0, PerPoster));
     }
 
-    /// <summary>Consensus beats while Apply deletes a million keys: it must not be the thread that does it.</summary>
+    /// <summary>
+    /// The Consensus thread must keep sending heartbeats while Apply deletes a million keys, so it must never run the
+    /// Apply lane.
+    /// </summary>
     [Theory]
     [InlineData(LaneRunPolicy.Callers)]
     [InlineData(LaneRunPolicy.LoneCallers)]
@@ -337,7 +342,7 @@ public sealed class ThreadLaneTests
         var other = new Thread(() => lane.TryPost(0));
         other.Start();
         SpinWait.SpinUntil(() => threads.IsInside, TimeSpan.FromSeconds(60)).Should().BeTrue();
-        // Two that come meanwhile are one batch.
+        // Two messages that arrive while the handler is blocked form one batch.
         lane.TryPost(0).Should().BeTrue();
         lane.TryPost(0).Should().BeTrue();
         threads.Gate = null;
@@ -406,7 +411,9 @@ public sealed class ThreadLaneTests
         wasHandled.Should().BeTrue();
     }
 
-    /// <summary>A lane that a long batch took from its thread would stand still for as long.</summary>
+    /// <summary>
+    /// If the thread of a long batch claimed the other lane, that lane would stall until the batch ends.
+    /// </summary>
     [Fact]
     public void Post_FromALongBatch_IsHandledBeforeItsEnd()
     {
@@ -530,7 +537,9 @@ public sealed class ThreadLaneTests
         }
     }
 
-    /// <summary>Posts, and goes on until that is handled.</summary>
+    /// <summary>
+    /// Posts a message to another lane, and does not finish its own batch until that message is handled.
+    /// </summary>
     private sealed class WaitsForTheOther(ILane<int> other, Threads seen) : ILaneHandler<int>
     {
         private int _batches;

@@ -1,6 +1,8 @@
 namespace KvStore.Platform.Linux.Tests;
 
-/// <summary>Which threads the handler ran on. Read by the sender when its message was handled.</summary>
+/// <summary>
+/// A handler that records the threads it runs on. The sender reads the record after its message was handled.
+/// </summary>
 internal sealed class Threads : ILaneHandler<int>
 {
     private int _handled;
@@ -13,7 +15,7 @@ internal sealed class Threads : ILaneHandler<int>
 
     public Exception? Failure { get; set; }
 
-    /// <summary>The handler waits for it.</summary>
+    /// <summary>If set, the handler blocks until this event is signalled.</summary>
     public ManualResetEventSlim? Gate { get; set; }
 
     public bool IsInside => Volatile.Read(ref _isInside);

@@ -21,7 +21,7 @@ public sealed class TickPumpTests
         }
     }
 
-    /// <summary>As after a stop of the process.</summary>
+    /// <summary>The first tick blocks for three intervals, as if the process had been suspended.</summary>
     [Fact]
     public void TicksThatWereMissed_DoNotFollowAtOnce()
     {
