@@ -76,7 +76,7 @@ public sealed class ProxyCommandTests(Members members)
         );
     }
 
-    /// <summary>The test holds the connection to the member until the proxy is stopping.</summary>
+    /// <summary>The test delays the proxy's connection to the member until the proxy is stopping.</summary>
     [Theory, InlineData(true), InlineData(false)]
     public async Task Stop_WithAnOpenPut_GivesItItsAnswerOrAStatus(bool memberAnswers)
     {

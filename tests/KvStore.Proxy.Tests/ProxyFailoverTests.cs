@@ -6,7 +6,8 @@ namespace KvStore.Proxy.Tests;
 public sealed class ProxyFailoverTests
 {
     /// <summary>
-    /// The proxy is given one member and has its streams there. It learns of the others only from the member list.
+    /// The proxy is configured with one member, which gets all its streams. It discovers the other members from the
+    /// member list.
     /// </summary>
     [Theory, InlineData(Ours), InlineData(Etcd)]
     public async Task Streams_OutliveAMember_AndEndWithoutAQuorumIfTheyRequireALeader(string server)
@@ -66,7 +67,9 @@ public sealed class ProxyFailoverTests
         await writing;
     }
 
-    /// <summary>Two clusters of one play two members. The TTL of lease 7 shows which one answers.</summary>
+    /// <summary>
+    /// Two single-member clusters stand in for two members. The TTL of lease 7 shows which member answered.
+    /// </summary>
     [Fact]
     public async Task KeepAlives_AtAMemberThatHangs_MoveToAnother()
     {
@@ -96,7 +99,9 @@ public sealed class ProxyFailoverTests
         await UntilRenewedAsync(proxy, isAtFirst ? 700 : 600);
     }
 
-    /// <summary>As real clients do, tries again on a new stream: a busy machine may cause an election.</summary>
+    /// <summary>
+    /// Retries the renewal on a new stream, as real clients do, because a busy machine may cause an election.
+    /// </summary>
     private static async Task<long> UntilRenewedAsync(RunningProxy proxy, params long[] expected)
     {
         var ttl = 0L;

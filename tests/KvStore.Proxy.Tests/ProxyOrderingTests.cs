@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace KvStore.Proxy.Tests;
 
 /// <summary>
-/// --experimental-serializable-ordering, in front of a member whose serializable reads stay at revision 1.
+/// Tests --experimental-serializable-ordering against a fake member whose serializable reads stay at revision 1.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ProxyOrderingTests : IAsyncLifetime

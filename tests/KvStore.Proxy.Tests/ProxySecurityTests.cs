@@ -225,7 +225,7 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
     private string[] Dialing(string name) =>
         [$"--cacert={Ca}", $"--cert={_folder.Combine(name + ".crt")}", $"--key={_folder.Combine("all.key")}"];
 
-    // make-certs.sh gives each certificate a common name.
+    // These tests need certificates without a common name, which make-certs.sh cannot create.
     private void MakeCertificates()
     {
         var from = DateTimeOffset.UtcNow.AddDays(-1);

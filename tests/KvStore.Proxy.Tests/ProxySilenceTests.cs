@@ -10,7 +10,7 @@ namespace KvStore.Proxy.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ProxySilenceTests(Members members)
 {
-    /// <summary>Method: two links to one member stand for two members. The proxy sends no pings.</summary>
+    /// <summary>Two links to one member stand for two members. The proxy sends no pings.</summary>
     [Fact]
     public async Task GrpcProxy_WithAFrozenMember_ServesReadsWatchesAndRenewalsAtTheOther()
     {

@@ -260,7 +260,10 @@ public sealed class ProxyWatchTests(Members members)
         await Until.TrueAsync(() => proxy.Log.Contains("cannot create a watch at a member"));
     }
 
-    /// <summary>A watcher pauses only when a further response comes for it.</summary>
+    /// <summary>
+    /// Keeps writing until a watcher is paused, because the proxy pauses a watcher only when another response arrives
+    /// for it.
+    /// </summary>
     private static Task UntilPausedAsync(RunningProxy proxy, Func<Task> write) =>
         Until.TrueAsync(async () =>
         {

@@ -120,7 +120,9 @@ public sealed class TcpGatewayTests
         return socket;
     }
 
-    /// <summary>Sends a megabyte and ends this direction. Both must arrive.</summary>
+    /// <summary>
+    /// Sends a megabyte and half-closes the socket. The receiver must get both the data and the end of the stream.
+    /// </summary>
     private static async Task SendAllAsync(Socket from, Socket to)
     {
         var data = new byte[1 << 20];

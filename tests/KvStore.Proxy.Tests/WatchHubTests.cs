@@ -2,7 +2,7 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Proxy.Tests;
 
-/// <summary>The hub without I/O, in orders of events that real members rarely produce.</summary>
+/// <summary>Tests WatchHub without I/O, with orders of events that real members rarely produce.</summary>
 public sealed class WatchHubTests
 {
     private static readonly GrpcProxyOptions _options = new()
@@ -12,7 +12,10 @@ public sealed class WatchHubTests
         OnWarning = (_, _) => { },
     };
 
-    /// <summary>P-2 and P-3. Every revision has an event. Feeds lag and fail, and clients read, by chance.</summary>
+    /// <summary>
+    /// P-2, P-3: every revision has an event, while upstream feeds lag or fail at random, and clients read at random
+    /// times.
+    /// </summary>
     [Fact]
     public void Watchers_InAnyOrderOfSteps_GetEachEventOnce()
     {

@@ -1,4 +1,4 @@
-// One test at a time: the tests share their members, count revisions and compact.
+// The tests run one at a time, because they count revisions and compact on shared members.
 [assembly: CollectionBehavior(CollectionBehavior.CollectionPerAssembly)]
 [assembly: AssemblyFixture(typeof(KvStore.Proxy.Tests.Members))]
 

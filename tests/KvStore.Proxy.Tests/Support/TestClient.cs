@@ -3,7 +3,7 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Proxy.Tests;
 
-/// <summary>A client that never repeats or resumes, so that it hides no fault of a proxy.</summary>
+/// <summary>A client that never retries a call or resumes a stream, so that it hides no fault of a proxy.</summary>
 internal sealed class TestClient(string endpoint, CallerHeaders caller = default, TlsClientOptions? tls = null)
     : IDisposable
 {
@@ -31,7 +31,7 @@ internal sealed class TestClient(string endpoint, CallerHeaders caller = default
             )
         ).Header.Revision;
 
-    /// <summary>"key=value" for each key, with spaces between them.</summary>
+    /// <summary>Reads a range, and returns its pairs as "key=value", separated by spaces.</summary>
     public async Task<string> GetAsync(string key, string end = "", bool serializable = false)
     {
         var answer = await CallAsync(
@@ -104,7 +104,7 @@ internal sealed class TestWatches(DuplexCall<WatchRequest, WatchResponse> call) 
     public Task<WatchResponse> CreateAsync(string key, long start = 0) =>
         CreateAsync(new WatchCreateRequest { Key = Bytes(key), StartRevision = start });
 
-    /// <summary>The revisions of all events up to this one.</summary>
+    /// <summary>Reads events until the given revision, and returns their revisions.</summary>
     public async Task<List<long>> ReadUpToAsync(long revision)
     {
         var revisions = new List<long>();
