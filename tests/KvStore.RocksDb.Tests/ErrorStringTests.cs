@@ -4,7 +4,7 @@ namespace KvStore.RocksDb.Tests;
 
 public sealed class ErrorStringTests
 {
-    /// <summary>Texts as librocksdb 7.8.3 produced them.</summary>
+    /// <summary>The error texts were captured from librocksdb 7.8.3.</summary>
     [Theory]
     [InlineData(
         "IO error: No space left on device: While appending to file: /d/000009.sst: No space left on device",

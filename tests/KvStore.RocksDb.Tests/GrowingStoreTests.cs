@@ -59,7 +59,10 @@ public sealed class GrowingStoreTests : IDisposable
             .Should()
             .Be(new WaitingTables(merged, slowing, stopping));
 
-    /// <summary>Two more may be written from memory after the writes have stopped.</summary>
+    /// <summary>
+    /// The limit is four level-0 files, but the test allows six, because RocksDB may flush two more memtables after it
+    /// has stopped writes.
+    /// </summary>
     [Fact]
     public void TablesWithLargeValues_StayFew_AlsoBeforeTheFirstFlush()
     {

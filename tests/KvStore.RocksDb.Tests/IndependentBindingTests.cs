@@ -7,8 +7,8 @@ using Database = RocksDbSharp.RocksDb;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// RocksDbSharp, the binding that the package itself brings, reads what ours has written, and the other way round. A
-/// mistake that our binding makes both when it writes and when it reads is seen by no other test.
+/// Our binding and RocksDbSharp, which comes with the RocksDB package, read each other's data. No other test finds a
+/// mistake that our binding makes in both writing and reading.
 /// </summary>
 public sealed class IndependentBindingTests : IDisposable
 {

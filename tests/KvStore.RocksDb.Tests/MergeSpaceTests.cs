@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// A merge writes the new files before it removes the old ones, beside a log that grows: a disk that fills up would end
-/// the member.
+/// A merge writes its new files before it removes the old files, while the log keeps growing. It must check the free
+/// space first, because a full disk would stop the member.
 /// </summary>
 public sealed class MergeSpaceTests : IDisposable
 {
@@ -16,7 +16,9 @@ public sealed class MergeSpaceTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    /// <summary>The second round lies over the first, in a file that RocksDB does not count as alive.</summary>
+    /// <summary>
+    /// The second fill overwrites the first, in a file that RocksDB's estimate of live data leaves out.
+    /// </summary>
     [Fact]
     public void Merge_NeedsTheSizeOfAllFilesAndTheReserveOfTheLog()
     {

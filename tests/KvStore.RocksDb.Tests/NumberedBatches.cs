@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// A store whose content is a function of one number: batch n puts key n, deletes key n − 50 and sets the counter. So a
-/// prefix of the batches can be told from everything else.
+/// Writes batches so that one number determines the store's content: batch n puts key n, deletes key n − 50 and sets a
+/// counter. A test can thus check that a store holds exactly the first n batches.
 /// </summary>
 internal static class NumberedBatches
 {

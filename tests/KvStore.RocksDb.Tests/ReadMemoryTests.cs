@@ -60,7 +60,7 @@ public sealed class ReadMemoryTests : IDisposable
     [Fact]
     public void Decay_EvictsBlocksThatWereReadOnce_AndKeepsTheMinimumAndTheCapacity()
     {
-        // RocksDB does not divide a cache below 1 MiB into shards, so all blocks are in one order of use.
+        // RocksDB does not divide a cache below 1 MiB into shards, so all blocks share one LRU list.
         const int KeptBytes = 256 << 10;
         const int ReadKeys = 48;
         var cache = new BlockCache(1000 << 10) { KeptBytesMin = KeptBytes };

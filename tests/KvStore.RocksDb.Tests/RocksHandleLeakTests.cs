@@ -3,7 +3,7 @@ using KvStore.Primitives;
 
 namespace KvStore.RocksDb.Tests;
 
-/// <summary>The count of live native objects is the process's: nothing else may run beside these tests.</summary>
+/// <summary>These tests run alone, because the count of live native handles is process-wide.</summary>
 [Collection(nameof(RocksHandleLeakTests))]
 [CollectionDefinition(nameof(RocksHandleLeakTests), DisableParallelization = true)]
 public sealed class RocksHandleLeakTests : IDisposable
@@ -49,7 +49,7 @@ public sealed class RocksHandleLeakTests : IDisposable
     }
 
     /// <summary>
-    /// Goal: a scan that outlives its store does not read freed memory; the database closes with the last of them.
+    /// A scan that outlives its store must not read freed memory, so the database stays open until its last scan ends.
     /// </summary>
     [Fact]
     public void Store_DisposedUnderAScan_ClosesWhenTheScanIsDone()

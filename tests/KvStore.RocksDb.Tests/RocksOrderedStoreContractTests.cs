@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.RocksDb.Tests;
 
-/// <summary>Small memory tables and files, so that flushes and compactions happen within a test.</summary>
+/// <summary>
+/// Runs the store contract on RocksDB, with memtables and files so small that flushes and compactions happen within a
+/// test.
+/// </summary>
 public sealed class RocksOrderedStoreContractTests : OrderedStoreContract, IDisposable
 {
     private readonly ScratchDirectory _scratch = new();

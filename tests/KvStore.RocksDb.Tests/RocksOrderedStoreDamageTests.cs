@@ -66,8 +66,8 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
     }
 
     /// <summary>
-    /// RocksDB takes a record of its manifest whose length has grown for an unfinished one. The store is then as before
-    /// that flush, and a member applies its log again or says that entries are missing.
+    /// If damage increases the length of a manifest record, RocksDB treats the record as a torn write. The store then
+    /// has its state from before that flush, and a member replays its log or reports missing entries.
     /// </summary>
     [Fact]
     public void Manifest_OneBitFlippedAnywhere_IsCorruptOrAWholeState()

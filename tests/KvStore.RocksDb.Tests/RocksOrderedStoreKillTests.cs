@@ -5,12 +5,11 @@ using KvStore.Primitives;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// D7 for the store, M1's ground: a killed process loses a suffix of its batches, never a middle, and nothing that was
-/// flushed.
+/// D7 for the store, on which M1 relies: a killed process loses only a suffix of its batches, and no flushed batch.
 /// </summary>
 /// <remarks>
-/// A killed process leaves what it wrote in the page cache, so this shows the order of RocksDB's files, not the disk's
-/// honesty; the simulator covers the latter for our own files.
+/// A killed process's writes stay in the page cache, so these tests check the order of RocksDB's writes, not their
+/// durability. The simulator checks durability for our own files.
 /// </remarks>
 public sealed class RocksOrderedStoreKillTests : IDisposable
 {
@@ -19,8 +18,8 @@ public sealed class RocksOrderedStoreKillTests : IDisposable
     public void Dispose() => _scratch.Dispose();
 
     /// <summary>
-    /// Method: kill at a random report of the child, in the middle of a flush or right after one, reopen, and go on
-    /// from there.
+    /// Each round kills the writing child process during a random flush or right after it, and then reopens and checks
+    /// the store.
     /// </summary>
     [Theory]
     [InlineData(1, 7)]

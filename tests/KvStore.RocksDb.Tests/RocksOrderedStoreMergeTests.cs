@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.RocksDb.Tests;
 
-/// <summary>What Defragment does: the files get as small as what is in them, while the store is used.</summary>
+/// <summary>
+/// Tests the merge behind Defragment, which shrinks the files to their live data while the store is in use.
+/// </summary>
 public sealed class RocksOrderedStoreMergeTests : IDisposable
 {
     private const int ValueBytes = 200_000;
@@ -32,9 +34,7 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
         Keys(store).Should().Equal(0);
     }
 
-    /// <summary>
-    /// Writes and reads go on: each round is written, read and merged by two threads that do not wait for each other.
-    /// </summary>
+    /// <summary>One thread writes and reads while another thread merges continuously.</summary>
     [Fact]
     public async Task Merge_WhileTheStoreIsWritten_KeepsEverything()
     {
@@ -66,7 +66,9 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
         Keys(store).Count.Should().Be(101);
     }
 
-    /// <summary>A member that stops does not wait for minutes, and its next life can open the store.</summary>
+    /// <summary>
+    /// Closing the store aborts a merge, so that a member stops promptly and can reopen the store after a restart.
+    /// </summary>
     [Fact]
     public async Task Merge_StoreIsClosedMeanwhile_Ends()
     {
@@ -92,7 +94,7 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
         Keys(reopened).Count.Should().Be(40);
     }
 
-    /// <summary>The log needs the disk: a merge that fills it would end the member.</summary>
+    /// <summary>A merge that filled the disk would leave no space for the log, which would stop the member.</summary>
     [Fact]
     public void Merge_WithoutSpaceForACopy_IsRefusedAndChangesNothing()
     {

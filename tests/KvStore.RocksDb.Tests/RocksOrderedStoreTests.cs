@@ -37,7 +37,7 @@ public sealed class RocksOrderedStoreTests : IDisposable
         values.Should().Equal(1, 2);
     }
 
-    /// <summary>Method: 6 is XPRESS, which exists on Windows only.</summary>
+    /// <summary>Compression type 6 is XPRESS, which RocksDB supports only on Windows.</summary>
     [Fact]
     public void Open_CompressionTheLibraryLacks_OpensUncompressed()
     {
@@ -54,7 +54,9 @@ public sealed class RocksOrderedStoreTests : IDisposable
             .Should()
             .ThrowExactly<ArgumentOutOfRangeException>();
 
-    /// <summary>RocksDB's own log must stay empty: a batch is written once, by the member's log.</summary>
+    /// <summary>
+    /// RocksDB's write-ahead log must stay empty, because the member's own log already makes each batch durable.
+    /// </summary>
     [Fact]
     public void Write_Batches_DoNotReachRocksDbsLog()
     {
@@ -67,8 +69,8 @@ public sealed class RocksOrderedStoreTests : IDisposable
     }
 
     /// <summary>
-    /// Method: RocksDB writes down its options each time they change. With merging left on, a start competes with what
-    /// the last life left to be merged.
+    /// Compactions left over from the previous run would slow down the start. The test reads the OPTIONS file that
+    /// RocksDB writes at each change.
     /// </summary>
     [Fact]
     public void Open_MergesNothing_UntilTheFirstFlush()

@@ -6,7 +6,7 @@ using KvStore.Testing;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// The simulated store beside the real one: what passes here and fails there would be a lie of the simulator.
+/// Runs the same contract as for RocksDB on the simulated store, so that the simulator behaves like the real store.
 /// </summary>
 public sealed class SimulatedStoreContractTests : OrderedStoreContract
 {

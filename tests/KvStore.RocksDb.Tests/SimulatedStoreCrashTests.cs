@@ -7,7 +7,8 @@ namespace KvStore.RocksDb.Tests;
 public sealed class SimulatedStoreCrashTests
 {
     /// <summary>
-    /// Goal: every number of surviving batches is reached, and each is exactly a prefix that includes what was flushed.
+    /// Across the seeds, every possible number of batches survives. The survivors are always a prefix that includes the
+    /// flushed batches.
     /// </summary>
     [Fact]
     public void Crash_SevenBatchesFourOfThemFlushed_LosesOnlyASuffixOfTheRest()
@@ -79,9 +80,7 @@ public sealed class SimulatedStoreCrashTests
         CountPrefix(provider.Open("copy")).Should().Be(5);
     }
 
-    /// <summary>
-    /// Method: fail the first, second, … call until a run succeeds; a refused call has changed nothing.
-    /// </summary>
+    /// <summary>Fail the first, second, … call until a run succeeds; a refused call has changed nothing.</summary>
     [Fact]
     public void BeforeCall_Throws_TheCallChangesNothing()
     {
