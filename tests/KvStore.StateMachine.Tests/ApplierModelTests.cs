@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// Goal: every answer is etcd's. Method: random commands and reads against a dumb model, restarts between them (M7,
-/// M13, M14, M20).
+/// M7, M13, M14, M20: compares the answers to random commands and reads with a naive model of etcd, with restarts in
+/// between.
 /// </summary>
 public sealed class ApplierModelTests
 {
@@ -86,8 +86,8 @@ public sealed class ApplierModelTests
         TxnFields.TryRead(txn.ToByteArray(), out var fields).Should().BeTrue();
         if (RequestValidator.Check(fields, 128) is not null)
             return;
-        // Where a delete takes the key from a later put that keeps its value, etcd's members stop; ours refuse. No
-        // model for that.
+        // Skips a transaction that deletes a key and then puts it with IgnoreValue. etcd crashes on it and KvStore
+        // refuses it, so the model has no answer.
         if (KeepsWhatItDeletes(txn))
             return;
         var reply = machine.Txn(txn);

@@ -11,7 +11,7 @@ public sealed class CompactionTests : IDisposable
     [Fact]
     public void Compact_BoundsAreThoseOfEtcd()
     {
-        // M11
+        // M11: a compaction must be after the previous compaction, and not in the future.
         _machine.Put("a", "1");
         _machine.Put("a", "2");
         _machine.Compact(-1).Error.Should().Be(EtcdErrors.Compacted);

@@ -3,12 +3,10 @@ using KvStore.Protocol;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>
-/// The table of errors against the list taken from etcd: no text missing, none changed by a hand that slipped.
-/// </summary>
+/// <summary>Compares the table of errors with a list taken from etcd, to find missing or mistyped texts.</summary>
 public sealed class EtcdErrorsTests
 {
-    // etcd's server sends these with code Unknown although its table says otherwise.
+    // etcd's server sends these errors with the code Unknown, although etcd's own table gives them other codes.
     private static readonly string[] SentAsUnknown =
     [
         "etcdserver: re-configuration failed due to not enough started members",

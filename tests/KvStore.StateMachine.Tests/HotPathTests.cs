@@ -30,7 +30,7 @@ public sealed class HotPathTests
     }
 
     /// <summary>
-    /// Authorization costs the caller's name, and nothing that grows with users, roles or permissions.
+    /// Authorization allocates only the caller's name, however many users, roles and permissions exist.
     /// </summary>
     [Fact]
     public void Put_WithAuthentication_MakesLittleMoreGarbage()

@@ -8,8 +8,8 @@ using KvStore.Simulation;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// whatever an entry of the log holds is applied or refused, and a member that restarts reads what it wrote. An
-///   exception would end every member, and again after each restart.
+/// every log entry is applied or refused, whatever it contains, and a restart can read the result. An exception
+/// would crash every member, again at each restart.
 /// </summary>
 public sealed class OddEntryTests
 {
@@ -63,7 +63,10 @@ public sealed class OddEntryTests
             .BeTrue($"{applied} applied, {refused} refused");
     }
 
-    /// <summary>Each keeps a value and so writes it again: together more than a batch can hold.</summary>
+    /// <summary>
+    /// Each put has IgnoreValue, so it is small but rewrites a large value. Both values together exceed the limit of a
+    /// batch.
+    /// </summary>
     [Fact]
     public void Txn_ThatWritesMoreThanABatchHolds_IsRefusedAndChangesNothing()
     {

@@ -9,8 +9,8 @@ using KvStore.Simulation;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// Goal: the state is a function of the log alone. Method: replicas that batch, sweep, restart, crash and lead
-/// differently.
+/// The state must depend only on the log. The tests feed one log to replicas that differ in batching, sweeps, restarts,
+/// crashes and leadership.
 /// </summary>
 public sealed class ReplicaTests
 {
@@ -22,7 +22,7 @@ public sealed class ReplicaTests
     [MemberData(nameof(Seeds))]
     public void SameLog_OtherBatchesRestartsAndRoles_SameState(ulong seed)
     {
-        // M3, L7, C3: including replies, which the members that do not answer must not need for their state.
+        // M3, L7, C3: the second replica builds no replies, which must not affect its state.
         var log = RandomLog(seed);
         using var plain = new Machine();
         using var other = new Machine(new ApplierOptions { IsAwaitedHere = _ => false }, seed)
@@ -45,8 +45,8 @@ public sealed class ReplicaTests
     [MemberData(nameof(Seeds))]
     public void CrashAtAnyWrite_ReplayFromTheConsistentIndex_ReachesTheSameState(ulong seed)
     {
-        // M1, M2, M5, M8: what a crash leaves is a prefix of the batches, each with its index; the replay adds what is
-        // missing, once.
+        // M1, M2, M5, M8: a crash leaves a prefix of the batches, with its consistent index. The replay must apply each
+        // missing entry exactly once.
         var log = RandomLog(seed);
         using var plain = new Machine();
         Feed(plain, log, _ => { });
@@ -68,7 +68,7 @@ public sealed class ReplicaTests
                 continue;
             crashing.Crash();
             crashing.Applier.Committed.Should().Be(crashing.Applier.State);
-            // The log replays from the first entry: those the store has are skipped.
+            // The replay starts a few entries too early. Entries that the store already has must be skipped.
             var again = (int)Math.Max(0, (long)crashing.Applier.State.Index.Value - prng.Below(5));
             for (place = again; (ulong)place < crashing.Applier.State.Index.Value; place++)
                 crashing.Apply(log[place]).Skipped.Should().BeTrue();
@@ -109,7 +109,7 @@ public sealed class ReplicaTests
     [Fact]
     public void UnknownCommand_StopsTheMember()
     {
-        // C14: never skipped.
+        // C14: a member must never skip a command that it does not know.
         using var machine = new Machine();
         var entry = Machine.Entry(1, (CommandKind)99, new PutRequest());
         Invoking(() => machine.Apply(entry)).Should().ThrowExactly<InvariantBrokenException>();
@@ -302,7 +302,7 @@ public sealed class ReplicaTests
         return new LogEntry(new Term(1), new LogIndex(index), LogEntryKind.Membership, change.ToByteArray());
     }
 
-    // Everything in the store once nothing is left to sweep.
+    // Finishes all sweeps, and returns every row of the store in hex.
     private static List<string> Dump(Machine machine)
     {
         machine.SweepAll();

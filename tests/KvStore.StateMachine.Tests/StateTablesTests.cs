@@ -7,8 +7,8 @@ public sealed class StateTablesTests
 {
     [Theory]
     [InlineData("0807" + "1001", true)]
-    [InlineData("0807" + "1000", false)] // no TTL
-    [InlineData("0808" + "1001", false)] // under another ID
+    [InlineData("0807" + "1000", false)] // The record has no TTL.
+    [InlineData("0808" + "1001", false)] // The record's ID differs from its key.
     public void Lease_NeedsItsIdAndATtl(string record, bool isLease) =>
         StateTables.IsLease([0, 0, 0, 0, 0, 0, 0, 7], Convert.FromHexString(record)).Should().Be(isLease);
 

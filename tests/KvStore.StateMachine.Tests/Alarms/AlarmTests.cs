@@ -13,8 +13,8 @@ public sealed class AlarmTests : IDisposable
     [Fact]
     public void RaiseListLower_AsEtcd()
     {
-        // Asked of etcd 3.5.30: raising twice answers the alarm, listing ignores the member, lowering twice answers
-        // nothing.
+        // As observed on etcd 3.5.30: a second activation returns the alarm again, Get ignores the member ID, and a
+        // second deactivation returns nothing.
         Answer(AlarmAction.Activate, 7, AlarmType.Nospace).Should().Equal((7UL, AlarmType.Nospace));
         Answer(AlarmAction.Activate, 7, AlarmType.Nospace).Should().Equal((7UL, AlarmType.Nospace));
         Answer(AlarmAction.Activate, 8, AlarmType.Corrupt).Should().Equal((8UL, AlarmType.Corrupt));
@@ -31,7 +31,7 @@ public sealed class AlarmTests : IDisposable
     [Fact]
     public void NoSpace_StopsWhatTakesSpace_NothingElse()
     {
-        // M18
+        // M18: the NOSPACE alarm refuses only requests that need space, also after a restart.
         _machine.Grant(1, 10);
         _machine.Put("a", "1", 1);
         _machine.Alarm(AlarmAction.Activate, 3, AlarmType.Nospace);
@@ -63,7 +63,7 @@ public sealed class AlarmTests : IDisposable
     [Fact]
     public void Corrupt_StopsEveryChangeOfKeysAndLeases()
     {
-        // C15, and it goes before NOSPACE.
+        // C15: the CORRUPT alarm refuses all changes of keys and leases, and takes precedence over NOSPACE.
         _machine.Grant(1, 10);
         _machine.Alarm(AlarmAction.Activate, 3, AlarmType.Corrupt);
         _machine.Alarm(AlarmAction.Activate, 3, AlarmType.Nospace);

@@ -7,7 +7,9 @@ using Type = KvStore.Protocol.Auth.Permission.Types.Type;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Changes of users and roles: what is refused, what counts as a change, what stays.</summary>
+/// <summary>
+/// Tests changes of users and roles: which are refused, which raise the auth revision, and what survives a restart.
+/// </summary>
 public sealed class AuthApplierTests : IDisposable
 {
     private readonly TokenLog _tokens = new();
@@ -50,7 +52,8 @@ public sealed class AuthApplierTests : IDisposable
     }
 
     /// <summary>
-    /// Each row: what is asked, and etcd's refusal. In order; those without a refusal change the state for the next.
+    /// Each line has etcd's error for a request, or null for success. The order matters, because successful requests
+    /// change the state.
     /// </summary>
     [Fact]
     public void Changes_ThatCannotBe_AreRefusedInEtcdsWords()
@@ -112,7 +115,7 @@ public sealed class AuthApplierTests : IDisposable
         Expect(EtcdErrors.AuthNotEnabled, CommandKind.Authenticate, new TokenGrant { User = "a", TokenPrefix = "p" });
     }
 
-    [Theory] // #15619: a range without keys must not be taken for all of them.
+    [Theory] // #15619: an empty range must not be mistaken for the whole key space.
     [InlineData("", "")]
     [InlineData("", "\0")]
     [InlineData("b", "a")]
@@ -199,8 +202,8 @@ public sealed class AuthApplierTests : IDisposable
     }
 
     /// <summary>
-    /// C12: a member that starts from a store, its own or a snapshot's, has users, roles, revision and the switch
-    /// before it serves.
+    /// C12: before it serves, a member loads the users, roles, auth revision and enabled flag from its own store or a
+    /// snapshot.
     /// </summary>
     [Fact]
     public void Restart_LoadsEverything()
@@ -231,7 +234,6 @@ public sealed class AuthApplierTests : IDisposable
             .Be(EtcdErrors.PermissionDenied);
     }
 
-    /// <summary>The hash that members compare is of the keys: users and roles are no part of it.</summary>
     [Fact]
     public void HashOfTheKeys_IsNotChangedByUsers()
     {

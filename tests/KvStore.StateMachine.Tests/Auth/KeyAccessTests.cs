@@ -92,8 +92,8 @@ public sealed class KeyAccessTests : IDisposable
     }
 
     /// <summary>
-    /// CVE-2026-33343, CVE-2026-44283: an operation in a transaction, however deep and in whichever branch, needs what
-    /// it needs on its own, the former value and the lease included.
+    /// CVE-2026-33343, CVE-2026-44283: an operation needs the same permissions in any branch and at any depth of a
+    /// transaction as on its own. This includes the permissions for prev_kv and for a lease.
     /// </summary>
     [Fact]
     public void Txn_OfAnyOperation_IsJudgedAsTheOperationAlone()
@@ -114,7 +114,8 @@ public sealed class KeyAccessTests : IDisposable
             )
             {
                 var together = _state.Refusal("alice", CommandKind.Txn, txn);
-                // Other errors of an operation in the branch not taken are never detected.
+                // Only PermissionDenied is compared, because other errors are not detected in the branch that does not
+                // run.
                 (together == EtcdErrors.PermissionDenied).Should().Be(alone == EtcdErrors.PermissionDenied);
             }
         }
@@ -135,7 +136,7 @@ public sealed class KeyAccessTests : IDisposable
             .Be(EtcdErrors.PermissionDenied);
         var range = new RequestOp { RequestRange = new RangeRequest { Key = Machine.Bytes("secret") } };
         _state.Refusal("alice", CommandKind.Txn, WithWrite(Failure(range))).Should().Be(EtcdErrors.PermissionDenied);
-        // CVE-2026-33343: READ on one key is not READ from it on.
+        // CVE-2026-33343: READ permission for one key does not cover the open-ended range that starts at that key.
         var open = new RequestOp
         {
             RequestRange = new RangeRequest { Key = Machine.Bytes("r"), RangeEnd = Machine.Bytes("\0") },
@@ -209,7 +210,7 @@ public sealed class KeyAccessTests : IDisposable
     }
 
     /// <summary>
-    /// A put with a lease costs what the lease's new keys cost, not what all of them do: no list of them is made.
+    /// The permission check for a put with a lease examines only the lease's new keys, instead of copying all its keys.
     /// </summary>
     [Fact]
     public void LeaseWrite_OfTheSameCallerAgain_CopiesNoKeys()
@@ -242,7 +243,7 @@ public sealed class KeyAccessTests : IDisposable
             .Should()
             .Be(EtcdErrors.LeaseNotFound);
         _state.Refusal("alice", CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 8 }).Should().BeNull();
-        // The primary, when it has expired.
+        // The leader revokes an expired lease without a user, and needs no permission.
         _state
             .Machine.Apply(
                 Machine.Entry(
@@ -257,7 +258,7 @@ public sealed class KeyAccessTests : IDisposable
         _state.Machine.Leases.Count.Should().Be(0);
     }
 
-    /// <summary>#22386: an alarm refuses for itself, and lets nobody do more than without it.</summary>
+    /// <summary>#22386: an alarm may refuse further requests, but never bypasses a permission check.</summary>
     [Theory]
     [InlineData(AlarmType.Nospace)]
     [InlineData(AlarmType.Corrupt)]

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// Each part is an entry of the log. Our readers of fields must agree with Google.Protobuf. The entry must be applied
-/// or refused, and a restart must find the same state.
+/// Each part of the input is a log entry. Our protobuf readers must agree with Google.Protobuf. The entry must be
+/// applied or refused, and a restart must find the same state.
 /// </summary>
 public sealed class RequestsTarget : FuzzTarget
 {
@@ -112,15 +112,16 @@ public sealed class RequestsTarget : FuzzTarget
     }
 
     /// <summary>
-    /// Level by level: of a request that stands twice in one operation we take the last, and Google.Protobuf merges the
-    /// two.
+    /// Compares each nesting level separately, because the parsers differ if a request occurs twice in one operation:
+    /// ours takes the last, and Google.Protobuf merges both.
     /// </summary>
     private static void CompareTxn(ReadOnlySpan<byte> encoded, int depth)
     {
         if (depth > 3 || !TxnFields.TryRead(encoded, out var txn))
             return;
         RequestValidator.Check(txn, opsMax: 128);
-        // Google.Protobuf lets an inner message reach beyond its parent, so only what it has written is compared.
+        // Google.Protobuf accepts an inner message that extends beyond its parent, so the counts are compared on its
+        // re-encoded output.
         if (Parse(TxnRequest.Parser, encoded) is { } theirs)
         {
             Assert.True(TxnFields.TryRead(theirs.ToByteArray(), out var ours));
@@ -176,7 +177,8 @@ public sealed class RequestsTarget : FuzzTarget
     }
 
     /// <summary>
-    /// We may refuse more, such as groups and lengths of over 32 bits, but nothing that Google.Protobuf writes.
+    /// Our reader may refuse more inputs than Google.Protobuf, such as groups and lengths over 32 bits. It must accept
+    /// all that Google.Protobuf writes.
     /// </summary>
     private static void CompareFlat<T>(
         MessageParser<T> parser,
@@ -275,7 +277,10 @@ public sealed class RequestsTarget : FuzzTarget
                 ByteString.CopyFrom(read.Value)
             );
 
-    /// <summary>With only the operand that its target uses. Any number stands in the field of the version.</summary>
+    /// <summary>
+    /// Normalizes a comparison to the one operand that its target uses. Every numeric operand is stored in the Version
+    /// field.
+    /// </summary>
     private static Compare CompareOf(Compare read, long number, ByteString value) =>
         read.Target == Compare.Types.CompareTarget.Value ? new(read) { Value = value } : new(read) { Version = number };
 }

@@ -29,7 +29,7 @@ public sealed class LeaseApplierTests : IDisposable
     [InlineData(3, -1, null)]
     public void Grant_IdsAndTtls_AsEtcd(long lease, long ttl, string? refusal)
     {
-        // L9
+        // L9: lease IDs and TTLs have the same limits as in etcd.
         _machine.Grant(9, 10);
         (_machine.Grant(lease, ttl).Error?.Text).Should().Be(refusal);
     }
@@ -61,7 +61,7 @@ public sealed class LeaseApplierTests : IDisposable
     [Fact]
     public void Revoke_DeletesTheKeysInOneRevisionInKeyOrder()
     {
-        // L7
+        // L7: all members must delete a lease's keys in the same order.
         _machine.Grant(1, 10);
         foreach (var key in new[] { "c", "a", "d", "b" })
             _machine.Put(key, "v", 1);
@@ -92,7 +92,7 @@ public sealed class LeaseApplierTests : IDisposable
     [Fact]
     public void Put_WithAnotherLeaseOrNone_Reattaches()
     {
-        // L8, and the attached set after a restart (L7).
+        // L7, L8: a put moves the key to its new lease or detaches it, and a restart finds the same attachments.
         _machine.Grant(1, 10);
         _machine.Grant(2, 10);
         _machine.Put("a", "v", 1);
@@ -111,7 +111,7 @@ public sealed class LeaseApplierTests : IDisposable
     [Fact]
     public void Put_UnknownLease_ChangesNothing()
     {
-        // L8
+        // L8: a put with an unknown lease fails, and consumes no revision.
         var reply = _machine.Apply(CommandKind.Put, new PutRequest { Key = Machine.Bytes("a"), Lease = 5 });
         reply.Error.Should().Be(EtcdErrors.LeaseNotFound);
         reply.Revision.Value.Should().Be(1);

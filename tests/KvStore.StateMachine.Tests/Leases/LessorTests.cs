@@ -17,7 +17,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void Grant_OnAMemberThatIsNotPrimary_NeverExpires()
     {
-        // L1
+        // L1: only the leader expires leases.
         _machine.Grant(1, 2);
         ExpiredAt(Now + TimeSpan.FromDays(365)).Should().BeEmpty();
         Leases.Renew(new LeaseId(1), Now, out _).Should().Be(RenewOutcome.NotPrimary);
@@ -60,7 +60,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void Renew_AfterExpiryOrRevocation_IsRefused()
     {
-        // L4
+        // L4: an expired or revoked lease cannot be renewed.
         Leases.Promote(Now, Election);
         _machine.Grant(1, 10);
         var late = Now + TimeSpan.FromSeconds(10);
@@ -73,7 +73,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void Renew_AfterDemotion_IsRefused()
     {
-        // L3
+        // L3: a former leader confirms no keep-alive.
         Leases.Promote(Now, Election);
         _machine.Grant(1, 10);
         Leases.Demote();
@@ -84,7 +84,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void Promote_ExtendsEveryLeaseToItsFullTtlAndAnElection()
     {
-        // L5
+        // L5: a new leader gives every lease enough time to be renewed.
         _machine.Grant(1, 10);
         Leases.Promote(Now, Election);
         ExpiredAt(Now + TimeSpan.FromSeconds(11) - new TimeSpan(1)).Should().BeEmpty();
@@ -95,7 +95,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void Checkpoint_ThroughThreeLeadersAndARestart_KeepsTheRemainingTtl()
     {
-        // L5: without checkpoints the lease would start again with an hour at each of them.
+        // L5: without checkpoints, each new leader would reset the lease to its full hour.
         _machine.Grant(1, 3600);
         _machine.Checkpoint(1, 600);
         for (var leader = 0; leader < 3; leader++)
@@ -133,7 +133,8 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void Renew_WithACheckpointRecordedOrOnItsWay_AsksForOneOfZeroFirst()
     {
-        // L5, invariant LS-1: a checkpoint that a renewal has overtaken would end the lease early at the next primary.
+        // L5, LS-1: if a checkpoint from before a renewal stayed in effect, the next leader would expire the lease
+        // early.
         Leases.Promote(Now, Election);
         _machine.Grant(1, 3600);
         var later = Now + TimeSpan.FromSeconds(300);
@@ -202,7 +203,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void CopyTtls_HasEachLeaseThatExists()
     {
-        // They fill one slab.
+        // These 1,024 leases fill exactly one slab of the lease table.
         for (var lease = 1; lease <= 1024; lease++)
             Leases.Grant(new LeaseId(lease), 10 * lease, Now);
         _machine.Revoke(1);
@@ -228,8 +229,8 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void MillionLeases_ExpiringAtOnce_AreNamedInBoundedSlices()
     {
-        // L10: the cost is counted, not timed: a slice takes what it was asked for, and a thousand slices take them
-        // all.
+        // L10: the test counts work instead of timing it. Each call returns one slice of 1,000 leases, and 1,000 calls
+        // return all leases.
         const int count = 1_000_000;
         var lessor = new Lessor(new LessorOptions());
         for (var lease = 1; lease <= count; lease++)

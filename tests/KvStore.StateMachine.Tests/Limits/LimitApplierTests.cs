@@ -17,7 +17,7 @@ public sealed class LimitApplierTests
         machine.Put("a3", "value");
         Set(machine, "a", bytes: 3).Should().BeNull();
 
-        // The stored pair grows with its revision, but the figure does not.
+        // The encoded pair grows when its revision passes 127, but the bytes that count against the limit must not.
         for (var i = 0; i < 130; i++)
             machine.Put("a3", "other");
         machine.Revoke(7).Error.Should().BeNull();
@@ -48,8 +48,8 @@ public sealed class LimitApplierTests
     }
 
     /// <summary>
-    /// Releases without limits refuse a store with an unknown record in the auth table, and accept it again without
-    /// one.
+    /// A release without limits refuses a store that has an unknown record in the auth table, and accepts the store
+    /// once the record is removed.
     /// </summary>
     [Fact]
     public void Record_IsInTheAuthTable_UntilItIsRemoved()
@@ -66,7 +66,8 @@ public sealed class LimitApplierTests
     }
 
     /// <summary>
-    /// A member of such a release passes on a figure that it does not know, and applies the command without it.
+    /// A release without byte rates forwards the unknown field in a LimitSet command, but ignores it when applying.
+    /// This release must do the same.
     /// </summary>
     [Fact]
     public void ByteRate_InTheCommandOfReleasesWithoutIt_IsIgnored()
@@ -78,7 +79,9 @@ public sealed class LimitApplierTests
         Stored(machine).Should().Equal(0x0a, 1, (byte)'a', 0x10, 1);
     }
 
-    /// <summary>Releases without byte rates parse the record as a plain message.</summary>
+    /// <summary>
+    /// A release without byte rates parses the record as a plain Limit message, so that parse must fail.
+    /// </summary>
     [Fact]
     public void ByteRate_IsStored_InARecordThatReleasesWithoutItRefuse()
     {

@@ -7,9 +7,9 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// Goal: a write is refused exactly if it would grow a figure beyond its limit. Method: a machine without limits runs
-/// each random write first, and its keys are counted. The writes are not validated, so their operations overlap in
-/// every way.
+/// A write must be refused exactly if it would raise a prefix's keys or bytes beyond the limit. A state machine without
+/// limits runs each random write first, and its keys are counted. The writes are not validated, so their operations
+/// overlap in every way.
 /// </summary>
 public sealed class LimitModelTests
 {

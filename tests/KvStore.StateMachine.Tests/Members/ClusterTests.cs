@@ -48,11 +48,11 @@ public sealed class ClusterTests : IDisposable
     [Fact]
     public void Changes_AreRefusedAsEtcd()
     {
-        // C2, C5, C6
+        // C2, C5, C6: invalid additions, promotions and updates of members fail with etcd's errors.
         _machine.Change(1, Step(Kind.AddLearner, 2, "http://c")).Error.Should().BeNull();
         _machine.Change(Step(Kind.AddVoter, 2, "http://x")).Error.Should().Be(EtcdErrors.MemberExists);
         _machine.Change(Step(Kind.AddVoter, 3, "http://c")).Error.Should().Be(EtcdErrors.PeerUrlExists);
-        // The same addresses within the same second make the same id.
+        // Adding the same URLs twice within a second can yield the same ID. The error then names the URL, not the ID.
         _machine.Change(Step(Kind.AddVoter, 2, "http://c")).Error.Should().Be(EtcdErrors.PeerUrlExists);
         _machine.Change(1, Step(Kind.AddLearner, 3, "http://d")).Error.Should().Be(EtcdErrors.TooManyLearners);
         _machine.Change(Step(Kind.Promote, 3)).Error.Should().Be(EtcdErrors.MemberNotFound);
@@ -72,13 +72,13 @@ public sealed class ClusterTests : IDisposable
     [Fact]
     public void RemovedId_IsRememberedAcrossRestarts()
     {
-        // C1
+        // C1: a removed member's ID can never be added again.
         _machine.Change(Step(Kind.AddVoter, 2, "http://c"));
         _machine.Change(Step(Kind.Remove, 2));
         _machine.Restart();
         _machine.Applier.Cluster.Members.IsRemoved(new MemberId(2)).Should().BeTrue();
         _machine.Change(Step(Kind.AddVoter, 2, "http://c")).Error.Should().Be(EtcdErrors.MemberNotFound);
-        // The same URL under another id is welcome (C2).
+        // C2: the removed member's URL may be added again with a new ID.
         _machine.Change(Step(Kind.AddVoter, 3, "http://c")).Error.Should().BeNull();
     }
 
@@ -93,7 +93,7 @@ public sealed class ClusterTests : IDisposable
     [Fact]
     public void Everything_SurvivesARestart()
     {
-        // C3
+        // C3: the member list is stored together with the entry that changed it.
         _machine.Apply(
             CommandKind.MemberAttributes,
             new MemberAttributes
@@ -126,7 +126,8 @@ public sealed class ClusterTests : IDisposable
     }
 
     /// <summary>
-    /// C3: a joint change is in the table until it is left, so that a store written in the middle of it restarts there.
+    /// C3: the member table stores a joint configuration, so a member that restarts during the change still has both
+    /// sets of voters.
     /// </summary>
     [Fact]
     public void JointChange_KeepsBothSetsOfVoters_UntilItIsLeft()
@@ -167,7 +168,8 @@ public sealed class ClusterTests : IDisposable
     }
 
     /// <summary>
-    /// C5: never two learners for one voter, never one for a learner or for nobody, whatever the limit of learners is.
+    /// C5: a learner can replace only an existing voter, and a voter has at most one replacement, whatever the limit on
+    /// learners is.
     /// </summary>
     [Fact]
     public void Replaced_IsAVoter_AndByOneLearner()
@@ -187,7 +189,7 @@ public sealed class ClusterTests : IDisposable
     }
 
     /// <summary>
-    /// C4: a member that begins its cluster anew does so out of the middle of a change, on either side of it.
+    /// C4: --force-new-cluster works during a joint change, on both the leaving and the joining member.
     /// </summary>
     [Theory]
     [InlineData(1, 2)]

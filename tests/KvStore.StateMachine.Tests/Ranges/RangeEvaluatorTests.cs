@@ -6,7 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// The quirks by name; everything else is compared with the model (M20, <see cref="ApplierModelTests"/>).
+/// Tests etcd's quirks in range requests. <see cref="ApplierModelTests"/> compares all other behaviour with the model
+/// (M20).
 /// </summary>
 public sealed class RangeEvaluatorTests : IDisposable
 {
@@ -97,7 +98,7 @@ public sealed class RangeEvaluatorTests : IDisposable
     [InlineData(70, 60)]
     public void List_GetsABufferOfItsSize(long limit, long minModRevision)
     {
-        // Below 128 KiB, from where a buffer comes from the pool and is a power of two.
+        // The list stays below 128 KiB, because larger buffers come from the pool, in sizes that are powers of two.
         for (var i = 0; i < 100; i++)
             _machine.Put($"list/{i}", new string('v', 1000 + (2 * i)));
         var request = All();

@@ -51,7 +51,7 @@ public sealed class RangeSortTests : IDisposable
         }
     }
 
-    /// <summary>The response itself would fit.</summary>
+    /// <summary>The response alone fits into the limit, but not together with the memory for sorting.</summary>
     [Fact]
     public void WithoutALimit_CountsEachPair()
     {

@@ -4,7 +4,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>A target without an order, such as `--sort-by VALUE`, which etcd does not refuse for streams.</summary>
+/// <summary>
+/// Tests streamed ranges with a sort target but no sort order, as `--sort-by VALUE` sends them. etcd accepts such
+/// requests.
+/// </summary>
 public sealed class RangeStreamOrderTests : IDisposable
 {
     private readonly Machine _machine = new();
@@ -40,7 +43,7 @@ public sealed class RangeStreamOrderTests : IDisposable
                 .Equal(Enumerable.Range(0, range.Kvs.Count).Select(i => $"k{i:d3}"));
     }
 
-    /// <summary>A chunk has a size: what is too large for one is not held to be sorted.</summary>
+    /// <summary>A result that exceeds one chunk is not buffered for sorting, even if it has few keys.</summary>
     [Fact]
     public void SmallAnswer_OfLargeValues_ComesInTheOrderOfKeys()
     {

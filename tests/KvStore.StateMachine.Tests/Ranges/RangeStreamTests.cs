@@ -50,7 +50,7 @@ public sealed class RangeStreamTests : IDisposable
         var chunks = Chunks(new RangeRequest { Key = Machine.Bytes("k"), RangeEnd = Machine.Bytes("l") }, 1500, out _);
         chunks[0].Kvs.Should().HaveCount(10);
         chunks[1].Kvs.Should().HaveCount(20);
-        // One pair may pass the bound, no more.
+        // A chunk may exceed its size limit by at most one pair.
         Assert.All(chunks, chunk => chunk.CalculateSize().Should().BeLessThan(3000 + 1000));
         chunks.Sum(chunk => chunk.Kvs.Count).Should().Be(60);
     }

@@ -6,7 +6,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// A replica with users. Until authentication is on, everybody may do everything; afterwards changes are root's.
+/// A state machine with users. Once authentication is on, changes of users and roles are made as root.
 /// </summary>
 internal sealed class AuthMachine : IDisposable
 {
@@ -16,7 +16,7 @@ internal sealed class AuthMachine : IDisposable
 
     public Caller Caller(string user) => new(user, Machine.Applier.Auth.Revision);
 
-    /// <summary>Why a request of a user's is refused; null when it is carried out.</summary>
+    /// <summary>Applies a request as the user, and returns its error, or null on success.</summary>
     public EtcdError? Refusal(string user, CommandKind kind, IMessage request) =>
         Machine.ApplyAs(Caller(user), kind, request).Error;
 

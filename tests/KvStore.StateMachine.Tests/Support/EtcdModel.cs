@@ -7,8 +7,8 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// etcd's semantics in the dumbest form: a copy of the whole key space for each revision, requests and answers as
-/// generated messages, one function per rule. Written from etcd's sources, not from ours.
+/// A naive model of etcd's semantics. It copies the whole key space for each revision, uses the generated messages, and
+/// has one function per rule. It is written from etcd's sources, not from ours.
 /// </summary>
 internal sealed class EtcdModel
 {
@@ -169,7 +169,8 @@ internal sealed class EtcdModel
 
     private static bool Holds(Compare compare, KeyValue pair)
     {
-        // An unset or foreign member of the oneof reads as its default in the generated class, as it does in Go.
+        // If the oneof is unset or holds another target's operand, the generated property returns its default, as in
+        // Go.
         var order = compare.Target switch
         {
             Compare.Types.CompareTarget.Version => pair.Version.CompareTo(compare.Version),

@@ -9,8 +9,7 @@ using KvStore.Simulation;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// One replica: a simulated store with a state machine on it, fed with entries. Commits after each unless told
-/// otherwise.
+/// A state machine on a simulated store, to which tests feed log entries. By default, it commits after each entry.
 /// </summary>
 internal sealed class Machine : IDisposable
 {
@@ -145,7 +144,7 @@ internal sealed class Machine : IDisposable
             }
         );
 
-    /// <summary>Evaluates a Range on a view; the error, or the response.</summary>
+    /// <summary>Evaluates a range on a new view, and returns the error or the response.</summary>
     public (Protocol.EtcdError? Error, RangeResponse Response) Range(RangeRequest request)
     {
         using var view = Keys.OpenView();

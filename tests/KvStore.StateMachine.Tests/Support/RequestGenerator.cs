@@ -4,7 +4,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Random requests over few keys, leases and revisions, so that they meet each other.</summary>
+/// <summary>
+/// Generates random requests over few keys, leases and revisions, so that the requests often collide.
+/// </summary>
 internal sealed class RequestGenerator(Prng prng)
 {
     private static readonly string[] Alphabet = ["a", "b", "c", "d", "e", "ab", "bc", "\u007f"];
@@ -18,7 +20,7 @@ internal sealed class RequestGenerator(Prng prng)
             PrevKv = prng.Chance(1, 3),
         };
 
-    /// <summary>A put that may keep a part of its key.</summary>
+    /// <summary>Returns a random put that sometimes sets IgnoreValue or IgnoreLease.</summary>
     public PutRequest PutOrKeep()
     {
         var put = Put();

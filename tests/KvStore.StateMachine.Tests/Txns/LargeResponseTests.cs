@@ -66,7 +66,7 @@ public sealed class LargeResponseTests
     [Fact]
     public void Range_ThatFindsTheHeapFull_DoesNotEndTheMember()
     {
-#pragma warning disable CA2201 // The test plays the runtime.
+#pragma warning disable CA2201 // The test throws OutOfMemoryException in place of the runtime.
         using var machine = Filled(
             new ApplierOptions { ResponseBytesFree = static _ => throw new OutOfMemoryException() }
         );

@@ -39,7 +39,7 @@ public sealed class TxnApplierTests : IDisposable
     [Fact]
     public void NestedCompares_AreJudgedBeforeAnyOperation()
     {
-        // The put before it would make the nested compare hold.
+        // The nested comparison would hold if it were evaluated after the preceding put.
         var response = _machine.TxnDone(
             new TxnRequest
             {
@@ -107,7 +107,7 @@ public sealed class TxnApplierTests : IDisposable
     [InlineData(-2, "etcdserver: mvcc: required revision has been compacted")]
     public void RangeWithin_NegativeRevisionBeforeAnyCompaction_AsEtcd(long revision, string? refusal)
     {
-        // As etcd 3.5.30 answered.
+        // The expected results were observed on etcd 3.5.30.
         var range = new RequestOp
         {
             RequestRange = new RangeRequest { Key = Machine.Bytes("a"), Revision = revision },
@@ -161,7 +161,8 @@ public sealed class TxnApplierTests : IDisposable
     [Fact]
     public void KeepingPut_AfterADeleteOfItsKey_IsRefusedBeforeAnyWrite()
     {
-        // The overlap check compares an open-ended delete literally; etcd's members panic on what follows.
+        // As in etcd, the overlap check takes the range end "\0" literally, and so misses this overlap. etcd then
+        // panics when it applies the put.
         _machine.Put("b", "1");
         var delete = new RequestOp
         {

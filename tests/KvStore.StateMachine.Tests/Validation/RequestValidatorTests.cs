@@ -4,7 +4,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Every refusal before the log, with its exact text (M16, M21).</summary>
+/// <summary>M16, M21: tests each refusal that happens before a request reaches the log, with its exact text.</summary>
 public sealed class RequestValidatorTests
 {
     private const int OpsMax = 8;
@@ -94,7 +94,7 @@ public sealed class RequestValidatorTests
     [Fact]
     public void TooManyOps_CountsTheLongestListAlongThePath()
     {
-        // M16
+        // M16: nested transactions count towards the limit on operations.
         Txn(Puts(OpsMax)).Should().BeNull();
         Txn(Puts(OpsMax + 1)).Should().Be(EtcdErrors.TooManyOps);
         var compares = new TxnRequest();
@@ -110,7 +110,8 @@ public sealed class RequestValidatorTests
     [Fact]
     public void DeepNesting_IsBoundedWhateverTheBudget()
     {
-        // Beyond etcd: the stack of the Apply lane is not an option of the member.
+        // Unlike etcd, KvStore has a fixed limit on nesting, because the Apply lane's stack does not grow with
+        // --max-txn-ops.
         var txn = new TxnRequest();
         for (var i = 0; i < RequestValidator.NestedTxnsMax; i++)
             txn = Nest(txn);
@@ -163,7 +164,8 @@ public sealed class RequestValidatorTests
     [Fact]
     public void RandomBytes_NeverThrow()
     {
-        // Flipped and cut requests: either no message, or one that the checks and the state machine read alike.
+        // Damages and truncates random requests. If the validator accepts a request, the state machine must not find it
+        // malformed.
         var prng = new Primitives.Prng(3);
         var requests = new RequestGenerator(prng);
         using var machine = new Machine();

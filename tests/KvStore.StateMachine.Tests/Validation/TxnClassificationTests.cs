@@ -21,7 +21,7 @@ public sealed class TxnClassificationTests
     [Fact]
     public void ReadOnlyTxn_OnAView_AnswersAsTheStateMachineWould()
     {
-        // The same transactions, once through the log and once past it.
+        // Runs each read-only transaction both through the log and directly on a view.
         var prng = new Prng(11);
         var requests = new RequestGenerator(prng);
         using var machine = new Machine();
@@ -45,8 +45,8 @@ public sealed class TxnClassificationTests
     }
 
     [Theory]
-    [InlineData("1200" + "2A00")] // a put, then an unknown field
-    [InlineData("1200" + "0801")] // a put, then a number in the field of a range
+    [InlineData("1200" + "2A00")] // A put is followed by an unknown field.
+    [InlineData("1200" + "0801")] // A put is followed by a varint in the field of a range.
     public void Operation_BesideAnotherField_KeepsItsKind(string hex) =>
         (OpFields.TryRead(Convert.FromHexString(hex), out var op), op.Kind).Should().Be((true, OpKind.Put));
 
@@ -60,7 +60,7 @@ public sealed class TxnClassificationTests
     [Fact]
     public void Quota_CountsTheDearerBranchWithNestedPuts()
     {
-        // M16
+        // M16: the puts of nested transactions count towards the quota.
         var inner = new TxnRequest { Failure = { Put(), Put() } };
         var txn = new TxnRequest
         {

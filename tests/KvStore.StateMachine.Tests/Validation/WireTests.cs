@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// Short fields are read in another way than long ones, so tags, numbers and lengths are taken from both sides of each
-/// limit.
+/// The reader has separate paths for short and long fields, so the tests use tags, numbers and lengths on both sides of
+/// each boundary.
 /// </summary>
 public sealed class WireTests
 {
@@ -37,15 +37,15 @@ public sealed class WireTests
     }
 
     [Theory]
-    [InlineData("0001")] // field zero
+    [InlineData("0001")] // Field number 0 is invalid.
     [InlineData("020161")]
-    [InlineData("0B00")] // the start and the end of a group
+    [InlineData("0B00")] // This row starts a group, and the next row ends one.
     [InlineData("0C00")]
-    [InlineData("0E00")] // types that do not exist
+    [InlineData("0E00")] // Wire types 6 and 7 do not exist.
     [InlineData("0F00")]
-    [InlineData("888080801000")] // a tag of 33 bits
-    [InlineData("088080808080808080808000")] // a number of eleven bytes
-    [InlineData("0A818080801061")] // a length of 2^32 + 1
+    [InlineData("888080801000")] // The tag has 33 bits.
+    [InlineData("088080808080808080808000")] // The varint has eleven bytes.
+    [InlineData("0A818080801061")] // The length is 2^32 + 1.
     public void TryReadField_Invalid_IsFalse(string hex) => IsField(Convert.FromHexString(hex)).Should().BeFalse();
 
     private static bool IsField(ReadOnlySpan<byte> source) => Wire.TryReadField(ref source, out _, out _, out _, out _);
