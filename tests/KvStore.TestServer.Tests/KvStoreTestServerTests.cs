@@ -87,7 +87,7 @@ public sealed class KvStoreTestServerTests : ServerFixture
     [Fact]
     public async Task Stop_ThenRestart_KeepsPortDataAndWatches()
     {
-        // Larger than a segment of the log.
+        // The value is larger than a segment of the test server's log.
         var large = new string('x', 200_000);
         var change = NextEventAsync(Client, await Client.Kv.PutAsync("key", large));
         await PutWithLeaseAsync(Client, "leased");

@@ -20,7 +20,7 @@ public sealed class PortabilityTests
             .Should()
             .Contain(["KvStore.TestServer", "KvStore.Raft"])
             .And.NotContain(["KvStore.Platform.Linux", "KvStore.RocksDb"]);
-        // The gRPC client asks Windows for its version.
+        // Grpc.Net.Client is exempt, because its native import only asks Windows for its version.
         assemblies.Except(["Grpc.Net.Client"]).SelectMany(NativeImports).Should().BeEmpty();
     }
 

@@ -5,8 +5,9 @@ using KvStore.Testing;
 namespace KvStore.TestServer.Tests;
 
 /// <summary>
-/// Runs the lines of commands.txt against the test server. On Linux, kvctl is told that the system is Windows, which
-/// shows its refusals. Only `./build.sh soak wine` and the other systems themselves show a call that they lack.
+/// Runs the lines of commands.txt against the test server. On Linux, kvctl is told that it runs on Windows, to test
+/// which commands it refuses there. Only `./build.sh soak wine` or a real other system can reveal a missing system
+/// call.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class EveryCommandTests : ServerFixture
@@ -78,7 +79,7 @@ public sealed class EveryCommandTests : ServerFixture
             .SelectMany(static section => _steps[section])
             .Where(static step => step.Outcome == "works" && !step.Line.Contains('{', StringComparison.Ordinal));
         var refusals = 0;
-        // With authentication on, the test could not read the index.
+        // Stops before "auth enable", after which the test's client could not read the raft index.
         foreach (var step in steps.TakeWhile(static step => step.Line != "auth enable"))
         {
             List<string> words = [.. CtlWords.At(Server.Endpoint), .. step.Line.Split(' ')];

@@ -5,7 +5,10 @@ namespace KvStore.TestServer.Tests;
 /// <summary>A command of kvctl that runs in the test's process, as on a system other than Linux.</summary>
 internal sealed class RunningCommand : IDisposable
 {
-    /// <summary>To `txn`, the empty lines are an empty transaction. To `user passwd`, they are a password.</summary>
+    /// <summary>
+    /// The standard input of every command. `txn` reads the empty lines as an empty transaction, and `user passwd` as a
+    /// password.
+    /// </summary>
     private const string Input = "\n\n\n";
 
     private readonly CancellationTokenSource _stopping = new();
