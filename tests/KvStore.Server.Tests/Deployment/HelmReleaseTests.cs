@@ -168,6 +168,16 @@ public sealed class HelmReleaseTests
     }
 
     [Fact]
+    public async Task NewRelease_InAnExistingNamespace_DoesNotCountTheNodes()
+    {
+        const string Authority = """
+            {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kube-root-ca.crt"}}
+            """;
+        var (objects, _) = await InstallAsync($"--set={NoKeys}", Authority, NodeWith("none", 0));
+        SharesNodes(objects).Should().BeFalse();
+    }
+
+    [Fact]
     public async Task RuleThatKeepsMembersApart_AdmitsThePodsOfAnUpgradeToSharedNodes()
     {
         var (apart, _) = await InstallAsync($"--set={NoKeys}");

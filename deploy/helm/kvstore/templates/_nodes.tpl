@@ -17,11 +17,19 @@ its members do not have a node each: local volumes can tie them to their nodes, 
 {{- $shares = $lacksNodes -}}
 {{- else if and (not $set) (lt (len (uniq $nodes)) (len $nodes)) -}}
 {{- $shares = true -}}
-{{- else if and $lacksNodes (or (not $set) (include "kvstore.hasNeverServed" .)) -}}
+{{- else if and $lacksNodes (include (ternary "kvstore.hasOwnNamespace" "kvstore.hasNeverServed" (not $set)) .) -}}
 {{- $shares = include "kvstore.hasTooFewNodes: if this is forbidden, set spread.shareNodes to true or false" . -}}
 {{- end -}}
 {{- end -}}
 {{- if $shares }}true{{ end -}}
+{{- end -}}
+
+{{/*
+Not empty if the namespace is "default", or Helm has yet to create it. Any other one may have been made for an account that can list
+neither nodes nor bindings, and whose installation must not fail for that. Kubernetes puts kube-root-ca.crt into every namespace.
+*/}}
+{{- define "kvstore.hasOwnNamespace" -}}
+{{- if or (eq .Release.Namespace "default") (not (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt")) }}true{{ end -}}
 {{- end -}}
 
 {{/* Not empty if the first installation has not ended, and no member is ready. */}}

@@ -20,7 +20,9 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
     public async Task Defaults_GiveACluster_AndTheAdviceOfFencedPodsLosesNoWrite()
     {
         await StartAsync();
+        await ShellAsync("kubectl delete namespace kvstore");
         (await _cluster.BlockAsync("install")).Should().Contain("do not have a node each");
+        await ShellAsync("kubectl label namespace kvstore pod-security.kubernetes.io/enforce=restricted");
         await _cluster.RefusedAsync(Blocks["recover"], "the cluster serves");
         await LoseTwoVolumesAsync();
         await LoseOneVolumeBesideAnOlderCopyAsync();
@@ -102,8 +104,7 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
             "for role in admin edit; do kubectl create rolebinding $role --clusterrole $role --user $role; done"
         );
         await ShellAsync($"{Install} admin");
-        await _cluster.RefusedAsync($"{Install} edit", "set spread.shareNodes to true or false");
-        await ShellAsync($"{Install} edit --set spread.shareNodes=true");
+        await ShellAsync($"{Install} edit");
     }
 
     /// <summary>The first member's image is missing. The rollback before has left its partition.</summary>
