@@ -53,11 +53,11 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
     public static async Task<byte[]> ReadOneAsync(Stream stream, int lengthMax, CancellationToken cancellationToken)
     {
         var head = new byte[HeadBytes];
-        await stream.ReadExactlyAsync(head, cancellationToken).ConfigureAwait(false);
+        await stream.ReadExactlyAsync(head, cancellationToken);
         var length = BinaryPrimitives.ReadUInt32BigEndian(head.AsSpan(1));
         var frame =
             length <= lengthMax ? new byte[length] : throw new GrpcException(GrpcTexts.TooLarge(length, lengthMax));
-        await stream.ReadExactlyAsync(frame, cancellationToken).ConfigureAwait(false);
+        await stream.ReadExactlyAsync(frame, cancellationToken);
         return frame;
     }
 
@@ -70,7 +70,7 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
             if (TryTake(out var announced))
                 return true;
             MakeRoom(HeadBytes + announced);
-            var read = await stream.ReadAsync(_buffer.AsMemory(_end), cancellationToken).ConfigureAwait(false);
+            var read = await stream.ReadAsync(_buffer.AsMemory(_end), cancellationToken);
             _end += read;
             if (read == 0)
                 return _start == _end

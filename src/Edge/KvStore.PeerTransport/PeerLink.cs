@@ -129,8 +129,8 @@ internal sealed class PeerLink : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
+        await _stop.CancelAsync();
+        await _running;
         Counters.IsOneWay = false;
         _calls.Dispose();
         _stop.Dispose();
@@ -143,9 +143,12 @@ internal sealed class PeerLink : IAsyncDisposable
         TimeSpan timeout,
         CancellationToken cancellationToken
     ) =>
-        await _calls
-            .UnaryAsync(method.Path, body, new CallOptions { Headers = headers, Timeout = timeout }, cancellationToken)
-            .ConfigureAwait(false);
+        await _calls.UnaryAsync(
+            method.Path,
+            body,
+            new CallOptions { Headers = headers, Timeout = timeout },
+            cancellationToken
+        );
 
     private async Task ProbeAsync(CancellationToken stop)
     {
@@ -157,13 +160,10 @@ internal sealed class PeerLink : IAsyncDisposable
         );
         try
         {
-            while (await _probeDue.Reader.ReadAsync(stop).ConfigureAwait(false))
+            while (await _probeDue.Reader.ReadAsync(stop))
             {
-                if (
-                    _hasCalledBack
-                    || (MissesPeer(await TryProbeAsync(isCarried: false, stop).ConfigureAwait(false)) && CanCallBack)
-                )
-                    await CompareWaysAsync(stop).ConfigureAwait(false);
+                if (_hasCalledBack || (MissesPeer(await TryProbeAsync(isCarried: false, stop)) && CanCallBack))
+                    await CompareWaysAsync(stop);
             }
         }
         catch (OperationCanceledException)
@@ -190,8 +190,8 @@ internal sealed class PeerLink : IAsyncDisposable
     /// </summary>
     private async Task CompareWaysAsync(CancellationToken stop)
     {
-        var answers = await TryProbeAsync(isCarried: true, stop).ConfigureAwait(false) is null;
-        var failure = await TryProbeAsync(isCarried: false, stop).ConfigureAwait(false);
+        var answers = await TryProbeAsync(isCarried: true, stop) is null;
+        var failure = await TryProbeAsync(isCarried: false, stop);
         stop.ThrowIfCancellationRequested();
         var wasOneWay = Counters.IsOneWay;
         if (failure is null || !CanCallBack)
@@ -236,7 +236,7 @@ internal sealed class PeerLink : IAsyncDisposable
             var probing = isCarried
                 ? _carriedCalls.CallAsync(headers, default, limit, stop)
                 : DialAndCallAsync(PeerMethods.Probe, headers, default, limit, stop);
-            var answer = await probing.ConfigureAwait(false);
+            var answer = await probing;
             if (
                 PeerClock.HighDrift(answer.Span, sent, Options.Time.GetUtcNow()) is { } drift
                 && _driftReports.ShouldLog(out _)

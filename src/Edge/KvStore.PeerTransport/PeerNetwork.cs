@@ -159,14 +159,12 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         );
         var headers = new Metadata();
         headers.Add(PeerHandshake.MethodHeader, method);
-        return await connection
-            .UnaryAsync(
-                PeerMethods.Call.Path,
-                body,
-                new CallOptions { Headers = headers, Timeout = timeout },
-                cancellationToken
-            )
-            .ConfigureAwait(false);
+        return await connection.UnaryAsync(
+            PeerMethods.Call.Path,
+            body,
+            new CallOptions { Headers = headers, Timeout = timeout },
+            cancellationToken
+        );
     }
 
     /// <summary>How long the log stream to the member has been connected; null if it is not.</summary>
@@ -226,7 +224,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
                 Retire(member);
         }
 
-        await Task.WhenAll(_stopping.Values).ConfigureAwait(false);
+        await Task.WhenAll(_stopping.Values);
     }
 
     internal static GrpcChannel OpenConnection(IReadOnlyList<string> urls, PeerTransportOptions options) =>

@@ -75,12 +75,11 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         var isChannel = PeerHandshake.TryReadChannel(Header(PeerHandshake.ChannelHeader), out var channel);
         var purpose = Header(PeerHandshake.CallBackHeader);
         var (refusal, handshake) = await AdmitAsync(
-                Header,
-                remote,
-                isChannel || purpose is not null,
-                http.RequestAborted
-            )
-            .ConfigureAwait(false);
+            Header,
+            remote,
+            isChannel || purpose is not null,
+            http.RequestAborted
+        );
         if (!refusal.IsOK)
         {
             Refuse(http, refusal);
@@ -90,21 +89,18 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         if (http.Features.Get<IConnectionSocketFeature>() is { Socket: { ProtocolType: ProtocolType.Tcp } socket })
             SilentConnections.GiveUp(socket, transport.Options.KeepAlive, transport.Options.KeepAlive);
         http.Response.Headers.Upgrade = PeerMethods.StreamProtocol;
-        var stream = await upgrade.UpgradeAsync().ConfigureAwait(false);
+        var stream = await upgrade.UpgradeAsync();
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, stopping);
         if (purpose is not null)
-            await transport
-                .CallBacks.HandOverAsync(handshake.From, purpose, stream, http.Abort, ended.Token)
-                .ConfigureAwait(false);
+            await transport.CallBacks.HandOverAsync(handshake.From, purpose, stream, http.Abort, ended.Token);
         else
             await UntilEndAsync(
-                    stream,
-                    handshake.From,
-                    channel,
-                    incoming => ReceiveDialledAsync(stream, handshake, channel, incoming),
-                    ended
-                )
-                .ConfigureAwait(false);
+                stream,
+                handshake.From,
+                channel,
+                incoming => ReceiveDialledAsync(stream, handshake, channel, incoming),
+                ended
+            );
     }
 
     /// <summary>
@@ -119,13 +115,12 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     )
     {
         var header = CallFrames.ReadHeaders(
-            await PeerFrames.ReadOneAsync(stream, CallFrames.HeadersBytesMax, cancellationToken).ConfigureAwait(false)
+            await PeerFrames.ReadOneAsync(stream, CallFrames.HeadersBytesMax, cancellationToken)
         );
-        var (verdict, handshake) = await AdmitAsync(header, remote: null, isKnownKind: true, cancellationToken)
-            .ConfigureAwait(false);
+        var (verdict, handshake) = await AdmitAsync(header, remote: null, isKnownKind: true, cancellationToken);
         if (verdict.IsOK && handshake.From != peer)
             verdict = PeerAnswer.Refuse(PeerRefusal.Other, $"member {handshake.From} answers in the place of {peer}");
-        await SendStatusAsync(stream, verdict.Status).ConfigureAwait(false);
+        await SendStatusAsync(stream, verdict.Status);
         if (!verdict.IsOK)
             return;
         var isChannel = PeerHandshake.TryReadChannel(purpose, out var channel);
@@ -133,7 +128,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             ? incoming => DeliverAsync(stream, channel, endsAtEmptyFrame: true, incoming)
             : incoming => AnswerCarriedAsync(stream, peer, incoming.Ended);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        await UntilEndAsync(stream, peer, isChannel ? channel : null, receive, ended).ConfigureAwait(false);
+        await UntilEndAsync(stream, peer, isChannel ? channel : null, receive, ended);
     }
 
     /// <summary>
@@ -147,8 +142,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         CancellationToken cancellationToken
     )
     {
-        var (verdict, handshake) = await CheckAsync(header, remote, isCall: false, cancellationToken)
-            .ConfigureAwait(false);
+        var (verdict, handshake) = await CheckAsync(header, remote, isCall: false, cancellationToken);
         if (verdict.IsOK && !isKnownKind)
             verdict = PeerAnswer.Fail(StatusCode.InvalidArgument, "unknown peer channel");
         if (verdict.IsOK && transport.Inbox is null)
@@ -171,16 +165,16 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         var incoming = _streams.Add(from, channel, ended);
         try
         {
-            await receive(incoming).ConfigureAwait(false);
+            await receive(incoming);
         }
         catch (OperationCanceledException) when (transport.WasRemoved(from))
         {
-            await SendStatusAsync(stream, PeerAnswer.Removed.Status).ConfigureAwait(false);
+            await SendStatusAsync(stream, PeerAnswer.Removed.Status);
         }
         catch (GrpcException malformed)
         {
             transport.CountersOf(from).OnReceiveFailure();
-            await SendStatusAsync(stream, malformed.Status).ConfigureAwait(false);
+            await SendStatusAsync(stream, malformed.Status);
         }
         catch (Exception over) when (over is OperationCanceledException or IOException)
         {
@@ -208,12 +202,12 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         var asking = mayAsk ? transport.CallBacks.AskOnAsync(peer.From, stream, over.Token) : Task.CompletedTask;
         try
         {
-            await DeliverAsync(stream, channel, endsAtEmptyFrame: false, incoming).ConfigureAwait(false);
+            await DeliverAsync(stream, channel, endsAtEmptyFrame: false, incoming);
         }
         finally
         {
-            await over.CancelAsync().ConfigureAwait(false);
-            await asking.ConfigureAwait(false);
+            await over.CancelAsync();
+            await asking;
         }
     }
 
@@ -225,7 +219,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         var inbox = transport.Inbox!;
         var counters = transport.CountersOf(from);
         var frames = new PeerFrames(stream, transport.Options.FrameBytesMax);
-        while (await frames.MoveNextAsync(ended).ConfigureAwait(false) && !(endsAtEmptyFrame && frames.Current.IsEmpty))
+        while (await frames.MoveNextAsync(ended) && !(endsAtEmptyFrame && frames.Current.IsEmpty))
         {
             if (isFirst)
                 _streams.EndThoseSupersededBy(incoming);
@@ -243,7 +237,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
                 }
 
                 // While this waits, nothing is read. So the connection's buffers fill up and slow the sender down.
-                await Task.Delay(_inboxRetryDelay, transport.Options.Time, ended).ConfigureAwait(false);
+                await Task.Delay(_inboxRetryDelay, transport.Options.Time, ended);
             }
         }
     }
@@ -252,7 +246,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     {
         try
         {
-            await stream.WriteAsync(PeerGoAway.Encode(why)).ConfigureAwait(false);
+            await stream.WriteAsync(PeerGoAway.Encode(why));
         }
         catch (Exception gone) when (gone is OperationCanceledException or IOException)
         {
@@ -281,14 +275,13 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         var answering = _certified.TryGetValue(call.Header(PeerHandshake.MethodHeader) ?? "", out var handler)
             ? handler(call.PeerCertificate, request.Bytes, call.CancellationToken)
             : AnswerAsync(call.Header, call.RemoteEndPoint, request.Bytes, call.CancellationToken);
-        return new EncodedAnswer { Body = await answering.ConfigureAwait(false) };
+        return new EncodedAnswer { Body = await answering };
     }
 
     private async Task<EncodedAnswer> AnswerProbeAsync(EncodedRequest request, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
-        var (verdict, _) = await CheckAsync(call.Header, call.RemoteEndPoint, isCall: false, call.CancellationToken)
-            .ConfigureAwait(false);
+        var (verdict, _) = await CheckAsync(call.Header, call.RemoteEndPoint, isCall: false, call.CancellationToken);
         if (verdict.IsOK)
             return new EncodedAnswer { Body = PeerClock.Answer(transport.Options.Time.GetUtcNow()) };
         AddRefusal(ServerCallContextExtensions.GetHttpContext(context).Response.Headers, verdict);
@@ -301,8 +294,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         return new CarriedAnswers(transport.Options, async (header, request, cancelled) =>
         {
             if (header(PeerHandshake.MethodHeader) is not null)
-                return await AnswerAsync(header, remote: null, request, cancelled).ConfigureAwait(false);
-            await AcceptAsync(header, remote: null, isCall: false, cancelled).ConfigureAwait(false);
+                return await AnswerAsync(header, remote: null, request, cancelled);
+            await AcceptAsync(header, remote: null, isCall: false, cancelled);
             var isOneWay = header(PeerHandshake.OneWayHeader) is not null;
             if (!Interlocked.Exchange(ref wasToldOneWay, isOneWay) && isOneWay)
                 transport.Events.OnOwnUrlUnreachable?.Invoke(peer);
@@ -321,10 +314,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         if (!_handlers.TryGetValue(method, out var entry))
             throw new GrpcException(StatusCode.Unimplemented, $"unknown peer method {method}");
         var isStranger = entry.IsOpenToStrangers && header(PeerHandshake.FromHeader) is null;
-        var from = isStranger
-            ? MemberId.None
-            : (await AcceptAsync(header, remote, isCall: true, cancelled).ConfigureAwait(false)).From;
-        return await entry.Handler(from, request, cancelled).ConfigureAwait(false);
+        var from = isStranger ? MemberId.None : (await AcceptAsync(header, remote, isCall: true, cancelled)).From;
+        return await entry.Handler(from, request, cancelled);
     }
 
     /// <summary>Returns the caller's handshake. Throws if the caller is refused.</summary>
@@ -335,7 +326,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         CancellationToken cancellationToken
     )
     {
-        var (verdict, handshake) = await CheckAsync(header, remote, isCall, cancellationToken).ConfigureAwait(false);
+        var (verdict, handshake) = await CheckAsync(header, remote, isCall, cancellationToken);
         return verdict.IsOK ? handshake : throw new GrpcException(verdict.Status);
     }
 
@@ -354,7 +345,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         {
             verdict = isCall
                 ? gate.Check(read!.From, read.Introduction)
-                : await gate.AdmitAsync(read!.From, read.Introduction, cancellationToken).ConfigureAwait(false);
+                : await gate.AdmitAsync(read!.From, read.Introduction, cancellationToken);
         }
 
         // Check removal after IPeerGate: a member from another incarnation of the cluster (such as before a restore)

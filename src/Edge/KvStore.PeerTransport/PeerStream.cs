@@ -66,10 +66,10 @@ internal sealed class PeerStream
             {
                 // Snapshots are rare, so connect only when there is one to send.
                 if (_channel == PeerChannel.Snapshot)
-                    await _queue.WaitAsync(stop).ConfigureAwait(false);
-                var wasUp = await ConnectAndSendAsync(stop).ConfigureAwait(false);
+                    await _queue.WaitAsync(stop);
+                var wasUp = await ConnectAndSendAsync(stop);
                 failures = wasUp ? 1 : failures + 1;
-                await BackOffAsync(failures, stop).ConfigureAwait(false);
+                await BackOffAsync(failures, stop);
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
@@ -81,7 +81,7 @@ internal sealed class PeerStream
             Volatile.Write(ref _isConnected, false);
             _queue.Close();
             _connection.Dispose();
-            await _callBack.CancelRequestAsync().ConfigureAwait(false);
+            await _callBack.CancelRequestAsync();
         }
     }
 
@@ -91,12 +91,11 @@ internal sealed class PeerStream
         PeerAnswer end;
         try
         {
-            var (dialled, calledBack) = await ConnectAsync(stop).ConfigureAwait(false);
+            var (dialled, calledBack) = await ConnectAsync(stop);
             accepted = true;
             OnAccepted();
-            await using var stream = dialled ?? await SendUntilDialledAsync(calledBack!, stop).ConfigureAwait(false);
-            var status = await SendAsync(stream, stream.Dispose, leave: CancellationToken.None, stop)
-                .ConfigureAwait(false);
+            await using var stream = dialled ?? await SendUntilDialledAsync(calledBack!, stop);
+            var status = await SendAsync(stream, stream.Dispose, leave: CancellationToken.None, stop);
             end = PeerAnswer.OfEnd(status);
         }
         catch (GrpcException failure)
@@ -123,18 +122,18 @@ internal sealed class PeerStream
         using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var stalls = Channel.CreateBounded<GrpcException>(1);
         var dialling = DialAsync(stall => stalls.Writer.TryWrite(stall), abandoned.Token);
-        var calledBack = await FollowAsync(dialling, stalls.Reader, abandoned.Token).ConfigureAwait(false);
-        await abandoned.CancelAsync().ConfigureAwait(false);
+        var calledBack = await FollowAsync(dialling, stalls.Reader, abandoned.Token);
+        await abandoned.CancelAsync();
         try
         {
-            var dialled = await dialling.ConfigureAwait(false);
+            var dialled = await dialling;
             calledBack?.Dispose();
-            await _callBack.CancelRequestAsync().ConfigureAwait(false);
+            await _callBack.CancelRequestAsync();
             return (dialled, null);
         }
         catch (GrpcException failure) when (calledBack is not null || CallBacks.MayHelpAfter(PeerAnswer.Of(failure)))
         {
-            calledBack ??= await AwaitCallBackAsync(stop).ConfigureAwait(false);
+            calledBack ??= await AwaitCallBackAsync(stop);
             if (calledBack is null)
                 throw;
             _link.OnCalledBack();
@@ -155,12 +154,11 @@ internal sealed class PeerStream
         while (!dialling.IsCompleted && !cancellationToken.IsCancellationRequested)
         {
             await Task.WhenAny(
-                    dialling,
-                    stalls.WaitToReadAsync(cancellationToken).AsTask(),
-                    _callBack.Answer ?? dialling
-                )
-                .ConfigureAwait(false);
-            if (await _callBack.TakeAsync().ConfigureAwait(false) is { } calledBack)
+                dialling,
+                stalls.WaitToReadAsync(cancellationToken).AsTask(),
+                _callBack.Answer ?? dialling
+            );
+            if (await _callBack.TakeAsync() is { } calledBack)
                 return calledBack;
             // If connecting stalls and no call-back can be requested, drop the queued frames. Snapshot frames stay
             // queued, because they do not become outdated.
@@ -181,7 +179,7 @@ internal sealed class PeerStream
             await ((Task)_callBack.Answer!)
                 .WaitAsync(_link.Options.RedialAfter, _link.Options.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return await _callBack.TakeAsync().ConfigureAwait(false);
+        return await _callBack.TakeAsync();
     }
 
     private Task<Stream> DialAsync(Action<GrpcException> onStalled, CancellationToken stop)
@@ -211,14 +209,14 @@ internal sealed class PeerStream
         GrpcStatus end;
         try
         {
-            end = await SendAsync(connection.Stream, connection.Abort, leave.Token, stop).ConfigureAwait(false);
+            end = await SendAsync(connection.Stream, connection.Abort, leave.Token, stop);
         }
         finally
         {
-            await lost.CancelAsync().ConfigureAwait(false);
+            await lost.CancelAsync();
         }
 
-        var dialled = await dialling.ConfigureAwait(false) ?? throw new GrpcException(end);
+        var dialled = await dialling ?? throw new GrpcException(end);
         // Frames may be lost: the old connection broke during the switch, or the peer did not read them in time.
         if (!_hasLeft)
             ReportLoss();
@@ -232,10 +230,9 @@ internal sealed class PeerStream
         {
             try
             {
-                await Task.Delay(_link.Options.ProbeInterval, _link.Options.Time, cancellationToken)
-                    .ConfigureAwait(false);
-                var stream = await DialAsync(static _ => { }, cancellationToken).ConfigureAwait(false);
-                await found.CancelAsync().ConfigureAwait(false);
+                await Task.Delay(_link.Options.ProbeInterval, _link.Options.Time, cancellationToken);
+                var stream = await DialAsync(static _ => { }, cancellationToken);
+                await found.CancelAsync();
                 return stream;
             }
             catch (Exception failure) when (failure is GrpcException or OperationCanceledException)
@@ -260,13 +257,13 @@ internal sealed class PeerStream
         var ended = EndOfStreamAsync(stream, over);
         try
         {
-            while (await _queue.WaitAsync(waiting.Token).ConfigureAwait(false))
+            while (await _queue.WaitAsync(waiting.Token))
             {
                 // This runs on the thread that queued the frame. That thread writes small frames itself; for large
                 // ones, a pool thread takes over.
                 if (_queue.Bytes > _link.Options.LaneBytesMax)
                     await Task.Yield();
-                await SendWaitingAsync(stream, over.Token).ConfigureAwait(false);
+                await SendWaitingAsync(stream, over.Token);
             }
         }
         catch (OperationCanceledException) when (leave.IsCancellationRequested && !over.IsCancellationRequested)
@@ -279,7 +276,7 @@ internal sealed class PeerStream
         }
 
         close();
-        return await ended.ConfigureAwait(false);
+        return await ended;
     }
 
     /// <summary>
@@ -288,10 +285,8 @@ internal sealed class PeerStream
     /// </summary>
     private async Task LeaveAsync(Stream stream, Task ended, CancellationToken over)
     {
-        await stream.WriteAsync(PeerFrames.Allocate(0), over).ConfigureAwait(false);
-        await ended
-            .WaitAsync(_link.Options.RedialAfter, _link.Options.Time, CancellationToken.None)
-            .ConfigureAwait(false);
+        await stream.WriteAsync(PeerFrames.Allocate(0), over);
+        await ended.WaitAsync(_link.Options.RedialAfter, _link.Options.Time, CancellationToken.None);
         _hasLeft = true;
     }
 
@@ -302,7 +297,7 @@ internal sealed class PeerStream
         {
             if (used + PeerFrames.HeadBytes + frame.Length > _batch.Length)
             {
-                await WriteAsync(stream, used, cancellationToken).ConfigureAwait(false);
+                await WriteAsync(stream, used, cancellationToken);
                 used = 0;
             }
 
@@ -312,9 +307,9 @@ internal sealed class PeerStream
             {
                 // Too large for the batch: write the batch with the frame's prefix, then the frame itself without a
                 // copy.
-                await WriteAsync(stream, used, cancellationToken).ConfigureAwait(false);
+                await WriteAsync(stream, used, cancellationToken);
                 used = 0;
-                await stream.WriteAsync(frame, cancellationToken).ConfigureAwait(false);
+                await stream.WriteAsync(frame, cancellationToken);
                 _link.Counters.OnSent(frame.Length);
             }
             else
@@ -324,14 +319,14 @@ internal sealed class PeerStream
             }
         }
 
-        await WriteAsync(stream, used, cancellationToken).ConfigureAwait(false);
+        await WriteAsync(stream, used, cancellationToken);
     }
 
     private async Task WriteAsync(Stream stream, int length, CancellationToken cancellationToken)
     {
         if (length == 0)
             return;
-        await stream.WriteAsync(_batch.AsMemory(0, length), cancellationToken).ConfigureAwait(false);
+        await stream.WriteAsync(_batch.AsMemory(0, length), cancellationToken);
         _link.Counters.OnSent(length);
     }
 
@@ -342,7 +337,7 @@ internal sealed class PeerStream
         {
             while (true)
             {
-                await said.MoveNextAsync(CancellationToken.None).ConfigureAwait(false);
+                await said.MoveNextAsync(CancellationToken.None);
                 var status = PeerGoAway.Decode(said.Current.Span);
                 if (!status.IsOK)
                     return status;
@@ -359,7 +354,7 @@ internal sealed class PeerStream
         }
         finally
         {
-            await over.CancelAsync().ConfigureAwait(false);
+            await over.CancelAsync();
         }
     }
 

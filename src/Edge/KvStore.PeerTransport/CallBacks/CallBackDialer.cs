@@ -25,9 +25,8 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(stop, link.Options.Stopping);
         using var connection = link.OpenConnection();
         await Task.WhenAll(
-                _requests.Select(purpose => AnswerAsync(connection, purpose.Key, purpose.Value.Reader, ending.Token))
-            )
-            .ConfigureAwait(false);
+            _requests.Select(purpose => AnswerAsync(connection, purpose.Key, purpose.Value.Reader, ending.Token))
+        );
     }
 
     private async Task AnswerAsync(
@@ -37,16 +36,16 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
         CancellationToken stop
     )
     {
-        await ArrivalAsync(requests, stop).ConfigureAwait(false);
+        await ArrivalAsync(requests, stop);
         while (!stop.IsCancellationRequested && requests.TryRead(out _))
         {
             using var replaced = CancellationTokenSource.CreateLinkedTokenSource(stop);
             var receiving = CallBackAsync(connection, purpose, replaced.Token);
             // Wait for the next call-back request. The peer asks only when it has no connection, so a new request means
             // that the current connection is dead, even if this member has not noticed that yet.
-            await ArrivalAsync(requests, stop).ConfigureAwait(false);
-            await replaced.CancelAsync().ConfigureAwait(false);
-            await receiving.ConfigureAwait(false);
+            await ArrivalAsync(requests, stop);
+            await replaced.CancelAsync();
+            await receiving;
         }
     }
 
@@ -57,8 +56,8 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
     {
         try
         {
-            await using var stream = await DialAsync(connection, purpose, ended).ConfigureAwait(false);
-            await receiver.ReceiveCalledBackAsync(link.Member, purpose, stream, ended).ConfigureAwait(false);
+            await using var stream = await DialAsync(connection, purpose, ended);
+            await receiver.ReceiveCalledBackAsync(link.Member, purpose, stream, ended);
         }
 #pragma warning disable CA1031 // The dialer must survive any failure. Our own streams report the reasons.
         catch (Exception)
@@ -82,21 +81,19 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
             headers.Add(PeerHandshake.CallBackHeader, purpose);
             try
             {
-                return await connection
-                    .UpgradeAsync(
-                        PeerMethods.StreamPath,
-                        PeerMethods.StreamProtocol,
-                        new CallOptions { Headers = headers },
-                        ended
-                    )
-                    .ConfigureAwait(false);
+                return await connection.UpgradeAsync(
+                    PeerMethods.StreamPath,
+                    PeerMethods.StreamProtocol,
+                    new CallOptions { Headers = headers },
+                    ended
+                );
             }
             catch (GrpcException failure)
                 when (failure.Code == StatusCode.Unavailable
                     && options.Time.GetElapsedTime(asked) < options.ConnectTimeout
                 )
             {
-                await Task.Delay(options.ReconnectMax, options.Time, ended).ConfigureAwait(false);
+                await Task.Delay(options.ReconnectMax, options.Time, ended);
             }
         }
     }

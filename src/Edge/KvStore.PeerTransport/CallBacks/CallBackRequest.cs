@@ -28,15 +28,14 @@ internal sealed class CallBackRequest(PeerLink link, string purpose)
     }
 
     /// <summary>The connection, if the peer has made it. The caller disposes it.</summary>
-    public async Task<CalledBackConnection?> TakeAsync() =>
-        Answer is { IsCompleted: true } ? await EndAsync().ConfigureAwait(false) : null;
+    public async Task<CalledBackConnection?> TakeAsync() => Answer is { IsCompleted: true } ? await EndAsync() : null;
 
     public async Task CancelRequestAsync()
     {
         if (_cancellation is null)
             return;
-        await _cancellation.CancelAsync().ConfigureAwait(false);
-        (await EndAsync().ConfigureAwait(false))?.Dispose();
+        await _cancellation.CancelAsync();
+        (await EndAsync())?.Dispose();
     }
 
     private async Task<CalledBackConnection?> EndAsync()
@@ -45,6 +44,6 @@ internal sealed class CallBackRequest(PeerLink link, string purpose)
         var answer = Answer!;
         Answer = null;
         _cancellation = null;
-        return await answer.ConfigureAwait(false);
+        return await answer;
     }
 }

@@ -63,10 +63,8 @@ internal sealed class CallBacks(PeerTransportOptions options)
         _lines.AddOrUpdate(peer, [line], (_, lines) => lines.Add(line));
         try
         {
-            await foreach (var purpose in line.Requests.Reader.ReadAllAsync(ended).ConfigureAwait(false))
-                await control
-                    .WriteAsync(PeerGoAway.Encode(new GrpcStatus(StatusCode.OK, purpose)), ended)
-                    .ConfigureAwait(false);
+            await foreach (var purpose in line.Requests.Reader.ReadAllAsync(ended))
+                await control.WriteAsync(PeerGoAway.Encode(new GrpcStatus(StatusCode.OK, purpose)), ended);
         }
         catch (Exception over) when (over is OperationCanceledException or IOException)
         {
@@ -107,8 +105,8 @@ internal sealed class CallBacks(PeerTransportOptions options)
         _awaited.TryRemove(KeyValuePair.Create((peer, purpose), arrival));
         if (arrival.TrySetCanceled(CancellationToken.None))
             return null;
-        var connection = await arrival.Task.ConfigureAwait(false);
-        if (await IsAcceptedAsync(connection.Stream, headers, ending.Token).ConfigureAwait(false))
+        var connection = await arrival.Task;
+        if (await IsAcceptedAsync(connection.Stream, headers, ending.Token))
             return connection;
         connection.Dispose();
         return null;
@@ -122,9 +120,9 @@ internal sealed class CallBacks(PeerTransportOptions options)
     public async Task HandOverAsync(MemberId peer, string purpose, Stream stream, Action abort, CancellationToken ended)
     {
         using var connection = new CalledBackConnection(stream, abort);
-        await using var aborting = ended.Register(abort).ConfigureAwait(false);
+        await using var aborting = ended.Register(abort);
         if (_awaited.TryRemove((peer, purpose), out var arrival) && arrival.TrySetResult(connection))
-            await connection.Released.ConfigureAwait(false);
+            await connection.Released;
     }
 
     private static async Task<bool> IsAcceptedAsync(
@@ -135,10 +133,8 @@ internal sealed class CallBacks(PeerTransportOptions options)
     {
         try
         {
-            await stream.WriteAsync(CallFrames.Headers(headers), cancellationToken).ConfigureAwait(false);
-            var verdict = await PeerFrames
-                .ReadOneAsync(stream, PeerGoAway.BytesMax, cancellationToken)
-                .ConfigureAwait(false);
+            await stream.WriteAsync(CallFrames.Headers(headers), cancellationToken);
+            var verdict = await PeerFrames.ReadOneAsync(stream, PeerGoAway.BytesMax, cancellationToken);
             return PeerGoAway.Decode(verdict).IsOK;
         }
         catch (Exception failed) when (failed is OperationCanceledException or IOException or GrpcException)

@@ -41,8 +41,8 @@ internal static class CallFrames
     {
         try
         {
-            await foreach (var frame in queue.Reader.ReadAllAsync(cancellationToken).ConfigureAwait(false))
-                await stream.WriteAsync(frame, cancellationToken).ConfigureAwait(false);
+            await foreach (var frame in queue.Reader.ReadAllAsync(cancellationToken))
+                await stream.WriteAsync(frame, cancellationToken);
         }
         catch (Exception over) when (over is OperationCanceledException or IOException or ObjectDisposedException)
         {

@@ -31,22 +31,21 @@ internal sealed class CarriedAnswers(
         try
         {
             var frames = new PeerFrames(stream, options.CallBytesMax + CallFrames.HeadersBytesMax);
-            while (await frames.MoveNextAsync(ended).ConfigureAwait(false))
+            while (await frames.MoveNextAsync(ended))
             {
                 var (number, header, body) = CallFrames.ReadRequest(frames.Current.Span);
                 Cancel(number);
                 if (header is not null && !TryBegin(number, header, body))
                     await SendAsync(
-                            CallFrames.Refusal(number, new GrpcStatus(StatusCode.Unavailable, "too many calls")),
-                            ended
-                        )
-                        .ConfigureAwait(false);
+                        CallFrames.Refusal(number, new GrpcStatus(StatusCode.Unavailable, "too many calls")),
+                        ended
+                    );
             }
         }
         finally
         {
-            await over.CancelAsync().ConfigureAwait(false);
-            await writing.ConfigureAwait(false);
+            await over.CancelAsync();
+            await writing;
             foreach (var number in _running.Keys)
                 Cancel(number);
         }
@@ -62,8 +61,7 @@ internal sealed class CarriedAnswers(
         _ = Task.Run(
             async () =>
             {
-                await SendAsync(await AnswerAsync(number, header, body, cancelled).ConfigureAwait(false), cancelled)
-                    .ConfigureAwait(false);
+                await SendAsync(await AnswerAsync(number, header, body, cancelled), cancelled);
                 if (_running.TryRemove(number, out var source))
                     source.Dispose();
             },
@@ -81,7 +79,7 @@ internal sealed class CarriedAnswers(
     {
         try
         {
-            var bytes = await answer(header, body, cancelled).ConfigureAwait(false);
+            var bytes = await answer(header, body, cancelled);
             var lengthMax = options.AnswerBytesMax - CallFrames.AnswerHeadBytes;
             return bytes.Length <= lengthMax
                 ? CallFrames.Answer(number, bytes.Span)
@@ -102,7 +100,7 @@ internal sealed class CarriedAnswers(
     {
         try
         {
-            await _answers.Writer.WriteAsync(frame, cancelled).ConfigureAwait(false);
+            await _answers.Writer.WriteAsync(frame, cancelled);
         }
         catch (Exception gone) when (gone is OperationCanceledException or ChannelClosedException)
         {

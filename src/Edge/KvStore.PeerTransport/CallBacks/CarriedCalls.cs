@@ -21,12 +21,12 @@ internal sealed class CarriedCalls(PeerLink link)
     public async Task RunAsync(CancellationToken stop)
     {
         using var closing = stop.Register(() => _wanted.Writer.Complete());
-        await foreach (var wanted in _wanted.Reader.ReadAllAsync(CancellationToken.None).ConfigureAwait(false))
+        await foreach (var wanted in _wanted.Reader.ReadAllAsync(CancellationToken.None))
         {
-            using (var connection = await link.RequestCallBackAsync(CallBacks.ForCalls, stop).ConfigureAwait(false))
+            using (var connection = await link.RequestCallBackAsync(CallBacks.ForCalls, stop))
             {
                 if (connection is not null)
-                    await CarryAsync(connection, wanted, stop).ConfigureAwait(false);
+                    await CarryAsync(connection, wanted, stop);
             }
 
             lock (_lock)
@@ -49,8 +49,8 @@ internal sealed class CarriedCalls(PeerLink link)
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellationToken);
         try
         {
-            var connected = await ConnectAsync().WaitAsync(ending.Token).ConfigureAwait(false) ?? throw NotConnected();
-            return await CallAsync(connected, headers, body, ending.Token).ConfigureAwait(false);
+            var connected = await ConnectAsync().WaitAsync(ending.Token) ?? throw NotConnected();
+            return await CallAsync(connected, headers, body, ending.Token);
         }
         catch (OperationCanceledException)
         {
@@ -89,10 +89,11 @@ internal sealed class CarriedCalls(PeerLink link)
         connected.Waiting[number] = answer;
         try
         {
-            await connected
-                .Requests.Writer.WriteAsync(CallFrames.Request(number, headers, body.Span), cancellationToken)
-                .ConfigureAwait(false);
-            var (status, bytes) = await answer.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await connected.Requests.Writer.WriteAsync(
+                CallFrames.Request(number, headers, body.Span),
+                cancellationToken
+            );
+            var (status, bytes) = await answer.Task.WaitAsync(cancellationToken);
             return status.IsOK ? bytes : throw new GrpcException(status);
         }
         catch (ChannelClosedException)
@@ -119,7 +120,7 @@ internal sealed class CarriedCalls(PeerLink link)
         try
         {
             var frames = new PeerFrames(connection.Stream, link.Options.AnswerBytesMax);
-            while (await frames.MoveNextAsync(stop).ConfigureAwait(false))
+            while (await frames.MoveNextAsync(stop))
             {
                 var (number, status, body) = CallFrames.ReadAnswer(frames.Current.Span);
                 if (connected.Waiting.TryRemove(number, out var answer))
@@ -131,9 +132,9 @@ internal sealed class CarriedCalls(PeerLink link)
             // Waiting calls are failed below, and the next call requests a new connection.
         }
 
-        await over.CancelAsync().ConfigureAwait(false);
+        await over.CancelAsync();
         // The writer closes the queue as it ends, so each call is either refused by the queue or failed below.
-        await writing.ConfigureAwait(false);
+        await writing;
         foreach (var answer in connected.Waiting.Values)
             answer.TrySetResult(
                 (new GrpcStatus(StatusCode.Unavailable, $"the connection from member {link.Member} was lost"), [])
