@@ -16,7 +16,7 @@ public sealed class LongLeaseAnswerTests
     [InlineData("Lease/LeaseTimeToLive")]
     public async Task LongList_WaitsForMemory(string method)
     {
-        var answers = new AnswerBudget(500_000, TimeProvider.System);
+        var answers = new SharedBudget(500_000, TimeProvider.System);
         await using var host = await ApiHost.StartAsync(answers: answers);
         for (var id = 0; id < 30_000; id++)
             host.Member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = Lease - id, TTL = 3600 });

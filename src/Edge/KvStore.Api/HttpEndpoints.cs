@@ -15,7 +15,7 @@ public sealed class HttpEndpoints(
     Func<Task<string>> metrics,
     Func<string>? variables,
     JsonGateway? gateway,
-    AnswerBudget answers
+    SharedBudget answers
 )
 {
     private const string PlainText = "text/plain; charset=utf-8";

@@ -10,7 +10,7 @@ public sealed record GrpcMiddlewareOptions
     public int ReceiveBytesMax { get; init; } = 1_572_864 + 524_288;
 
     /// <summary>The memory budget for large answers. Middlewares that share memory must share the budget.</summary>
-    public AnswerBudget Answers { get; init; } = AnswerBudget.OfProcess(TimeProvider.System);
+    public SharedBudget Answers { get; init; } = SharedBudget.OfProcess(TimeProvider.System);
 
     /// <summary>
     /// The memory budget for large requests, on connections that <see cref="ClientMemory"/> counts. Null: no limit.

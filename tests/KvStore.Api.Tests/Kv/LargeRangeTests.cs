@@ -18,7 +18,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
     private static readonly RangeRequest _list = new() { Key = Bytes("k"), RangeEnd = Bytes("l") };
 
     private readonly FakeTimeProvider _time = new();
-    private AnswerBudget _budget = null!;
+    private SharedBudget _budget = null!;
     private SingleNode _node = null!;
     private ApiHost _host = null!;
 
@@ -32,7 +32,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
             Memory = new() { PieceBytes = PieceBytes, ChunkBytesMax = PieceBytes },
         };
         var calls = new PendingCalls(options);
-        _budget = new AnswerBudget(1 << 20, _time);
+        _budget = new SharedBudget(1 << 20, _time);
         _node = new SingleNode(calls);
         _host = await ApiHost.ServeAsync(_node, calls, options, answers: _budget);
         await WriteAllAsync('a');

@@ -23,7 +23,7 @@ public sealed class UnknownOutcomeTests
     {
         var options = new ApiOptions { Time = new FakeTimeProvider() };
         var calls = new PendingCalls(options);
-        var budget = new AnswerBudget(5 * LargeBytes, options.Time);
+        var budget = new SharedBudget(5 * LargeBytes, options.Time);
         await using var host = await ApiHost.ServeAsync(new SingleNode(calls), calls, options, answers: budget);
         await host.CallAsync<PutResponse>(
             "KV/Put",

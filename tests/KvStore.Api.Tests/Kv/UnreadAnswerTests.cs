@@ -14,7 +14,7 @@ public sealed class UnreadAnswerTests : IAsyncLifetime
 
     private static readonly RangeRequest _large = new() { Key = Bytes("large") };
 
-    private readonly AnswerBudget _budget = new(3 * LargeBytes, TimeProvider.System);
+    private readonly SharedBudget _budget = new(3 * LargeBytes, TimeProvider.System);
     private ApiHost _host = null!;
 
     public async ValueTask InitializeAsync()

@@ -60,7 +60,7 @@ internal sealed class ApiHost : IAsyncDisposable
     public static Task<ApiHost> StartAsync(
         ApiOptions? options = null,
         CallerSecurity? security = null,
-        AnswerBudget? answers = null
+        SharedBudget? answers = null
     )
     {
         options ??= new ApiOptions { Time = TimeProvider.System };
@@ -74,7 +74,7 @@ internal sealed class ApiHost : IAsyncDisposable
         PendingCalls calls,
         ApiOptions options,
         CallerSecurity? security = null,
-        AnswerBudget? answers = null
+        SharedBudget? answers = null
     ) => ServeAsync(member, member, calls, options, security, answers);
 
     /// <summary>Serves a real node, which is disposed with the host.</summary>
@@ -83,7 +83,7 @@ internal sealed class ApiHost : IAsyncDisposable
         PendingCalls calls,
         ApiOptions options,
         CallerSecurity? security = null,
-        AnswerBudget? answers = null
+        SharedBudget? answers = null
     ) => ServeAsync(member.Node, member, calls, options, security, answers);
 
     private static async Task<ApiHost> ServeAsync(
@@ -92,7 +92,7 @@ internal sealed class ApiHost : IAsyncDisposable
         PendingCalls calls,
         ApiOptions options,
         CallerSecurity? security,
-        AnswerBudget? answers
+        SharedBudget? answers
     )
     {
         var peers = new NoPeers();
@@ -121,7 +121,7 @@ internal sealed class ApiHost : IAsyncDisposable
             OnFinished = (call, status) => services.Record(call, status, options.Time.GetTimestamp()),
             Admit = services.Admit,
             Stopping = stopping.Token,
-            Answers = answers ?? AnswerBudget.OfProcess(options.Time),
+            Answers = answers ?? SharedBudget.OfProcess(options.Time),
         };
         var middleware = new GrpcMiddleware(services.Table, options.Audit?.Observe(hooks) ?? hooks);
         var json = new JsonGateway(middleware);

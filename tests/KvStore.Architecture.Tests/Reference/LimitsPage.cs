@@ -253,7 +253,7 @@ internal static class LimitsPage
             [Overload.Requests] =
                 $"a wait of {Time(_api.RequestTimeout)} for memory, or {Bytes(_clients.ConnectionWindowBytes / 4 * 3)} of a connection's requests that wait unread",
             [Overload.Responses] = $"a wait of {Time(_api.RequestTimeout)} for memory",
-            [Overload.SlowClient] = $"a delay of {Time(AnswerBudget.SlowAfter)}, while others wait for memory",
+            [Overload.SlowClient] = $"a delay of {Time(SharedBudget.SlowAfter)}, while others wait for memory",
         };
     }
 

@@ -132,7 +132,7 @@ public sealed class LocalChannelTests
     [Fact]
     public async Task LargeAnswer_IsCountedUntilTheChannelIsDisposed()
     {
-        var budget = new AnswerBudget(10 * LargeBytes, TimeProvider.System);
+        var budget = new SharedBudget(10 * LargeBytes, TimeProvider.System);
         await using (var channel = Open(Room(TestMethods.AddAll, new GrpcMiddlewareOptions { Answers = budget })))
         {
             (await AskAsync(channel, TestMethods.Echo, new byte[LargeBytes])).Length.Should().Be(LargeBytes);

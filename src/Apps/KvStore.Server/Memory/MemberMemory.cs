@@ -60,7 +60,7 @@ internal sealed class MemberMemory
 
     public ClientMemory Clients { get; }
 
-    public AnswerBudget Answers { get; }
+    public SharedBudget Answers { get; }
 
     public RequestBudget Requests { get; }
 

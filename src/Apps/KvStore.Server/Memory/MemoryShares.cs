@@ -188,10 +188,10 @@ internal static class MemoryShares
             WatchKeyBytesMax = Math.Max(proxy.WatchKeyBytesMax, budget.HeapBytes / 32),
         };
 
-    public static AnswerBudget Answers(this MemoryBudget budget, LoadRefusals refusals) =>
+    public static SharedBudget Answers(this MemoryBudget budget, LoadRefusals refusals) =>
         AnswersOf(budget.WorkBytes / 4, refusals);
 
-    public static AnswerBudget ProxyAnswers(this MemoryBudget budget, LoadRefusals refusals) =>
+    public static SharedBudget ProxyAnswers(this MemoryBudget budget, LoadRefusals refusals) =>
         AnswersOf(budget.Bytes / 5, refusals);
 
     public static RequestBudget Requests(this MemoryBudget budget, LoadRefusals refusals) =>
@@ -230,7 +230,7 @@ internal static class MemoryShares
     /// <summary>The most calls that all clients together can have open.</summary>
     private static long Calls(this MemoryBudget budget) => budget.ClientBytes(keyBytes: 0) / ConnectionMemory.CallBytes;
 
-    private static AnswerBudget AnswersOf(long bytes, LoadRefusals refusals) =>
+    private static SharedBudget AnswersOf(long bytes, LoadRefusals refusals) =>
         new(bytes, TimeProvider.System)
         {
             OnRefused = () => refusals.Count(Overload.Responses),

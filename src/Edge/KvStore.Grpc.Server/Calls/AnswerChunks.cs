@@ -48,7 +48,7 @@ internal static class AnswerChunks
     public static async ValueTask<FlushResult> WriteAsync(
         PipeWriter reader,
         ReadOnlyMemory<byte> body,
-        HeldAnswer? held,
+        BudgetHold? held,
         CancellationToken cancellationToken
     )
     {

@@ -245,7 +245,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 
     /// <summary>
     /// Whether there is memory to hold an answer of this size until the client has read it (see
-    /// <see cref="AnswerBudget"/>). Always true for a small answer. If false, the handler must drop the answer, wait in
+    /// <see cref="SharedBudget"/>). Always true for a small answer. If false, the handler must drop the answer, wait in
     /// <see cref="UntilAnswerFitsAsync"/>, and build it again.
     /// </summary>
     public bool CanHoldAnswer(long bytes)
@@ -387,7 +387,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>The counted memory of a large answer; null for a small one.</summary>
-    internal HeldAnswer? Answer { get; private set; }
+    internal BudgetHold? Answer { get; private set; }
 
     /// <summary>
     /// Charges a large answer to the budget without waiting. The answer of an executed command must be sent.

@@ -26,7 +26,7 @@ internal sealed class LocalExchange
     private readonly TaskCompletionSource _begun = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _aborting;
     private readonly HttpContext _origin;
-    private AnswerBudget? _budget;
+    private SharedBudget? _budget;
 
     /// <param name="origin">The request that causes the call.</param>
     /// <param name="cancellationToken">Ends the call.</param>
@@ -74,13 +74,13 @@ internal sealed class LocalExchange
     public void Abort() => _aborting.Cancel();
 
     /// <summary>The call's large answer. Its memory is counted until the answer has been passed on.</summary>
-    public HeldAnswer? Answer { get; private set; }
+    public BudgetHold? Answer { get; private set; }
 
     /// <summary>Ends the original request, and with it the call.</summary>
     public void GiveUp() => _origin.Abort();
 
     /// <summary>Keeps the answer's memory counted after the end of the call.</summary>
-    public void Keep(HeldAnswer answer, AnswerBudget budget)
+    public void Keep(BudgetHold answer, SharedBudget budget)
     {
         Answer = answer;
         _budget = budget;

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Aborts a request whose client does not read the answer. <see cref="AnswerBudget"/> calls it each second, until the
+/// Aborts a request whose client does not read the answer. <see cref="SharedBudget"/> calls it each second, until the
 /// memory is free.
 /// </summary>
 /// <remarks>

@@ -3,11 +3,11 @@ namespace KvStore.Grpc.Server;
 /// <summary>A large request that <see cref="RequestBudget"/> counts. Dispose it before its call ends.</summary>
 public sealed class HeldRequest : IDisposable
 {
-    private readonly AnswerBudget _budget;
-    private readonly HeldAnswer _held;
+    private readonly SharedBudget _budget;
+    private readonly BudgetHold _held;
     private long _progress;
 
-    internal HeldRequest(AnswerBudget budget, HeldAnswer held)
+    internal HeldRequest(SharedBudget budget, BudgetHold held)
     {
         _budget = budget;
         _held = held;

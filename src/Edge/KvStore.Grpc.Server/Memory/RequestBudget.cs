@@ -14,7 +14,7 @@ namespace KvStore.Grpc.Server;
 /// <param name="windows">The flow-control windows of the connections.</param>
 /// <param name="time">The clock for waiting requests.</param>
 /// <param name="onRefused">Called for each request that gets <see cref="TooManyRequests"/>.</param>
-/// <param name="onEnded">See <see cref="AnswerBudget.OnEnded"/>.</param>
+/// <param name="onEnded">See <see cref="SharedBudget.OnEnded"/>.</param>
 public sealed class RequestBudget(
     long bytesMax,
     long requestBytesMax,
@@ -39,7 +39,7 @@ public sealed class RequestBudget(
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(7);
 
     // Only a few requests of a connection can wait, so a quota for connections would refuse requests that fit.
-    private readonly AnswerBudget _budget = new(bytesMax, time) { OnEnded = onEnded, LimitsConnections = false };
+    private readonly SharedBudget _budget = new(bytesMax, time) { OnEnded = onEnded, LimitsConnections = false };
 
     /// <summary>etcd's error, with the code that its server sends.</summary>
     public static GrpcStatus TooManyRequests { get; } = new(StatusCode.Unknown, "etcdserver: too many requests");

@@ -3,11 +3,11 @@ namespace KvStore.Grpc.Server;
 /// <summary>One of the <see cref="StreamSlots"/>. Dispose it before its call ends.</summary>
 public sealed class StreamSlot : IDisposable
 {
-    private readonly AnswerBudget _slots;
-    private readonly HeldAnswer _held;
+    private readonly SharedBudget _slots;
+    private readonly BudgetHold _held;
     private readonly int _bytesPerSecondMin;
 
-    internal StreamSlot(AnswerBudget slots, HeldAnswer held, int bytesPerSecondMin) =>
+    internal StreamSlot(SharedBudget slots, BudgetHold held, int bytesPerSecondMin) =>
         (_slots, _held, _bytesPerSecondMin) = (slots, held, bytesPerSecondMin);
 
     /// <summary>Awaits a write of this many bytes, and records how long the client took.</summary>

@@ -3,16 +3,16 @@ using KvStore.Grpc.Server;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>Tests which calls get memory for large answers, in which order, and which calls lose it.</summary>
-public sealed class AnswerBudgetTests
+public sealed class SharedBudgetTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(7);
 
     private static Holder Nothing => On(connection: null);
 
     private readonly FakeTimeProvider _time = new();
-    private readonly AnswerBudget _budget;
+    private readonly SharedBudget _budget;
 
-    public AnswerBudgetTests() => _budget = new AnswerBudget(100, _time);
+    public SharedBudgetTests() => _budget = new SharedBudget(100, _time);
 
     [Fact]
     public async Task Answer_BeyondTheBudget_WaitsForItsTurn()
@@ -76,7 +76,7 @@ public sealed class AnswerBudgetTests
         var read = Hold(40, connection: null);
         unread.OnOffered();
         read.OnOffered();
-        _time.Advance(AnswerBudget.StallMax);
+        _time.Advance(SharedBudget.StallMax);
         // The stalled answers are not evicted, because no call is waiting for memory.
         _budget.HeldBytes.Should().Be(100);
 
@@ -181,17 +181,17 @@ public sealed class AnswerBudgetTests
 
     private static Holder On(string? connection) => new(static () => { }, connection);
 
-    private Task<HeldAnswer?> WaitAsync(long bytes, string connection) =>
+    private Task<BudgetHold?> WaitAsync(long bytes, string connection) =>
         _budget.TakeAsync(bytes, On(connection), _limit, default).AsTask();
 
     /// <summary>Takes memory for an answer that releases it as soon as it is evicted.</summary>
-    private HeldAnswer Hold(long bytes, string? connection)
+    private BudgetHold Hold(long bytes, string? connection)
     {
-        HeldAnswer? held = null;
+        BudgetHold? held = null;
         return held = _budget.Take(bytes, new Holder(() => _budget.GiveBack(held!), connection));
     }
 
-    private void ReadSlowly(int seconds, params HeldAnswer[] answers)
+    private void ReadSlowly(int seconds, params BudgetHold[] answers)
     {
         for (var second = 0; second < seconds; second++)
         {

@@ -3,9 +3,10 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Limits the memory of large answers that wait for their clients. Otherwise, clients that request much data and do not
-/// read it could use up all memory. Small answers are not counted, because they fit into the connection's buffer. Any
-/// thread.
+/// A weighted semaphore that evicts slow holders. One instance limits the memory of large answers that wait for their
+/// clients, who could otherwise use up all memory by not reading. Small answers fit into the connection's buffer, and
+/// are not counted. <see cref="RequestBudget"/> and <see cref="StreamSlots"/> apply the same rules to requests and to
+/// streams. Any thread.
 /// </summary>
 /// <remarks>
 /// An answer that does not fit waits. Three rules keep a slow client from making others fail (ADR 0063):
@@ -13,7 +14,7 @@ namespace KvStore.Grpc.Server;
 /// 2. A connection that holds nothing skips the queue if its answer fits.
 /// 3. If a call of another connection waits for about a second, slow answers are evicted until that call fits.
 /// </remarks>
-public sealed class AnswerBudget
+public sealed class SharedBudget
 {
     /// <summary>
     /// The budget is a quarter of the heap. Building the answers needs as much again, and the garbage collector needs
@@ -34,13 +35,13 @@ public sealed class AnswerBudget
     private readonly TimeProvider _time;
     private readonly long _bytesMax;
     private readonly LinkedList<Waiter> _waiting = [];
-    private readonly HashSet<HeldAnswer> _held = [];
+    private readonly HashSet<BudgetHold> _held = [];
     private readonly Dictionary<string, long> _connectionBytes = new(StringComparer.Ordinal);
     private ITimer? _checkTimer;
     private bool _isCheckScheduled;
     private long _heldBytes;
 
-    public AnswerBudget(long bytesMax, TimeProvider time)
+    public SharedBudget(long bytesMax, TimeProvider time)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(bytesMax, 1);
         _bytesMax = bytesMax;
@@ -85,7 +86,7 @@ public sealed class AnswerBudget
     }
 
     /// <summary>A budget for the whole process, from the memory that the runtime may use.</summary>
-    public static AnswerBudget OfProcess(TimeProvider time) =>
+    public static SharedBudget OfProcess(TimeProvider time) =>
         new(Math.Max(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / HeapShare, 1), time);
 
     /// <summary>
@@ -108,7 +109,7 @@ public sealed class AnswerBudget
     }
 
     /// <summary>Counts an answer that already exists, even if it exceeds the budget.</summary>
-    internal HeldAnswer Take(long bytes, Holder holder)
+    internal BudgetHold Take(long bytes, Holder holder)
     {
         lock (_lock)
         {
@@ -119,7 +120,7 @@ public sealed class AnswerBudget
     }
 
     /// <summary>Charges an answer to the budget. Null if the answer has to wait for memory.</summary>
-    internal HeldAnswer? TryTake(long bytes, Holder holder)
+    internal BudgetHold? TryTake(long bytes, Holder holder)
     {
         lock (_lock)
             return !HasItsShare(holder) && MayEnter(bytes, holder, othersWait: _waiting.Count > 0)
@@ -128,7 +129,7 @@ public sealed class AnswerBudget
     }
 
     /// <summary>Null if the wait for memory takes longer than <paramref name="limit"/>.</summary>
-    internal async ValueTask<HeldAnswer?> TakeAsync(
+    internal async ValueTask<BudgetHold?> TakeAsync(
         long bytes,
         Holder holder,
         TimeSpan limit,
@@ -164,7 +165,7 @@ public sealed class AnswerBudget
     }
 
     /// <summary>Corrects the charged size of an answer when its real size becomes known.</summary>
-    internal void Resize(HeldAnswer answer, long bytes)
+    internal void Resize(BudgetHold answer, long bytes)
     {
         lock (_lock)
         {
@@ -173,7 +174,7 @@ public sealed class AnswerBudget
         }
     }
 
-    internal void GiveBack(HeldAnswer answer)
+    internal void GiveBack(BudgetHold answer)
     {
         lock (_lock)
         {
@@ -185,7 +186,7 @@ public sealed class AnswerBudget
     }
 
     /// <summary>Removes a waiter from the queue. Returns its memory if that was granted meanwhile.</summary>
-    private HeldAnswer? Leave(Waiter waiter)
+    private BudgetHold? Leave(Waiter waiter)
     {
         lock (_lock)
         {
@@ -213,15 +214,15 @@ public sealed class AnswerBudget
         Fits(bytes)
         && (!othersWait || (holder.Connection is { } connection && !_connectionBytes.ContainsKey(connection)));
 
-    private HeldAnswer Add(long bytes, Holder holder)
+    private BudgetHold Add(long bytes, Holder holder)
     {
-        var answer = new HeldAnswer(holder, _time);
+        var answer = new BudgetHold(holder, _time);
         _held.Add(answer);
         Count(answer, Counted(bytes));
         return answer;
     }
 
-    private void Count(HeldAnswer answer, long bytes)
+    private void Count(BudgetHold answer, long bytes)
     {
         // Cap what one answer counts against its connection's quota: behind a proxy, other clients share that
         // connection, and one huge answer must not block them.
@@ -268,7 +269,7 @@ public sealed class AnswerBudget
             return;
         _isCheckScheduled = true;
         _checkTimer ??= _time.CreateTimer(
-            static budget => ((AnswerBudget)budget!).EvictSlow(),
+            static budget => ((SharedBudget)budget!).EvictSlow(),
             this,
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan
@@ -305,7 +306,7 @@ public sealed class AnswerBudget
     /// size and stall, the one that has waited least goes first, so that older answers finish even under constant
     /// overload.
     /// </summary>
-    private List<HeldAnswer> AnswersToEvict()
+    private List<BudgetHold> AnswersToEvict()
     {
         var ended = _held.Where(static answer => answer.IsGivenUp || answer.Stall >= StallMax).ToList();
         var slow = SlowAnswers().ToList();
@@ -329,7 +330,7 @@ public sealed class AnswerBudget
         return ended;
     }
 
-    private IEnumerable<HeldAnswer> SlowAnswers() =>
+    private IEnumerable<BudgetHold> SlowAnswers() =>
         _held.Where(answer => LimitsConnections && answer.Holder.Connection is not null && answer.Lag >= SlowAfter);
 
     private sealed class Waiter
@@ -350,7 +351,7 @@ public sealed class AnswerBudget
 
         public LinkedListNode<Waiter> Node { get; }
 
-        public TaskCompletionSource<HeldAnswer> Granted { get; } =
+        public TaskCompletionSource<BudgetHold> Granted { get; } =
             new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 }

@@ -1,10 +1,10 @@
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// A large answer that is being sent, counted by <see cref="AnswerBudget"/>. Its call reports the progress; any thread
-/// reads it.
+/// The part of a <see cref="SharedBudget"/> that one answer, request or stream holds. Its call reports the progress;
+/// any thread reads it.
 /// </summary>
-internal sealed class HeldAnswer(Holder holder, TimeProvider time)
+internal sealed class BudgetHold(Holder holder, TimeProvider time)
 {
     private const long NotWaiting = long.MinValue;
 
