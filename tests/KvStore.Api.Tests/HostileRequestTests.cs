@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
@@ -123,7 +124,7 @@ public sealed class HostileRequestTests : IAsyncLifetime
                 new MoveLeaderRequest { TargetID = 11 }
             },
             {
-                "/grpc.health.v1.Health/Check",
+                GrpcPaths.HealthCheck,
                 new Protocol.Health.HealthCheckRequest { Service = "x" }
             },
         };

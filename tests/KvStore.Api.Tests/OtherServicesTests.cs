@@ -329,7 +329,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
         {
             using var ended = new CancellationTokenSource();
             using var watch = _host.Channel.ServerStreaming(
-                "/grpc.health.v1.Health/Watch",
+                GrpcPaths.HealthWatch,
                 new HealthCheckRequest { Service = service },
                 HealthCheckResponse.Parser,
                 cancellationToken: ended.Token
@@ -386,13 +386,13 @@ public sealed class OtherServicesTests : IAsyncLifetime
         foreach (var service in new[] { "", "etcdserverpb.KV" })
         {
             var answer = await _host.CallAsync<HealthCheckResponse>(
-                "/grpc.health.v1.Health/Check",
+                GrpcPaths.HealthCheck,
                 new HealthCheckRequest { Service = service }
             );
             answer.Status.Should().Be(HealthCheckResponse.Types.ServingStatus.Serving);
         }
 
-        (await _host.RefusalAsync("/grpc.health.v1.Health/Check", new HealthCheckRequest { Service = "x" }))
+        (await _host.RefusalAsync(GrpcPaths.HealthCheck, new HealthCheckRequest { Service = "x" }))
             .Should()
             .Be("NotFound: unknown service");
     }

@@ -15,7 +15,6 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class RenewalGroupTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     private readonly Channel<Question> _questions = Channel.CreateUnbounded<Question>();
     private readonly List<Http2Wire> _wires = [];
@@ -128,7 +127,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         (await GroupAsync(1)).Answer(10);
 
         (await AnswersAsync(wire, 1)).Should().Equal((1, 10));
-        await wire.UntilAnsweredAsync(1).WaitAsync(Patience);
+        await wire.UntilAnsweredAsync(1).WaitAsync(Timeouts.Brief);
         _questions.Reader.TryRead(out _).Should().BeFalse();
     }
 
@@ -140,7 +139,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         while (answers.Count < count)
         {
             var answer = LeaseKeepAliveResponse.Parser.ParseFrom(
-                (await wire.UntilAsync(Http2Frame.Data).WaitAsync(Patience)).Payload.AsSpan(5)
+                (await wire.UntilAsync(Http2Frame.Data).WaitAsync(Timeouts.Brief)).Payload.AsSpan(5)
             );
             answers.Add((answer.ID, answer.TTL));
         }
@@ -190,7 +189,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         return wire;
     }
 
-    private Task<Question> NextAsync() => _questions.Reader.ReadAsync().AsTask().WaitAsync(Patience);
+    private Task<Question> NextAsync() => _questions.Reader.ReadAsync().AsTask().WaitAsync(Timeouts.Brief);
 
     private async Task<Question> GroupAsync(params long[] leases)
     {

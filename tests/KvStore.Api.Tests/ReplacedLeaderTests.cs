@@ -15,7 +15,6 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class ReplacedLeaderTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
     private static readonly MemberId Frozen = new(0xB);
     private static readonly MemberId Successor = new(0xC);
 
@@ -54,11 +53,11 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
     {
         Follow(Frozen);
         var call = CallAsync(name);
-        var forwarded = await _askedFrozen.Task.WaitAsync(Patience);
+        var forwarded = await _askedFrozen.Task.WaitAsync(Timeouts.Brief);
 
         Follow(Successor);
 
-        (await call.WaitAsync(Patience)).Should().Be(42);
+        (await call.WaitAsync(Timeouts.Brief)).Should().Be(42);
         forwarded.IsCancellationRequested.Should().BeTrue();
     }
 
@@ -72,7 +71,7 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
 
         Follow(Successor);
 
-        (await call.WaitAsync(Patience)).Should().Be(42);
+        (await call.WaitAsync(Timeouts.Brief)).Should().Be(42);
     }
 
     [Theory]
@@ -87,7 +86,7 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
 
         Follow(Successor);
 
-        (await Awaiting(() => call.WaitAsync(Patience)).Should().ThrowExactlyAsync<GrpcException>())
+        (await Awaiting(() => call.WaitAsync(Timeouts.Brief)).Should().ThrowExactlyAsync<GrpcException>())
             .Which.Status.ToString()
             .Should()
             .Be("Unavailable: etcdserver: leader changed");
@@ -110,14 +109,14 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
             "Cluster/MemberPromote",
             new MemberPromoteRequest { ID = 0xD }
         );
-        await _askedFrozen.Task.WaitAsync(Patience);
+        await _askedFrozen.Task.WaitAsync(Timeouts.Brief);
 
         _host.Peers.AnswerLater = static (_, _, _) =>
             throw new GrpcException(StatusCode.FailedPrecondition, EtcdErrors.MemberNotLearner.Text);
         _host.Member.Status = _host.Member.Status with { Members = [learner with { IsLearner = false }] };
         Follow(Successor);
 
-        (await call.WaitAsync(Patience)).Members.Should().ContainSingle().Which.IsLearner.Should().BeFalse();
+        (await call.WaitAsync(Timeouts.Brief)).Members.Should().ContainSingle().Which.IsLearner.Should().BeFalse();
         (await _host.RefusalAsync("Cluster/MemberPromote", new MemberPromoteRequest { ID = 0xD }))
             .Should()
             .EndWith(EtcdErrors.MemberNotLearner.Text);
@@ -132,7 +131,7 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
         };
 
     private Task UntilHeldAsync() =>
-        Until.TrueAsync(() => _host.Member.HeldReplies != 0, Patience, interval: TimeSpan.FromMilliseconds(1));
+        Until.TrueAsync(() => _host.Member.HeldReplies != 0, Timeouts.Brief, interval: TimeSpan.FromMilliseconds(1));
 
     /// <summary>
     /// Makes the named call, and returns a field of the response that shows whether the new leader answered.

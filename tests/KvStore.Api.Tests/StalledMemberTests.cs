@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -87,7 +88,7 @@ public sealed class StalledMemberTests
     {
         await using var host = await ApiHost.StartAsync(_quick);
         using var watch = host.Channel.ServerStreaming(
-            "/grpc.health.v1.Health/Watch",
+            GrpcPaths.HealthWatch,
             new HealthCheckRequest(),
             HealthCheckResponse.Parser
         );
@@ -107,7 +108,7 @@ public sealed class StalledMemberTests
         foreach (var (change, status) in steps)
         {
             change();
-            (await host.CallAsync<HealthCheckResponse>("/grpc.health.v1.Health/Check", new HealthCheckRequest()))
+            (await host.CallAsync<HealthCheckResponse>(GrpcPaths.HealthCheck, new HealthCheckRequest()))
                 .Status.Should()
                 .Be(status);
             (await watch.MoveNextAsync()).Should().BeTrue();

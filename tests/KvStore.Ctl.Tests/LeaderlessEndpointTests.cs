@@ -76,7 +76,7 @@ public sealed class LeaderlessEndpointTests(OneMember sound)
         try
         {
             await channel.UnaryAsync(
-                "/etcdserverpb.KV/Range",
+                GrpcPaths.Range,
                 read,
                 RangeResponse.Parser,
                 call,

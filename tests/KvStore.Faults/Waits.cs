@@ -11,8 +11,6 @@ internal static class Waits
     /// <summary>The timeout for one attempt of the calls that the run itself makes and retries.</summary>
     public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>This timeout is longer than any fault and its recovery, even on a busy machine.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
 
     /// <summary>Sleeps during a fault or between calls. Returns false if the sleep was cancelled.</summary>
     public static async Task<bool> PassAsync(TimeSpan time, CancellationToken stop = default)
@@ -29,7 +27,7 @@ internal static class Waits
         GrpcException? lastFailure = null;
         return Until.TrueAsync(
             PollAsync,
-            Patience,
+            Timeouts.Recovery,
             TimeSpan.FromMilliseconds(200),
             () => $"{lastFailure?.Message}",
             what
@@ -51,9 +49,9 @@ internal static class Waits
 
     public static async Task ForAsync(string what, Task task)
     {
-        await task.WaitAsync(Patience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await task.WaitAsync(Timeouts.Recovery).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!task.IsCompleted)
-            throw new TimeoutException($"waited {Patience} for {what}");
+            throw new TimeoutException($"waited {Timeouts.Recovery} for {what}");
         await task;
     }
 

@@ -4,7 +4,6 @@ namespace KvStore.Grpc.Tests;
 
 public sealed class BackgroundReadTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     [Fact]
     public async Task Callers_DuringARead_ShareTheNextOne()
@@ -18,7 +17,7 @@ public sealed class BackgroundReadTests
                 mayEnd.Wait();
                 return last + "x";
             },
-            Patience
+            Timeouts.Medium
         );
         var first = reading.RefreshAsync(default).AsTask();
         await began.WaitAsync();
@@ -63,7 +62,7 @@ public sealed class BackgroundReadTests
                 await reading.RefreshAsync(default);
                 return false;
             },
-            Patience,
+            Timeouts.Medium,
             interval: TimeSpan.FromMilliseconds(5)
         );
 
@@ -75,7 +74,7 @@ public sealed class BackgroundReadTests
     public async Task Read_ThatFails_ThrowsToItsCallers_AndIsTriedAgain()
     {
         var reads = 0;
-        var reading = new BackgroundRead<string>(_ => ++reads == 1 ? throw new IOException("gone") : "there", Patience);
+        var reading = new BackgroundRead<string>(_ => ++reads == 1 ? throw new IOException("gone") : "there", Timeouts.Medium);
 
         await Awaiting(() => reading.RefreshAsync(default).AsTask())
             .Should()

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Collections.Concurrent;
 using System.IO.Pipelines;
 using System.Net;
@@ -20,7 +21,6 @@ namespace KvStore.PeerTransport.Tests;
 /// </summary>
 public sealed class LostPeerTests : ILoggerProvider, ILogger
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     private readonly ConcurrentQueue<string> _warnings = new();
     private readonly TaskCompletionSource _lost = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -91,11 +91,11 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
                 )
             );
         var answer = new byte[12];
-        await peer.GetStream().ReadExactlyAsync(answer).AsTask().WaitAsync(Patience);
+        await peer.GetStream().ReadExactlyAsync(answer).AsTask().WaitAsync(Timeouts.Brief);
         Encoding.ASCII.GetString(answer).Should().Be("HTTP/1.1 101");
 
         _lost.SetResult();
-        await streamEnded.Task.WaitAsync(Patience);
+        await streamEnded.Task.WaitAsync(Timeouts.Brief);
         await app.StopAsync();
 
         _warnings.IsEmpty.Should().BeTrue(string.Join('\n', _warnings));

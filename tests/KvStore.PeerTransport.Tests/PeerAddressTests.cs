@@ -10,7 +10,6 @@ namespace KvStore.PeerTransport.Tests;
 /// </summary>
 public sealed class PeerAddressTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     private static readonly MemberId Lost = new(7);
 
@@ -28,15 +27,15 @@ public sealed class PeerAddressTests
         a.Network.SetPeer(Lost, [url]);
         a.Start();
         b.Start();
-        var (member, why) = await reason.Task.WaitAsync(Patience);
+        var (member, why) = await reason.Task.WaitAsync(Timeouts.Brief);
         member.Should().Be(Lost);
         why.Should().Contain($"URL address does not have the form \"host:port\": {url}");
-        (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Patience)).Should().Be(Lost);
+        (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().Be(Lost);
 
         // Gives the unreachable member a valid address, as an operator would.
         a.Meet(b);
-        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Patience);
-        (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Should().Equal(new byte[] { 1 });
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
+        (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief)).Frame.Should().Equal(new byte[] { 1 });
     }
 
     [Fact]
@@ -52,9 +51,9 @@ public sealed class PeerAddressTests
         a.Meet(b);
         a.Start();
         b.Start();
-        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Patience);
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
         (
-            (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)) is var (from, frame)
+            (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief)) is var (from, frame)
                 ? (from, frame.Length)
                 : default
         )

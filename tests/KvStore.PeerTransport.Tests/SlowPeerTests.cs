@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -9,7 +10,6 @@ namespace KvStore.PeerTransport.Tests;
 /// <summary>A peer whose address accepts connections, and answers late or never.</summary>
 public sealed class SlowPeerTests : IDisposable
 {
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(60);
     private static readonly MemberId _peer = new(2);
 
     private readonly TcpListener _slow = new(IPAddress.Loopback, 0);
@@ -26,8 +26,8 @@ public sealed class SlowPeerTests : IDisposable
     public async Task Stream_ThatIsAcceptedLate_IsReportedMeanwhile_AndThenUsed()
     {
         await using var member = await StartAsync(SlowUrl);
-        using var first = await _slow.AcceptSocketAsync().WaitAsync(_patience);
-        await _stalled.Task.WaitAsync(_patience);
+        using var first = await _slow.AcceptSocketAsync().WaitAsync(Timeouts.Medium);
+        await _stalled.Task.WaitAsync(Timeouts.Medium);
 
         await first.SendAsync(
             Encoding.ASCII.GetBytes(
@@ -35,7 +35,7 @@ public sealed class SlowPeerTests : IDisposable
             )
         );
 
-        await Awaiting(() => _connected.Task.WaitAsync(_patience)).Should().NotThrowAsync();
+        await Awaiting(() => _connected.Task.WaitAsync(Timeouts.Medium)).Should().NotThrowAsync();
     }
 
     [Theory]
@@ -48,9 +48,9 @@ public sealed class SlowPeerTests : IDisposable
         await using var member = await StartAsync(hasOtherUrl ? [SlowUrl, .. peer.Urls] : [SlowUrl]);
         peer.Meet(member);
 
-        await member.SendUntilTakenAsync(peer, PeerChannel.Log, [7]).WaitAsync(_patience);
+        await member.SendUntilTakenAsync(peer, PeerChannel.Log, [7]).WaitAsync(Timeouts.Medium);
 
-        (await peer.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(_patience)).Frame.Should().Equal(7);
+        (await peer.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Medium)).Frame.Should().Equal(7);
     }
 
     private async Task<Member> StartAsync(params string[] urls)

@@ -43,7 +43,7 @@ public sealed class ProxyFailoverTests
         {
             // A member is unavailable during an election, which a busy machine may cause.
             var status = proxy.Client.CallAsync(
-                "/etcdserverpb.Maintenance/Status",
+                GrpcPaths.Status,
                 new StatusRequest(),
                 StatusResponse.Parser
             );

@@ -14,7 +14,7 @@ public sealed class ProxyLearnerTests
         await voter.UntilReadyAsync();
         using var direct = new TestClient(voter.Endpoint);
         var add = new MemberAddRequest { IsLearner = true, PeerURLs = { $"http://127.0.0.1:{learner.PeerPort}" } };
-        await direct.CallAsync("/etcdserverpb.Cluster/MemberAdd", add);
+        await direct.CallAsync(GrpcPaths.MemberAdd, add);
         learner.Start();
         await learner.UntilReadyAsync();
         var lease = await direct.GrantAsync();

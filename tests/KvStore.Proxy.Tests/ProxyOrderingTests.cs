@@ -88,7 +88,7 @@ public sealed class ProxyOrderingTests : IAsyncLifetime
         var answer = await _proxy.Client.Channel.UnaryAsync(
             path,
             request.ToByteArray(),
-            new Grpc.Client.CallOptions { Timeout = Patience }
+            new Grpc.Client.CallOptions { Timeout = Timeouts.Long }
         );
         var response =
             path == Paths.RangeStream

@@ -12,7 +12,7 @@ public sealed class ProxyReasonTests(Members members)
         using var member = new TestClient(endpoint);
         await using var proxy = await RunningProxy.GrpcAsync(endpoint);
         var limit = new LimitSetRequest { Prefix = Bytes("reason/"), BytesPerSecond = 1 };
-        await member.CallAsync("/kvstore.limits.Limits/LimitSet", limit);
+        await member.CallAsync(GrpcPaths.LimitSet, limit);
         // This write uses up the rate for more than an hour.
         await member.PutAsync("reason/key", new string('v', 4000));
 
@@ -22,6 +22,6 @@ public sealed class ProxyReasonTests(Members members)
             refused.Which.Trailers["kv-reason"].Should().Be("rate-limit");
         }
 
-        await member.CallAsync("/kvstore.limits.Limits/LimitRemove", new LimitRemoveRequest { Prefix = limit.Prefix });
+        await member.CallAsync(GrpcPaths.LimitRemove, new LimitRemoveRequest { Prefix = limit.Prefix });
     }
 }

@@ -181,7 +181,7 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
 
     private static async Task EnableUsersAsync(TestClient client)
     {
-        const string Auth = "/etcdserverpb.Auth/";
+        const string Auth = GrpcPaths.AuthService;
         foreach (var name in new[] { "root", "reader", "guest" })
         {
             await client.CallAsync(Auth + "UserAdd", new AuthUserAddRequest { Name = name, Password = name });

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
@@ -211,6 +212,6 @@ public sealed class KvStoreTestServerTests : ServerFixture
                 .Watch.WatchAsync("key", new WatchOptions { From = after.Revision.Next })
                 .FirstAsync(batch => !batch.IsProgress)
                 .AsTask()
-                .WaitAsync(Patience)
+                .WaitAsync(Timeouts.Medium)
         ).Events[0];
 }

@@ -82,13 +82,13 @@ public sealed class AuditTrailTests
         await CallAsync(host, "reader", "KV/Txn", txn);
         await CallAsync(host, "root", "KV/DeleteRange", new DeleteRangeRequest { Key = Key("a"), RangeEnd = Key("d") });
         await CallAsync(host, "root", "Lease/LeaseRevoke", new LeaseRevokeRequest { ID = AuthHost.SecretLease });
-        await CallAsync(host, "writer", "/v3lockpb.Lock/Unlock", new UnlockRequest { Key = Key("k/9") });
+        await CallAsync(host, "writer", GrpcPaths.Unlock, new UnlockRequest { Key = Key("k/9") });
         await CallAsync(host, "writer", "KV/Put", new PutRequest { Value = Value });
         await CallAsync(host, "unknown", "KV/Put", Put("a").RequestPut);
         await CallAsync(
             host,
             "root",
-            "/kvstore.limits.Limits/LimitSet",
+            GrpcPaths.LimitSet,
             new LimitSetRequest
             {
                 Prefix = Key("t/"),
@@ -150,7 +150,7 @@ public sealed class AuditTrailTests
         await using var host = await ApiHost.ServeAsync(member, calls, options);
         await Until.TrueAsync(() => member.Node.Status.IsLeader);
         await host.CallAsync<LimitSetResponse>(
-            "/kvstore.limits.Limits/LimitSet",
+            GrpcPaths.LimitSet,
             new LimitSetRequest { Prefix = Key("a"), Bytes = 1 }
         );
         await audit.TakeAsync();

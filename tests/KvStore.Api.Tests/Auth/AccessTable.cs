@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Election;
@@ -42,16 +43,16 @@ internal static class AccessTable
                 .Concat(Lines())
         )
             yield return row;
-        yield return new("/grpc.health.v1.Health/Check", new HealthCheckRequest(), Open);
-        yield return new("/grpc.health.v1.Health/Watch", new HealthCheckRequest(), Open);
+        yield return new(GrpcPaths.HealthCheck, new HealthCheckRequest(), Open);
+        yield return new(GrpcPaths.HealthWatch, new HealthCheckRequest(), Open);
         // These rows come last, because they revoke a lease and disable authentication.
-        yield return new("/etcdserverpb.Lease/LeaseRevoke", new LeaseRevokeRequest { ID = AuthHost.SecretLease }, Root);
-        yield return new("/etcdserverpb.Auth/AuthDisable", new AuthDisableRequest(), Root);
+        yield return new(GrpcPaths.LeaseRevoke, new LeaseRevokeRequest { ID = AuthHost.SecretLease }, Root);
+        yield return new(GrpcPaths.AuthDisable, new AuthDisableRequest(), Root);
     }
 
     private static IEnumerable<AccessRow> Kv()
     {
-        const string service = "/etcdserverpb.KV/";
+        const string service = GrpcPaths.KvService;
         foreach (var serializable in new[] { false, true })
         {
             yield return new(
@@ -120,7 +121,7 @@ internal static class AccessTable
 
     private static IEnumerable<AccessRow> Txns()
     {
-        const string path = "/etcdserverpb.KV/Txn";
+        const string path = GrpcPaths.Txn;
         var put = new RequestOp { RequestPut = new PutRequest { Key = Key("k/1") } };
         var previous = new RequestOp
         {
@@ -161,7 +162,7 @@ internal static class AccessTable
 
     private static IEnumerable<AccessRow> Watches()
     {
-        const string path = "/etcdserverpb.Watch/Watch";
+        const string path = GrpcPaths.Watch;
         yield return new(path, Watch("k/1", ""), Reads);
         yield return new(path, Watch("k/", "k0"), Reads);
         yield return new(path, Watch("secret", ""), Root);
@@ -173,7 +174,7 @@ internal static class AccessTable
 
     private static IEnumerable<AccessRow> Leases()
     {
-        const string service = "/etcdserverpb.Lease/";
+        const string service = GrpcPaths.LeaseService;
         yield return new(service + "LeaseGrant", new LeaseGrantRequest { TTL = 60 }, Known, KnownNoSpace);
         yield return new(service + "LeaseRevoke", new LeaseRevokeRequest { ID = 4444 }, Known);
         yield return new(service + "LeaseKeepAlive", new LeaseKeepAliveRequest { ID = AuthHost.SecretLease }, Root);
@@ -196,7 +197,7 @@ internal static class AccessTable
 
     private static IEnumerable<AccessRow> Cluster()
     {
-        const string service = "/etcdserverpb.Cluster/";
+        const string service = GrpcPaths.ClusterService;
         yield return new(service + "MemberList", new MemberListRequest(), Known);
         yield return new(service + "MemberList", new MemberListRequest { Linearizable = true }, Known);
         yield return new(
@@ -211,7 +212,7 @@ internal static class AccessTable
             Root
         );
         yield return new(service + "MemberPromote", new MemberPromoteRequest { ID = 77 }, Root);
-        const string own = "/kvstore.membership.Membership/";
+        const string own = GrpcPaths.MembershipService;
         yield return new(own + "Join", new JoinRequest { PeerUrls = { "http://d:2380" }, Replaces = 77 }, Root);
         yield return new(own + "SetReplica", new SetReplicaRequest { MemberId = 77 }, Root);
         yield return new(own + "Progress", new ProgressRequest(), Root);
@@ -219,7 +220,7 @@ internal static class AccessTable
 
     private static IEnumerable<AccessRow> Maintenance()
     {
-        const string service = "/etcdserverpb.Maintenance/";
+        const string service = GrpcPaths.MaintenanceService;
         yield return new(service + "Status", new StatusRequest(), Known);
         yield return new(service + "Alarm", new AlarmRequest(), Known);
         yield return new(
@@ -239,7 +240,7 @@ internal static class AccessTable
         yield return new(service + "Snapshot", new SnapshotRequest(), Root);
         yield return new(service + "Downgrade", new DowngradeRequest(), Root);
         yield return new(TopService.Path, TopServiceTests.Request(), Root);
-        const string limits = "/kvstore.limits.Limits/";
+        const string limits = GrpcPaths.LimitsService;
         yield return new(limits + "LimitSet", new LimitSetRequest { Prefix = Key("limited/"), Keys = 1 }, Root);
         yield return new(limits + "LimitList", new LimitListRequest(), Root);
         yield return new(limits + "LimitRemove", new LimitRemoveRequest { Prefix = Key("limited/") }, Root);
@@ -247,7 +248,7 @@ internal static class AccessTable
 
     private static IEnumerable<AccessRow> Users()
     {
-        const string service = "/etcdserverpb.Auth/";
+        const string service = GrpcPaths.AuthService;
         yield return new(
             service + "Authenticate",
             new AuthenticateRequest { Name = "plain", Password = AuthHost.Password },
@@ -306,15 +307,15 @@ internal static class AccessTable
     /// <summary>The lock and election services access keys and leases with their caller's permissions.</summary>
     private static IEnumerable<AccessRow> Lines()
     {
-        const string election = "/v3electionpb.Election/";
+        const string election = GrpcPaths.ElectionService;
         var leader = new LeaderKey
         {
             Name = Key("e"),
             Key = Key("e/1"),
             Rev = 1,
         };
-        yield return new("/v3lockpb.Lock/Lock", new LockRequest { Name = Key("l") }, Root, KnownNoSpace);
-        yield return new("/v3lockpb.Lock/Unlock", new UnlockRequest { Key = Key("l/1") }, Root);
+        yield return new(GrpcPaths.Lock, new LockRequest { Name = Key("l") }, Root, KnownNoSpace);
+        yield return new(GrpcPaths.Unlock, new UnlockRequest { Key = Key("l/1") }, Root);
         yield return new(election + "Campaign", new CampaignRequest { Name = Key("e") }, Root, KnownNoSpace);
         yield return new(election + "Leader", new LeaderRequest { Name = Key("e") }, Root);
         yield return new(election + "Observe", new LeaderRequest { Name = Key("e") }, Root);

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -72,7 +73,7 @@ internal sealed class AuthHost : IAsyncDisposable
     {
         // An election without a leader tells its observer nothing. Every other call gets an answer or a refusal,
         // however late.
-        var mayBeSilent = caller == "root" && path == "/v3electionpb.Election/Observe";
+        var mayBeSilent = caller == "root" && path == GrpcPaths.ElectionObserve;
         var options = new CallOptions
         {
             Headers = As(caller),

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Platform;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Etcd;
@@ -254,7 +255,7 @@ public sealed class PasswordTests
             .Select(_ =>
                 host.OutcomeAsync(
                     "nobody",
-                    "/etcdserverpb.Auth/Authenticate",
+                    GrpcPaths.Authenticate,
                     isStream: false,
                     new AuthenticateRequest { Name = "plain", Password = AuthHost.Password }
                 )

@@ -38,7 +38,7 @@ public sealed class PeerUrlTests : IAsyncLifetime
         (await _host.RefusalAsync("Cluster/MemberUpdate", new MemberUpdateRequest { ID = 10, PeerURLs = { urls } }))
             .Should()
             .Be(expected);
-        (await _host.RefusalAsync("/kvstore.membership.Membership/Join", new JoinRequest { PeerUrls = { urls } }))
+        (await _host.RefusalAsync(GrpcPaths.MembershipJoin, new JoinRequest { PeerUrls = { urls } }))
             .Should()
             .Be(expected);
         foreach (var path in (string[])["add", "update"])

@@ -66,7 +66,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     public async Task Watch_TellsEachEventAtOnce_AndEndsWithItsClient()
     {
         var watch = _host.Services.Table.Counters.Single(counters =>
-            counters.Method.Path == "/etcdserverpb.Watch/Watch"
+            counters.Method.Path == GrpcPaths.Watch
         );
         using var request = new HttpRequestMessage(HttpMethod.Post, new Uri("/v3/watch", UriKind.Relative))
         {
@@ -196,7 +196,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     [Fact]
     public async Task Calls_AreCountedAsCalls()
     {
-        var put = _host.Services.Table.Counters.Single(counters => counters.Method.Path == "/etcdserverpb.KV/Put");
+        var put = _host.Services.Table.Counters.Single(counters => counters.Method.Path == GrpcPaths.Put);
         var before = (put.Started, put.Handled(Grpc.StatusCode.OK), put.Handled(Grpc.StatusCode.InvalidArgument));
         await PostAsync("/v3/kv/put", """{"key":"YQ=="}""");
         await PostAsync("/v3/kv/put", "{}");

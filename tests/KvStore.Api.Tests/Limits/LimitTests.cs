@@ -12,7 +12,7 @@ namespace KvStore.Api.Tests;
 
 public sealed class LimitTests : IAsyncLifetime
 {
-    private const string Service = "/kvstore.limits.Limits/";
+    private const string Service = GrpcPaths.LimitsService;
 
     private readonly FakeTimeProvider _time = new();
     private ApiHost _host = null!;
@@ -408,7 +408,7 @@ public sealed class LimitTests : IAsyncLifetime
     {
         await SetAsync("a/", keys: 1);
         _host.Member.Apply(CommandKind.Put, Put("a/1"));
-        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", new Protocol.Lock.LockRequest { Name = Key("a/lock") }))
+        (await _host.RefusalAsync(GrpcPaths.Lock, new Protocol.Lock.LockRequest { Name = Key("a/lock") }))
             .Should()
             .StartWith("Unknown: kvstore: key limit exceeded");
     }

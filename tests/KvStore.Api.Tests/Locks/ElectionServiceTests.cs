@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Election;
@@ -8,7 +9,7 @@ namespace KvStore.Api.Tests;
 /// <summary>Tests the election service on a member that applies each proposal at once.</summary>
 public sealed class ElectionServiceTests : IAsyncLifetime
 {
-    private const string Service = "/v3electionpb.Election/";
+    private const string Service = GrpcPaths.ElectionService;
 
     private ApiHost _host = null!;
 

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -108,7 +109,7 @@ public sealed class LockServiceTests : IAsyncLifetime
         (await events.NextAsync()).Should().Be("PUT door/1");
         using var leaving = new CancellationTokenSource();
         var waiting = _host.Channel.UnaryAsync(
-            "/v3lockpb.Lock/Lock",
+            GrpcPaths.Lock,
             Request("door", 2).ToByteArray(),
             new CallOptions(),
             leaving.Token
@@ -130,7 +131,7 @@ public sealed class LockServiceTests : IAsyncLifetime
         var queued = events.NextAsync();
         // On a busy machine, a short deadline passes before the request has arrived.
         for (var timeout = TimeSpan.FromMilliseconds(300); !queued.IsCompleted; timeout *= 2)
-            (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 2), timeout: timeout))
+            (await _host.RefusalAsync(GrpcPaths.Lock, Request("door", 2), timeout: timeout))
                 .Should()
                 .Be("DeadlineExceeded: context deadline exceeded");
         (await queued).Should().Be("PUT door/2");
@@ -147,7 +148,7 @@ public sealed class LockServiceTests : IAsyncLifetime
         await GrantAsync(1);
         await GrantAsync(2);
         var held = await LockAsync("door", 1);
-        var waiting = _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 2));
+        var waiting = _host.RefusalAsync(GrpcPaths.Lock, Request("door", 2));
         (await events.NextAsync()).Should().Be("PUT door/1");
         (await events.NextAsync()).Should().Be("PUT door/2");
         await _host.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = 2 });
@@ -163,7 +164,7 @@ public sealed class LockServiceTests : IAsyncLifetime
         await GrantAsync(1);
         _host.Member.AtNextRead = () =>
             _host.Member.Apply(StateMachine.CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 1 });
-        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 1)))
+        (await _host.RefusalAsync(GrpcPaths.Lock, Request("door", 1)))
             .Should()
             .Be("Unknown: mutex: session is expired");
     }
@@ -190,10 +191,10 @@ public sealed class LockServiceTests : IAsyncLifetime
     [Fact]
     public async Task Refusals_AreEtcdsTextsWithoutACode()
     {
-        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 99)))
+        (await _host.RefusalAsync(GrpcPaths.Lock, Request("door", 99)))
             .Should()
             .Be("Unknown: etcdserver: requested lease not found");
-        (await _host.RefusalAsync("/v3lockpb.Lock/Unlock", new UnlockRequest()))
+        (await _host.RefusalAsync(GrpcPaths.Unlock, new UnlockRequest()))
             .Should()
             .Be("Unknown: etcdserver: key is not provided");
     }
@@ -203,10 +204,10 @@ public sealed class LockServiceTests : IAsyncLifetime
         (await UnlockAsync(ByteString.CopyFromUtf8("door/1"))).Header.Revision.Should().Be(1);
 
     private Task<LockResponse> LockAsync(string name, long lease) =>
-        _host.CallAsync<LockResponse>("/v3lockpb.Lock/Lock", Request(name, lease));
+        _host.CallAsync<LockResponse>(GrpcPaths.Lock, Request(name, lease));
 
     private Task<UnlockResponse> UnlockAsync(ByteString key) =>
-        _host.CallAsync<UnlockResponse>("/v3lockpb.Lock/Unlock", new UnlockRequest { Key = key });
+        _host.CallAsync<UnlockResponse>(GrpcPaths.Unlock, new UnlockRequest { Key = key });
 
     private Task<LeaseGrantResponse> GrantAsync(long lease) =>
         _host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 100 });

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -10,8 +11,8 @@ namespace KvStore.Api.Tests;
 /// <summary>A wait for a lock or a leadership can outlast the caller's token, or the caller's permission.</summary>
 public sealed class LongWaitTests : IAsyncLifetime
 {
-    private const string Lock = "/v3lockpb.Lock/Lock";
-    private const string Campaign = "/v3electionpb.Election/Campaign";
+    private const string Lock = GrpcPaths.Lock;
+    private const string Campaign = GrpcPaths.ElectionCampaign;
     private const long HoldersLease = 0xa;
     private const long WaitersLease = 0xb;
 
@@ -62,7 +63,7 @@ public sealed class LongWaitTests : IAsyncLifetime
     public async Task Observer_WhoseTokenHasEnded_SeesTheNextLeader()
     {
         using var observer = _host.Api.Channel.OpenStream(
-            "/v3electionpb.Election/Observe",
+            GrpcPaths.ElectionObserve,
             new CallOptions { Headers = _host.As("writer"), Timeout = TimeSpan.FromMinutes(1) }
         );
         await observer.WriteAsync(new LeaderRequest { Name = _name }.ToByteArray());

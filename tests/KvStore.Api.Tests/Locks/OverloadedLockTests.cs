@@ -10,7 +10,7 @@ namespace KvStore.Api.Tests;
 
 public sealed class OverloadedLockTests
 {
-    private const string LockMethod = "/v3lockpb.Lock/Lock";
+    private const string LockMethod = GrpcPaths.Lock;
 
     /// <summary>A key that stayed in the queue would block the lock for as long as its lease is renewed.</summary>
     [Fact]

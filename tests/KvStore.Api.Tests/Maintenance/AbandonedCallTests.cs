@@ -11,7 +11,6 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class AbandonedCallTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private readonly ApiOptions _options = new() { Time = TimeProvider.System, TimeoutSlack = TimeSpan.FromHours(1) };
 
@@ -33,7 +32,7 @@ public sealed class AbandonedCallTests
 
         await LeaveAsync(host, method, request, () => host.Member.HeldReplies == 1);
 
-        await Until.TrueAsync(() => calls.Count == 0, Patience);
+        await Until.TrueAsync(() => calls.Count == 0, Timeouts.Short);
     }
 
     [Fact]
@@ -46,12 +45,12 @@ public sealed class AbandonedCallTests
         host.Member.Merging = () =>
         {
             begun.SetResult();
-            merged.Wait(2 * Patience);
+            merged.Wait(2 * Timeouts.Short);
         };
 
         await LeaveAsync(host, "Maintenance/Defragment", [], () => begun.Task.IsCompleted);
 
-        await Until.TrueAsync(() => calls.Count == 0, Patience);
+        await Until.TrueAsync(() => calls.Count == 0, Timeouts.Short);
         merged.Set();
     }
 
@@ -65,18 +64,18 @@ public sealed class AbandonedCallTests
         host.Member.Merging = () =>
         {
             Interlocked.Increment(ref merges);
-            merged.Wait(Patience);
+            merged.Wait(Timeouts.Short);
         };
         Task DefragmentAsync(int _) =>
             host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest());
         var first = DefragmentAsync(0);
-        await Until.TrueAsync(() => Volatile.Read(ref merges) == 1, Patience);
+        await Until.TrueAsync(() => Volatile.Read(ref merges) == 1, Timeouts.Short);
         var later = Enumerable.Range(1, 20).Select(DefragmentAsync).ToArray();
-        await Until.TrueAsync(() => calls.Count == 21, Patience);
+        await Until.TrueAsync(() => calls.Count == 21, Timeouts.Short);
 
         merged.Set();
 
-        await Task.WhenAll([first, .. later]).WaitAsync(Patience);
+        await Task.WhenAll([first, .. later]).WaitAsync(Timeouts.Short);
         merges.Should().BeInRange(2, 10, "a call that is counted may not have asked for its merge yet");
     }
 
@@ -103,7 +102,7 @@ public sealed class AbandonedCallTests
     {
         using var leaving = new CancellationTokenSource();
         var call = host.Channel.UnaryAsync(ApiHost.Path(method), request, options: null, leaving.Token);
-        await Until.TrueAsync(hasBegun, Patience);
+        await Until.TrueAsync(hasBegun, Timeouts.Short);
         await leaving.CancelAsync();
         await Awaiting(() => call).Should().ThrowAsync<GrpcException>().WithMessage("context canceled");
     }

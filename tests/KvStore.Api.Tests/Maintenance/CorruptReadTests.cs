@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -41,7 +42,7 @@ public sealed class CorruptReadTests : IAsyncLifetime
             ("KV/Txn", new TxnRequest { Success = { new RequestOp { RequestRange = Range } } }),
             ("Lease/LeaseLeases", new LeaseLeasesRequest()),
             ("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = 1, Keys = true }),
-            ("/v3electionpb.Election/Leader", new Protocol.Election.LeaderRequest { Name = Range.Key }),
+            (GrpcPaths.ElectionLeader, new Protocol.Election.LeaderRequest { Name = Range.Key }),
         ];
         foreach (var (method, request) in reads)
             (await _host.RefusalAsync(method, request)).Should().EndWith("etcdserver: corrupt cluster", method);

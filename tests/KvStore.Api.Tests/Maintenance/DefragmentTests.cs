@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Platform;
 using KvStore.Protocol.Etcd;
 
@@ -6,7 +7,6 @@ namespace KvStore.Api.Tests;
 /// <summary>Defragment frees the space before it answers, and blocks no other call.</summary>
 public sealed class DefragmentTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private readonly ApiOptions _options = new()
     {
@@ -34,15 +34,15 @@ public sealed class DefragmentTests : IAsyncLifetime
         {
             Interlocked.Increment(ref merges).Should().Be(1);
             begun.TrySetResult();
-            merged.Wait(Patience);
+            merged.Wait(Timeouts.Short);
             Interlocked.Decrement(ref merges);
         };
         Task[] calls = [DefragmentAsync(), DefragmentAsync(), DefragmentAsync()];
-        await begun.Task.WaitAsync(Patience);
+        await begun.Task.WaitAsync(Timeouts.Short);
         await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         calls.Should().NotContain(call => call.IsCompleted);
         merged.Set();
-        await Task.WhenAll(calls).WaitAsync(Patience);
+        await Task.WhenAll(calls).WaitAsync(Timeouts.Short);
     }
 
     [Theory]
@@ -63,7 +63,7 @@ public sealed class DefragmentTests : IAsyncLifetime
     public async Task UnexpectedFailure_OfTheMerge_EndsOnlyItsCall()
     {
         _host.Member.Merging = static () => throw new InvalidOperationException();
-        (await _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest(), timeout: Patience))
+        (await _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest(), timeout: Timeouts.Short))
             .Should()
             .Be("Internal: kvstore: defragmenting this member failed");
         _host.Member.Merging = static () => { };
@@ -78,12 +78,12 @@ public sealed class DefragmentTests : IAsyncLifetime
         _host.Member.Merging = () =>
         {
             begun.TrySetResult();
-            merged.Wait(Patience);
+            merged.Wait(Timeouts.Short);
         };
         var refusal = _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest());
-        await begun.Task.WaitAsync(Patience);
+        await begun.Task.WaitAsync(Timeouts.Short);
         _calls.EndProlonged();
-        (await refusal.WaitAsync(Patience)).Should().Be("Unavailable: etcdserver: server stopped");
+        (await refusal.WaitAsync(Timeouts.Short)).Should().Be("Unavailable: etcdserver: server stopped");
         merged.Set();
     }
 

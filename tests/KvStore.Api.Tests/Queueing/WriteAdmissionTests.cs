@@ -70,7 +70,7 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
     [Theory]
     [InlineData("KV/DeleteRange")]
     [InlineData("KV/Txn")]
-    [InlineData("/v3lockpb.Lock/Unlock")]
+    [InlineData(GrpcPaths.Unlock)]
     public async Task ReleaseOfALock_PassesTheWritesOfItsOwnConnection(string method)
     {
         var bulk = await QueueBulkAsync(calls: 5);

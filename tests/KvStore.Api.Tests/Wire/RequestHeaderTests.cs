@@ -21,7 +21,7 @@ public sealed class RequestHeaderTests : IAsyncLifetime
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } };
         await _wire.SendAsync([
             .. Http2Wire.Hello,
-            .. Http2Wire.Call(1, "/etcdserverpb.Watch/Watch", create.ToByteArray(), isLast: false),
+            .. Http2Wire.Call(1, GrpcPaths.Watch, create.ToByteArray(), isLast: false),
         ]);
         await _wire.UntilAsync(Http2Frame.Data);
     }
@@ -57,7 +57,7 @@ public sealed class RequestHeaderTests : IAsyncLifetime
     {
         byte[] block =
         [
-            .. Http2Wire.Head("/etcdserverpb.KV/Range"),
+            .. Http2Wire.Head(GrpcPaths.Range),
             .. Enumerable.Range(0, count).SelectMany(i => Http2Wire.Literal($"x-{i}", new string('a', length))),
         ];
         await _wire.SendAsync([

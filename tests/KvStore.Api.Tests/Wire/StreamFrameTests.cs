@@ -28,7 +28,7 @@ public sealed class StreamFrameTests
         }.ToByteArray();
         for (var stream = 1; stream < 2 * Rounds; stream += 2)
         {
-            await wire.SendAsync(Http2Wire.Call(stream, "/etcdserverpb.Watch/Watch", create, isLast: false));
+            await wire.SendAsync(Http2Wire.Call(stream, GrpcPaths.Watch, create, isLast: false));
             Only<WatchResponse>(await wire.UntilAsync(Http2Frame.Data)).Created.Should().BeTrue();
             Only<WatchResponse>(await wire.UntilAsync(Http2Frame.Data))
                 .Events.Single()
@@ -50,13 +50,13 @@ public sealed class StreamFrameTests
         var post = ByteString.CopyFromUtf8("post");
         await host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = 1, TTL = 100 });
         var elected = await host.CallAsync<CampaignResponse>(
-            "/v3electionpb.Election/Campaign",
+            GrpcPaths.ElectionCampaign,
             new CampaignRequest { Name = post, Lease = 1 }
         );
         using var wire = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
         await wire.SendAsync([
             .. Http2Wire.Hello,
-            .. Http2Wire.Call(1, "/v3electionpb.Election/Observe", new LeaderRequest { Name = post }.ToByteArray()),
+            .. Http2Wire.Call(1, GrpcPaths.ElectionObserve, new LeaderRequest { Name = post }.ToByteArray()),
         ]);
         Only<LeaderResponse>(await wire.UntilAsync(Http2Frame.Data)).Kv.Value.ToStringUtf8().Should().Be("");
         var said = Enumerable.Range(0, Rounds).Select(number => $"{number}").ToList();
@@ -90,7 +90,7 @@ public sealed class StreamFrameTests
         ];
         await wire.SendAsync([
             .. Http2Wire.Hello,
-            .. Http2Wire.Call(1, "/etcdserverpb.Lease/LeaseKeepAlive", renew, isLast: false),
+            .. Http2Wire.Call(1, GrpcPaths.LeaseKeepAlive, renew, isLast: false),
             .. more,
         ]);
         for (var i = 0; i < Rounds; i++)

@@ -30,7 +30,7 @@ public sealed class FailoverTests
                 new KvClientOptions
                 {
                     Endpoints = [.. cluster.Select(member => member.Endpoint)],
-                    CallTimeout = Limits.Patience,
+                    CallTimeout = Timeouts.Medium,
                 }
             );
             await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(20), Limits.Patient());
@@ -44,7 +44,7 @@ public sealed class FailoverTests
             var writing = Task.WhenAll(
                 Enumerable.Range(0, Writers).Select(writer => WriteAsync(client, writer, begun, killed.Task))
             );
-            await Task.Run(() => begun.Wait(Limits.Patience));
+            await Task.Run(() => begun.Wait(Timeouts.Medium));
             await leader.KillAsync();
             killed.SetResult();
             var outcomes = (await writing)

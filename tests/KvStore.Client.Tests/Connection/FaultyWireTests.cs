@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Grpc;
 
 namespace KvStore.Client.Tests;
@@ -15,7 +16,7 @@ public sealed class FaultyWireTests(Members members)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
         using var whole = new KvClient(
-            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience }
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Medium }
         );
         var client = whole.WithPrefix($"test-{Guid.NewGuid():N}/");
         var before = (await client.Kv.PutAsync("counted", "0")).Revision;
@@ -38,7 +39,7 @@ public sealed class FaultyWireTests(Members members)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
         using var whole = new KvClient(
-            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience }
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Medium }
         );
         var client = whole.WithPrefix($"test-{Guid.NewGuid():N}/");
         await client.Kv.PutAsync("key", "value");
@@ -56,7 +57,7 @@ public sealed class FaultyWireTests(Members members)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
         using var whole = new KvClient(
-            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience }
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Medium }
         );
         var client = whole.WithPrefix($"test-{Guid.NewGuid():N}/");
         await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(60));
@@ -78,7 +79,7 @@ public sealed class FaultyWireTests(Members members)
             new KvClientOptions
             {
                 Endpoints = [wire.Endpoint],
-                CallTimeout = Limits.Patience,
+                CallTimeout = Timeouts.Medium,
                 KeepAliveTime = TimeSpan.FromSeconds(1),
                 KeepAliveTimeout = TimeSpan.FromSeconds(1),
             }

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 
@@ -47,7 +48,7 @@ public sealed class PassingRefusalTests
                 Endpoints = [member.Endpoint],
                 User = user,
                 Password = user,
-                CallTimeout = Limits.Patience,
+                CallTimeout = Timeouts.Medium,
                 ResumePause = TimeSpan.FromMilliseconds(1),
             }
         );
@@ -112,7 +113,7 @@ public sealed class PassingRefusalTests
             {
                 Endpoints = [member.Endpoint],
                 Token = "given",
-                CallTimeout = Limits.Patience,
+                CallTimeout = Timeouts.Medium,
             }
         );
         await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>();
@@ -134,7 +135,7 @@ public sealed class PassingRefusalTests
         voter.Start();
         await voter.UntilReadyAsync();
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = [learner.Endpoint, voter.Endpoint], CallTimeout = Limits.Patience }
+            new KvClientOptions { Endpoints = [learner.Endpoint, voter.Endpoint], CallTimeout = Timeouts.Medium }
         );
         var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
         for (var i = 0; i < 4; i++)
@@ -160,7 +161,7 @@ public sealed class PassingRefusalTests
             new KvClientOptions
             {
                 Endpoints = [.. Enumerable.Repeat(learner.Endpoint, endpoints)],
-                CallTimeout = Limits.Patience,
+                CallTimeout = Timeouts.Medium,
                 ResumePause = TimeSpan.FromMilliseconds(1),
             }
         );

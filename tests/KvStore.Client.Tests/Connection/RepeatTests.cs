@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 
@@ -190,7 +191,7 @@ public sealed class RepeatTests
     }
 
     private static KvClient Connect(params string[] endpoints) =>
-        new(new KvClientOptions { Endpoints = endpoints, CallTimeout = Limits.Patience });
+        new(new KvClientOptions { Endpoints = endpoints, CallTimeout = Timeouts.Medium });
 
     private static KvClient ConnectAs(string user, string endpoint) =>
         new(
@@ -199,7 +200,7 @@ public sealed class RepeatTests
                 Endpoints = [endpoint],
                 User = user,
                 Password = "secret",
-                CallTimeout = Limits.Patience,
+                CallTimeout = Timeouts.Medium,
             }
         );
 }

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
@@ -91,7 +92,7 @@ public sealed class WriteOutcomeTests
             {
                 Endpoints = [member.Endpoint],
                 SilenceTimeout = null,
-                CallTimeout = Limits.Patience,
+                CallTimeout = Timeouts.Medium,
             }
         );
         var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
@@ -125,6 +126,6 @@ public sealed class WriteOutcomeTests
             .Should()
             .ThrowExactlyAsync<GrpcException>();
         failed.Which.Code.Should().Be(StatusCode.Unavailable);
-        granted.Should().AllBeEquivalentTo(await revoked.Task.WaitAsync(Limits.Patience));
+        granted.Should().AllBeEquivalentTo(await revoked.Task.WaitAsync(Timeouts.Medium));
     }
 }

@@ -1,3 +1,5 @@
+using KvStore.Testing;
+
 namespace KvStore.Client.Tests;
 
 /// <summary>
@@ -59,7 +61,7 @@ public sealed class LongSessionTests(Members members)
                 ResumePause = time,
             }
         );
-        await client.Kv.PutAsync("long", "1").WaitAsync(Limits.Patience);
+        await client.Kv.PutAsync("long", "1").WaitAsync(Timeouts.Medium);
         var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
         (await client.Lease.KeepAliveOnceAsync(lease.Value)).TTL.Should().Be(60);
     }

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.TestServer;
 
 namespace KvStore.Client.Tests;
@@ -18,8 +19,8 @@ public sealed class TimedLockReleaseTests
 
         await held.DisposeAsync();
 
-        (await rivalGotLock.Task.WaitAsync(Limits.Patience)).Should().BeFalse();
-        await using var next = await client.TryLockAsync("lock", Limits.Patience, Hour);
+        (await rivalGotLock.Task.WaitAsync(Timeouts.Medium)).Should().BeFalse();
+        await using var next = await client.TryLockAsync("lock", Timeouts.Medium, Hour);
         next.Should().NotBeNull();
     }
 

@@ -76,7 +76,7 @@ public sealed class TimedLockTests(Members members)
             .Be(cancellation.Token);
         patient.IsCompleted.Should().BeFalse();
         await holder.DisposeAsync();
-        await using var held = await patient.WaitAsync(Limits.Patience);
+        await using var held = await patient.WaitAsync(Timeouts.Medium);
         held!.Fence.Value.Should().BeGreaterThan(holder.Fence.Value);
     }
 }

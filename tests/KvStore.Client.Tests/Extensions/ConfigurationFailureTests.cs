@@ -88,7 +88,7 @@ public sealed class ConfigurationFailureTests
                 })
         );
         using var root = Build(member.Endpoint, new SkippedPauses(), failed => failure.TrySetResult((failed, streams)));
-        var reported = await failure.Task.WaitAsync(Limits.Patience);
+        var reported = await failure.Task.WaitAsync(Timeouts.Medium);
         reported.Streams.Should().BeGreaterThan(50);
         reported.Failure.Message.Should().EndWith($"({member.Endpoint}: etcdserver: no leader)");
     }
@@ -228,7 +228,7 @@ public sealed class ConfigurationFailureTests
                 state: null
             );
         await client.Kv.PutAsync("app/Name", "first");
-        await reloaded.Task.WaitAsync(Limits.Patience);
+        await reloaded.Task.WaitAsync(Timeouts.Medium);
         await client.Kv.PutAsync("app/Name", "second");
         await UntilNameAsync(root, "second");
     }
@@ -250,7 +250,7 @@ public sealed class ConfigurationFailureTests
                 state: null
             );
         await client.Kv.PutAsync("app/Name", "first");
-        await Awaiting(() => disposed.Task).Should().CompleteWithinAsync(Limits.Patience);
+        await Awaiting(() => disposed.Task).Should().CompleteWithinAsync(Timeouts.Medium);
     }
 
     private static ConfigurationRoot Build(string endpoint, TimeProvider time, Action<Exception>? onFailure) =>
@@ -266,7 +266,7 @@ public sealed class ConfigurationFailureTests
                             CallTimeout = null,
                         },
                         Prefix = "app/",
-                        LoadTimeout = Limits.Patience,
+                        LoadTimeout = Timeouts.Medium,
                         RetryPause = TimeSpan.FromMilliseconds(50),
                         OnFailure = onFailure,
                     }

@@ -57,7 +57,7 @@ public sealed class OptionsTests(Members members)
             {
                 Endpoints = [endpoint],
                 LoggerFactory = log,
-                ConnectTimeout = Limits.Patience,
+                ConnectTimeout = Timeouts.Medium,
             }
         );
         // A first call shows the client that the connection is refused, so the short LoadTimeout is enough on any

@@ -59,7 +59,7 @@ public sealed class ServicesTests(Members members)
             .AddKvClient(_ => new KvClientOptions
             {
                 Endpoints = [members[Members.Ours].Endpoint],
-                CallTimeout = Limits.Patience,
+                CallTimeout = Timeouts.Medium,
             })
             .AddKeyedKvClient(
                 "gone",
@@ -70,7 +70,7 @@ public sealed class ServicesTests(Members members)
                 }
             )
             .AddHealthChecks()
-            .AddKvStore(timeout: Limits.Patience)
+            .AddKvStore(timeout: Timeouts.Medium)
             .AddKvStore("gone", HealthStatus.Degraded, clientKey: "gone")
             .Services.BuildServiceProvider();
         var report = await services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Limits.Patient());

@@ -157,7 +157,7 @@ public sealed class TelemetryTests : IDisposable
             new KvClientOptions
             {
                 Endpoints = [member.Endpoint],
-                ConnectTimeout = Limits.Patience,
+                ConnectTimeout = Timeouts.Medium,
                 Time = new FakeTimeWithRealTimers(),
             }
         );

@@ -52,7 +52,7 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
             third = new(cluster.Members[2].ClientPort);
         FaultyLink[] links = [first, second, third];
         using var direct = new KvClient(
-            new KvClientOptions { Endpoints = cluster.Endpoints, CallTimeout = Limits.Patience }
+            new KvClientOptions { Endpoints = cluster.Endpoints, CallTimeout = Timeouts.Medium }
         );
         using var client = new KvClient(
             new KvClientOptions
@@ -85,13 +85,13 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
         )
             .Should()
             .NotBeNull();
-        await followed.WaitAsync(Limits.Patience);
+        await followed.WaitAsync(Timeouts.Medium);
         await using var all = await direct.Watch.StartAsync(
             KeyRange.Prefix(FaultCaller.Data),
             new WatchOptions { From = new Revision(1) }
         );
         var history = new WatchRecord(new Revision(1));
-        await FollowAsync(all, history).WaitAsync(Limits.Patience);
+        await FollowAsync(all, history).WaitAsync(Timeouts.Medium);
         output.WriteLine(_model.ToString());
         _model.Check(history.Events);
 
@@ -143,13 +143,13 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
         }
 
         await stop.CancelAsync();
-        await Task.WhenAll(callers).WaitAsync(Limits.Patience);
+        await Task.WhenAll(callers).WaitAsync(Timeouts.Medium);
         MustHappen.Should().OnlyContain(what => _model[what] > 0, _model.ToString());
 
         bool IsOver(int round) =>
             round >= 2 * Faults.Length
             && clock.Elapsed >= duration
-            && (Array.TrueForAll(MustHappen, what => _model[what] > 0) || clock.Elapsed > duration + Limits.Patience);
+            && (Array.TrueForAll(MustHappen, what => _model[what] > 0) || clock.Elapsed > duration + Timeouts.Medium);
     }
 
     private static int? Number(string variable) =>

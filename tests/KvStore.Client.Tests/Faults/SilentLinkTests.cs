@@ -61,7 +61,7 @@ public sealed class SilentLinkTests(Members members)
         var lease = await direct.Lease.GrantAsync(Hour);
         // The client logs in only before its first call, so the connection is made by a stream without a token.
         using var opening = client.Sender.Duplex<WatchRequest, WatchResponse>(
-            "/etcdserverpb.Watch/Watch",
+            GrpcPaths.Watch,
             WatchResponse.Parser,
             null,
             false,
@@ -78,7 +78,7 @@ public sealed class SilentLinkTests(Members members)
             _ => (Task)client.Kv.GetAsync("key"),
         };
 
-        await calling.WaitAsync(Limits.Patience);
+        await calling.WaitAsync(Timeouts.Medium);
 
         link.Connections.Should().BeGreaterThan(1);
     }
@@ -103,7 +103,7 @@ public sealed class SilentLinkTests(Members members)
         var writing = client.Kv.PutAsync($"test-{Guid.NewGuid():N}", "1");
         await Until.TrueAsync(() => link.Connections >= before + 2);
         link.Set(LinkFault.None);
-        await Awaiting(() => writing.WaitAsync(Limits.Patience)).Should().NotThrowAsync();
+        await Awaiting(() => writing.WaitAsync(Timeouts.Medium)).Should().NotThrowAsync();
     }
 
     [Theory]
@@ -130,7 +130,7 @@ public sealed class SilentLinkTests(Members members)
         ];
 
         link.Set(LinkFault.Resets);
-        await Task.WhenAll(held.Select(static each => each.DisposeAsync().AsTask())).WaitAsync(Limits.Patience);
+        await Task.WhenAll(held.Select(static each => each.DisposeAsync().AsTask())).WaitAsync(Timeouts.Medium);
         log.Lines.Count(static line => line.Contains("is not released yet", StringComparison.Ordinal)).Should().Be(3);
         link.Set(LinkFault.None);
 
@@ -194,7 +194,7 @@ public sealed class SilentLinkTests(Members members)
     private static async Task<T> WithLateFirstAttemptAsync<T>(FaultyLink link, Func<Task<T>> call)
     {
         link.FreezeOpenConnections();
-        return await call().WaitAsync(Limits.Patience);
+        return await call().WaitAsync(Timeouts.Medium);
     }
 
     private static KvClientOptions Options(FaultyLink link) =>

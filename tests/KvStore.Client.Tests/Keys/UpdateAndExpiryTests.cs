@@ -45,7 +45,7 @@ public sealed class UpdateAndExpiryTests(Members members)
         using var scratch = new Scratch(members, which);
         await using var wire = new FaultyWire(new Uri("http://" + members[which].Endpoint).Port);
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience }
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Medium }
         );
         var changes = 0;
         var update = client.Kv.UpdateAsync(scratch.Prefix + "count", current =>

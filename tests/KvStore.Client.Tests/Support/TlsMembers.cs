@@ -60,7 +60,7 @@ public sealed class TlsMembers : IAsyncLifetime
                 {
                     Endpoints = ["https://" + member.Endpoint],
                     Tls = Accepted,
-                    CallTimeout = Limits.Patience,
+                    CallTimeout = Timeouts.Medium,
                 }
             );
             await client.Kv.GetAsync("key");

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Primitives;
 
 namespace KvStore.Client.Tests;
@@ -44,7 +45,7 @@ public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
     {
         var server = own[which];
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience }
+            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Timeouts.Medium }
         );
         await using var watch = await client.Watch.StartAsync(KeyRange.All, cancellationToken: Limits.Patient());
         var written = new List<Revision>();

@@ -35,7 +35,7 @@ public sealed class TokenTests
         using var channel = new GrpcChannel(server.Endpoint);
         var request = new AuthenticateRequest { Name = "root", Password = "secret" };
         var token = (
-            await channel.UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser)
+            await channel.UnaryAsync(GrpcPaths.Authenticate, request, AuthenticateResponse.Parser)
         ).Token;
 
         (await RunAsync(server, "--auth-jwt-token", token)).Should().Be((0, "OK\n", ""));

@@ -16,7 +16,6 @@ internal sealed record Consultation(int ExitCode, string Output)
         Machine = "LeaderChangesOften,DiskLow",
         Open = "NoTls,NoAuthentication";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     private JsonElement Json => JsonElement.Parse(Output);
 
@@ -55,7 +54,7 @@ internal sealed record Consultation(int ExitCode, string Output)
         var commands = Regex.Matches(AdviceOf(name), $"`kvctl ((?:{beginning})[^`]*)`");
         var output = "";
         commands.Should().NotBeEmpty(AdviceOf(name));
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(Timeouts.Long);
         foreach (Match command in commands)
         {
             string[] words =
@@ -125,7 +124,7 @@ internal sealed record Consultation(int ExitCode, string Output)
         params string[] words
     )
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(Timeouts.Long);
         var last = await Until.ResultAsync(
             () => AtAsync(endpoints, ignored, words),
             found => found.Names.SequenceEqual(names) || limit.IsCancellationRequested,

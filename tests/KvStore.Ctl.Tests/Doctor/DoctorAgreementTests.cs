@@ -138,7 +138,7 @@ public sealed class DoctorAgreementTests : IDisposable
             Alarm = AlarmType.Corrupt,
             MemberID = id,
         };
-        await channel.UnaryAsync("/etcdserverpb.Maintenance/Alarm", raise, AlarmResponse.Parser);
+        await channel.UnaryAsync(GrpcPaths.Alarm, raise, AlarmResponse.Parser);
 
         var found = await UntilAsync(["MembersDiffer", "AlarmRaised"], endpoint, Usual);
         found.AdviceOf("AlarmRaised").Contains("member remove", StringComparison.Ordinal).Should().Be(!isEtcd);

@@ -132,7 +132,7 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
             Alarm = AlarmType.Nospace,
             MemberID = 7,
         };
-        await channel.UnaryAsync("/etcdserverpb.Maintenance/Alarm", raise, AlarmResponse.Parser);
+        await channel.UnaryAsync(GrpcPaths.Alarm, raise, AlarmResponse.Parser);
         (await new CtlRun().RunAtAsync(member.Endpoint, "auth", "enable")).Should().Be(0);
 
         (await UntilAsync(["AlarmRaised"], member.Endpoint, Usual, "--user=shop:secret"))

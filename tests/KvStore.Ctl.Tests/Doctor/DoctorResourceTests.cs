@@ -75,7 +75,7 @@ public sealed class DoctorResourceTests : IDisposable
         {
             var calls = Enumerable
                 .Range(opened, RoundWatches)
-                .SelectMany(n => Http2Wire.Call((2 * n) + 1, "/etcdserverpb.Watch/Watch", watch, isLast: false));
+                .SelectMany(n => Http2Wire.Call((2 * n) + 1, GrpcPaths.Watch, watch, isLast: false));
             await wire.SendAsync([.. calls]);
             for (var n = 0; n < RoundWatches; n++)
                 await wire.UntilAsync(Http2Frame.Data);
@@ -98,7 +98,7 @@ public sealed class DoctorResourceTests : IDisposable
         var wire = await Http2Wire.ConnectAsync(member.ClientPort);
         _owned.Add(wire);
         await wire.SendAsync(Http2Wire.Hello);
-        await wire.SendAsync([.. Http2Wire.Call(1, "/etcdserverpb.Watch/Watch", watch, isLast: false)]);
+        await wire.SendAsync([.. Http2Wire.Call(1, GrpcPaths.Watch, watch, isLast: false)]);
         await wire.UntilAsync(Http2Frame.Data);
         for (var n = 0; n < 40; n++)
             await PutAsync(client, bytes: 500_000);

@@ -6,7 +6,6 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Theory]
     [InlineData(0, "", "put", "a", "b")]
@@ -90,17 +89,17 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         SpinWait
             .SpinUntil(
                 () => child.Errors == "watch was canceled (etcdserver: mvcc: required revision has been compacted)\n",
-                Patience
+                Timeouts.Short
             )
             .Should()
             .BeTrue(child.Errors);
         await child.Input.WriteLineAsync("watch w --rev 3");
         SpinWait
-            .SpinUntil(() => child.Output.EndsWith("PUT\nw\n2\n", StringComparison.Ordinal), Patience)
+            .SpinUntil(() => child.Output.EndsWith("PUT\nw\n2\n", StringComparison.Ordinal), Timeouts.Short)
             .Should()
             .BeTrue(child.Output);
         child.Signal(ChildProcess.SignalTerminate);
-        await child.WaitForExitAsync(Patience);
+        await child.WaitForExitAsync(Timeouts.Short);
     }
 
     /// <summary>Like a plain watch, an interactive watch exits with code 1 when its child program fails.</summary>
@@ -109,7 +108,7 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     {
         using var child = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "-i"]);
         await child.Input.WriteLineAsync("watch wi -- false");
-        var exit = child.WaitForExitAsync(Patience);
+        var exit = child.WaitForExitAsync(Timeouts.Short);
         while (!exit.IsCompleted)
             (await RunAsync("put", "wi", "1")).Should().Be(0);
         await exit;

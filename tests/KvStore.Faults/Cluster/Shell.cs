@@ -10,7 +10,7 @@ internal static class Shell
         var result = await ChildProcess.RunAsync(
             "sh",
             ["-ec", $"PATH=$PATH:/usr/sbin\n{commands}"],
-            limit: Waits.Patience
+            limit: Timeouts.Recovery
         );
         if (result.ExitCode != 0)
             throw new InvalidOperationException($"{commands}\n{result}");

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Net;
 using KvStore.Grpc.Client;
 using Microsoft.AspNetCore.Builder;
@@ -18,7 +19,6 @@ namespace KvStore.Grpc.Tests;
 public sealed class RefusedRequestTests : IAsyncLifetime
 {
     private const int RefusedStream = 7;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     private readonly List<byte[]> _seen = [];
     private WebApplication _app = null!;
@@ -49,7 +49,7 @@ public sealed class RefusedRequestTests : IAsyncLifetime
     [Fact]
     public async Task Unary_Refused_IsSentAgainAsItWas()
     {
-        var answer = await _channel.UnaryAsync("/test/Unary", new byte[] { 1, 2 }).WaitAsync(Patience);
+        var answer = await _channel.UnaryAsync("/test/Unary", new byte[] { 1, 2 }).WaitAsync(Timeouts.Brief);
         answer.ToArray().Should().Equal(1, 2);
         AssertSeen([0, 0, 0, 0, 2, 1, 2], [0, 0, 0, 0, 2, 1, 2]);
     }
@@ -58,11 +58,11 @@ public sealed class RefusedRequestTests : IAsyncLifetime
     public async Task Stream_RefusedAfterItsOnlyRequest_IsSentAgainAsItWas()
     {
         using var call = _channel.OpenStream("/test/Stream");
-        await call.WriteAsync(new byte[] { 1, 2 }).WaitAsync(Patience);
+        await call.WriteAsync(new byte[] { 1, 2 }).WaitAsync(Timeouts.Brief);
         await call.CompleteAsync();
-        (await call.MoveNextAsync().AsTask().WaitAsync(Patience)).Should().BeTrue();
+        (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().BeTrue();
         call.Current.ToArray().Should().Equal(1, 2);
-        (await call.MoveNextAsync().AsTask().WaitAsync(Patience)).Should().BeFalse();
+        (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().BeFalse();
     }
 
     /// <summary>Requests written during the retry are sent after the earlier requests.</summary>
@@ -71,15 +71,15 @@ public sealed class RefusedRequestTests : IAsyncLifetime
     {
         using var call = _channel.OpenStream("/test/Stream");
         for (var i = (byte)1; i <= 50; i++)
-            await call.WriteAsync(new[] { i }).WaitAsync(Patience);
+            await call.WriteAsync(new[] { i }).WaitAsync(Timeouts.Brief);
         await call.CompleteAsync();
         for (var i = (byte)1; i <= 50; i++)
         {
-            (await call.MoveNextAsync().AsTask().WaitAsync(Patience)).Should().BeTrue();
+            (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().BeTrue();
             call.Current.ToArray().Should().Equal(i);
         }
 
-        (await call.MoveNextAsync().AsTask().WaitAsync(Patience)).Should().BeFalse();
+        (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().BeFalse();
     }
 
     /// <summary>Refuses the first request after its first bytes, and echoes the next request.</summary>

@@ -12,7 +12,6 @@ namespace KvStore.Grpc.Tests;
 /// <summary>A <see cref="GrpcHost"/> with or without TLS, for tests that write the bytes of HTTP themselves.</summary>
 internal sealed class WireHost : IAsyncDisposable
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private readonly Channel<string> _refusals = Channel.CreateUnbounded<string>();
     private CertificateFolder? _certificates;
@@ -98,7 +97,7 @@ internal sealed class WireHost : IAsyncDisposable
             await ssl.ShutdownAsync();
         client.Client.Shutdown(SocketShutdown.Send);
         using var reader = new StreamReader(stream, Encoding.Latin1);
-        return await reader.ReadToEndAsync().WaitAsync(Patience);
+        return await reader.ReadToEndAsync().WaitAsync(Timeouts.Short);
     }
 
     public async Task<Socket> ConnectAsync()

@@ -10,7 +10,6 @@ namespace KvStore.Grpc.Tests;
 /// </summary>
 public sealed class HostileConnectionTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task Garbage_AfterThePreface_EndsTheConnectionOnly()
@@ -61,7 +60,7 @@ public sealed class HostileConnectionTests
                         await socket.DrainAsync();
                     })
             )
-            .WaitAsync(Patience);
+            .WaitAsync(Timeouts.Short);
         await AssertServesAsync(host);
         host.Middleware.CallsInFlight.Should().BeLessThanOrEqualTo(30 * 200);
     }

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Collections.Concurrent;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
@@ -10,7 +11,6 @@ namespace KvStore.Grpc.Tests;
 /// </summary>
 public sealed class RotationTests : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     // Both CAs have the same name, as is usual after a tool has renewed a CA.
     private readonly CertificateFolder _old = new("the authority");
@@ -75,7 +75,7 @@ public sealed class RotationTests : IDisposable
         await Awaiting(() => after.UnaryAsync(TestMethods.Echo.Path, default))
             .Should()
             .ThrowExactlyAsync<GrpcException>();
-        _rejected.TryTake(out var reason, Patience).Should().BeTrue();
+        _rejected.TryTake(out var reason, Timeouts.Brief).Should().BeTrue();
         reason.Should().StartWith("x509: ");
         _replaced.Should().ContainSingle();
     }

@@ -99,7 +99,7 @@ public sealed partial class AuthInteropTests
         where TResponse : IMessage<TResponse>, new()
     {
         var answer = await channel.UnaryAsync(
-            "/etcdserverpb.Auth/" + method,
+            GrpcPaths.AuthService + method,
             request.ToByteArray(),
             new CallOptions { Timeout = TimeSpan.FromSeconds(30) }
         );

@@ -147,7 +147,7 @@ public sealed class OldSignedTokenTests
         if (token is not null)
             headers.Add("token", token);
         return channel.UnaryAsync(
-            "/etcdserverpb." + path,
+            GrpcPaths.EtcdPackage + path,
             request.ToByteArray(),
             new CallOptions { Headers = headers, Timeout = TimeSpan.FromSeconds(30) }
         );

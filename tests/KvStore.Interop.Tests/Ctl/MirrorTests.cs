@@ -12,7 +12,6 @@ namespace KvStore.Interop.Tests;
 public sealed class MirrorTests
 {
     private const int CopiedCount = 300;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task Mirror_IntoAPrefixWithARate_WaitsAndGoesOn()
@@ -96,7 +95,7 @@ public sealed class MirrorTests
             together.Events.Select(change => change.Entry.ModRevision).Distinct().Should().ContainSingle();
 
             mirror.Signal(ChildProcess.SignalTerminate);
-            await mirror.WaitForExitAsync(Patience);
+            await mirror.WaitForExitAsync(Timeouts.Short);
             // If the signal came before the destination acknowledged the last transaction, the next run mirrors that
             // transaction again.
             var revision = (await source.Kv.GetAsync("m/z"))!.ModRevision.Value;
@@ -297,7 +296,7 @@ public sealed class MirrorTests
 
     private static async Task<WatchBatch> UntilAsync(KeyWatch watch, string key)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(Timeouts.Short);
         while (true)
         {
             var batch = await watch.ReadAsync(limit.Token);

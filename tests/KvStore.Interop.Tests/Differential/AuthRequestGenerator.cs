@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Auth;
@@ -25,7 +26,7 @@ internal sealed class AuthRequestGenerator(ulong seed)
     /// </summary>
     public static bool HasRoles(string caller) => caller is not (Nobody or Stranger or "root");
 
-    private const string Service = "/etcdserverpb.Auth/";
+    private const string Service = GrpcPaths.AuthService;
     private static readonly string[] Users = ["root", "u1", "u2", "u3"];
     private static readonly string[] Roles = ["r1", "r2", "r3"];
 

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 
@@ -9,7 +10,7 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class ClusterRequests(Prng random, Membership members)
 {
-    private const string Service = "/etcdserverpb.Cluster/";
+    private const string Service = GrpcPaths.ClusterService;
     private const ulong NobodyId = 77;
 
     private static readonly string[][] BadUrls =

@@ -66,7 +66,7 @@ public sealed class DifferentialTests
     private static async Task<long> PutToBothAsync(Peer expected, Peer actual)
     {
         var last = new RandomRequest(
-            "/etcdserverpb.KV/Put",
+            GrpcPaths.Put,
             new PutRequest { Key = ByteString.CopyFromUtf8("k/5") },
             PutResponse.Parser
         );

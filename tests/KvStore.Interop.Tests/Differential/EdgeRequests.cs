@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
@@ -59,12 +60,12 @@ internal sealed class EdgeRequests(Prng random)
             7 => Put(RequestBytesMax - (16 * 1024)),
             // Delete the large value, or hundreds of later answers would contain it.
             8 => new(
-                "/etcdserverpb.KV/DeleteRange",
+                GrpcPaths.DeleteRange,
                 new DeleteRangeRequest { Key = Key("large") },
                 DeleteRangeResponse.Parser
             ),
             9 => new(
-                "/etcdserverpb.KV/Range",
+                GrpcPaths.Range,
                 new RangeRequest
                 {
                     Key = Key("k/"),
@@ -80,7 +81,7 @@ internal sealed class EdgeRequests(Prng random)
             14 => Grant(_nextLease++, -1),
             15 => Grant(_nextLease++, 9_000_000_000),
             16 => new(
-                "/etcdserverpb.Lease/LeaseRevoke",
+                GrpcPaths.LeaseRevoke,
                 new LeaseRevokeRequest { ID = -random.Between(0, 5) },
                 LeaseRevokeResponse.Parser
             ),
@@ -93,12 +94,12 @@ internal sealed class EdgeRequests(Prng random)
             22 => Alarm(AlarmRequest.Types.AlarmAction.Get, 1),
             23 => Alarm(AlarmRequest.Types.AlarmAction.Deactivate, 1),
             24 => new(
-                "/etcdserverpb.Cluster/MemberRemove",
+                GrpcPaths.MemberRemove,
                 new MemberRemoveRequest { ID = 77 },
                 MemberRemoveResponse.Parser
             ),
             25 => new(
-                "/etcdserverpb.Cluster/MemberPromote",
+                GrpcPaths.MemberPromote,
                 new MemberPromoteRequest { ID = 77 },
                 MemberPromoteResponse.Parser
             ),
@@ -109,38 +110,38 @@ internal sealed class EdgeRequests(Prng random)
         kind switch
         {
             0 => new(
-                "/etcdserverpb.Cluster/MemberList",
+                GrpcPaths.MemberList,
                 new MemberListRequest { Linearizable = random.Chance(1, 2) },
                 MemberListResponse.Parser
             ),
             1 => new(
-                "/etcdserverpb.Cluster/MemberAdd",
+                GrpcPaths.MemberAdd,
                 new MemberAddRequest { PeerURLs = { "not a url" } },
                 MemberAddResponse.Parser
             ),
-            2 => new("/etcdserverpb.Cluster/MemberAdd", new MemberAddRequest(), MemberAddResponse.Parser),
+            2 => new(GrpcPaths.MemberAdd, new MemberAddRequest(), MemberAddResponse.Parser),
             3 => new(
-                "/etcdserverpb.Cluster/MemberUpdate",
+                GrpcPaths.MemberUpdate,
                 new MemberUpdateRequest { ID = 77, PeerURLs = { "http://127.0.0.1:1" } },
                 MemberUpdateResponse.Parser
             ),
             4 => new(
-                "/etcdserverpb.Maintenance/MoveLeader",
+                GrpcPaths.MoveLeader,
                 new MoveLeaderRequest { TargetID = 77 },
                 MoveLeaderResponse.Parser
             ),
-            5 => new("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser),
-            _ => new("/etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser),
+            5 => new(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser),
+            _ => new(GrpcPaths.Defragment, new DefragmentRequest(), DefragmentResponse.Parser),
         };
 
     private static RandomRequest Put(int bytes) =>
         new(
-            "/etcdserverpb.KV/Put",
+            GrpcPaths.Put,
             new PutRequest { Key = Key("large"), Value = ByteString.CopyFrom(new byte[bytes]) },
             PutResponse.Parser
         );
 
-    private static RandomRequest Txn(TxnRequest txn) => new("/etcdserverpb.KV/Txn", txn, TxnResponse.Parser);
+    private static RandomRequest Txn(TxnRequest txn) => new(GrpcPaths.Txn, txn, TxnResponse.Parser);
 
     private static TxnRequest Ranges(int count)
     {
@@ -213,17 +214,17 @@ internal sealed class EdgeRequests(Prng random)
 
     private static RandomRequest Grant(long id, long seconds) =>
         new(
-            "/etcdserverpb.Lease/LeaseGrant",
+            GrpcPaths.LeaseGrant,
             new LeaseGrantRequest { ID = id, TTL = seconds },
             LeaseGrantResponse.Parser
         );
 
     private static RandomRequest HashKv(long revision) =>
-        new("/etcdserverpb.Maintenance/HashKV", new HashKVRequest { Revision = revision }, HashKVResponse.Parser);
+        new(GrpcPaths.HashKv, new HashKVRequest { Revision = revision }, HashKVResponse.Parser);
 
     private static RandomRequest Alarm(AlarmRequest.Types.AlarmAction action, ulong member) =>
         new(
-            "/etcdserverpb.Maintenance/Alarm",
+            GrpcPaths.Alarm,
             new AlarmRequest
             {
                 Action = action,

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 
@@ -9,7 +10,7 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class MaintenanceRequests(Prng random)
 {
-    private const string Service = "/etcdserverpb.Maintenance/";
+    private const string Service = GrpcPaths.MaintenanceService;
 
     private static readonly string[] Versions = ["", "abc", "3", "3.9.0", "9.9.9", "2.0.0", "3.0.0"];
 

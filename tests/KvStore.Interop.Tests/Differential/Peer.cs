@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -47,7 +48,7 @@ internal sealed class Peer(string endpoint) : IDisposable
     {
         using var stop = new CancellationTokenSource();
         using var call = Channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-            "/etcdserverpb.Lease/LeaseKeepAlive",
+            GrpcPaths.LeaseKeepAlive,
             LeaseKeepAliveResponse.Parser,
             options,
             stop.Token

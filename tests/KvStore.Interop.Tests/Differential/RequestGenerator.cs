@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
@@ -72,23 +73,23 @@ internal sealed class RequestGenerator(ulong seed)
     private RandomRequest Usual() =>
         _random.Below(100) switch
         {
-            < 28 => new("/etcdserverpb.KV/Put", Put(), PutResponse.Parser),
-            < 55 => new("/etcdserverpb.KV/Range", Range(inTxn: false), RangeResponse.Parser),
-            < 63 => new("/etcdserverpb.KV/DeleteRange", Delete(), DeleteRangeResponse.Parser),
-            < 84 => new("/etcdserverpb.KV/Txn", Survivable(Txn(0)), TxnResponse.Parser),
-            < 89 => new("/etcdserverpb.Lease/LeaseGrant", Grant(), LeaseGrantResponse.Parser),
+            < 28 => new(GrpcPaths.Put, Put(), PutResponse.Parser),
+            < 55 => new(GrpcPaths.Range, Range(inTxn: false), RangeResponse.Parser),
+            < 63 => new(GrpcPaths.DeleteRange, Delete(), DeleteRangeResponse.Parser),
+            < 84 => new(GrpcPaths.Txn, Survivable(Txn(0)), TxnResponse.Parser),
+            < 89 => new(GrpcPaths.LeaseGrant, Grant(), LeaseGrantResponse.Parser),
             < 92 => new(
-                "/etcdserverpb.Lease/LeaseRevoke",
+                GrpcPaths.LeaseRevoke,
                 new LeaseRevokeRequest { ID = Lease() },
                 LeaseRevokeResponse.Parser
             ),
             < 96 => new(
-                "/etcdserverpb.Lease/LeaseTimeToLive",
+                GrpcPaths.LeaseTimeToLive,
                 new LeaseTimeToLiveRequest { ID = Lease(), Keys = Coin() },
                 LeaseTimeToLiveResponse.Parser
             ),
-            < 98 => new("/etcdserverpb.Lease/LeaseLeases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser),
-            _ => new("/etcdserverpb.KV/Compact", Compact(), CompactionResponse.Parser),
+            < 98 => new(GrpcPaths.LeaseLeases, new LeaseLeasesRequest(), LeaseLeasesResponse.Parser),
+            _ => new(GrpcPaths.Compact, Compact(), CompactionResponse.Parser),
         };
 
     /// <summary>How many revisions after the current revision a watcher may start.</summary>

@@ -43,7 +43,7 @@ internal sealed class ServicesMix
     public async Task BeginAsync()
     {
         var everybody = new RandomRequest(
-            "/etcdserverpb.Cluster/MemberList",
+            GrpcPaths.MemberList,
             new MemberListRequest(),
             MemberListResponse.Parser
         );
@@ -117,30 +117,30 @@ internal sealed class ServicesMix
             return;
         var lease = (2 * EdgeRequests.ShortLivedLeaseMin) + number;
         await AskRootAsync(
-            "/etcdserverpb.Lease/LeaseGrant",
+            GrpcPaths.LeaseGrant,
             new LeaseGrantRequest { ID = lease, TTL = 4 },
             LeaseGrantResponse.Parser
         );
         for (var i = ExpiringKeys; i > 0; i--)
             await AskRootAsync(
-                "/etcdserverpb.KV/Put",
+                GrpcPaths.Put,
                 new PutRequest { Key = ByteString.CopyFromUtf8($"expiring/{i}"), Lease = lease },
                 PutResponse.Parser
             );
         await Task.WhenAll(UntilGoneAsync(0, lease), UntilGoneAsync(1, lease));
         Expired++;
         await AskRootAsync(
-            "/etcdserverpb.Lease/LeaseTimeToLive",
+            GrpcPaths.LeaseTimeToLive,
             new LeaseTimeToLiveRequest { ID = lease, Keys = true },
             LeaseTimeToLiveResponse.Parser
         );
-        await AskRootAsync("/etcdserverpb.Maintenance/HashKV", new HashKVRequest(), HashKVResponse.Parser);
+        await AskRootAsync(GrpcPaths.HashKv, new HashKVRequest(), HashKVResponse.Parser);
         var everything = new RangeRequest
         {
             Key = ByteString.CopyFromUtf8("expiring/"),
             RangeEnd = ByteString.CopyFromUtf8("expiring0"),
         };
-        if (await AskRootAsync("/etcdserverpb.KV/Range", everything, RangeResponse.Parser) is RangeResponse left)
+        if (await AskRootAsync(GrpcPaths.Range, everything, RangeResponse.Parser) is RangeResponse left)
             left.Kvs.Should().BeEmpty();
     }
 
@@ -161,7 +161,7 @@ internal sealed class ServicesMix
     private async Task UntilGoneAsync(int side, long lease)
     {
         var request = new RandomRequest(
-            "/etcdserverpb.Lease/LeaseTimeToLive",
+            GrpcPaths.LeaseTimeToLive,
             new LeaseTimeToLiveRequest { ID = lease },
             LeaseTimeToLiveResponse.Parser
         );
@@ -246,7 +246,7 @@ internal sealed class ServicesMix
             < 44 => (
                 _auth.Caller(),
                 new RandomRequest(
-                    "/etcdserverpb.Lease/LeaseKeepAlive",
+                    GrpcPaths.LeaseKeepAlive,
                     _auth.Keys.KeepAlive(),
                     LeaseKeepAliveResponse.Parser
                 )

@@ -28,7 +28,7 @@ internal sealed class WatchLog : IAsyncDisposable
     public WatchLog(GrpcChannel channel)
     {
         _call = channel.Duplex<WatchRequest, WatchResponse>(
-            "/etcdserverpb.Watch/Watch",
+            GrpcPaths.Watch,
             WatchResponse.Parser,
             cancellationToken: _stop.Token
         );

@@ -9,7 +9,6 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class GatewaySocketTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     /// <summary>The messages to send, each with its number of responses. In base64: YQ== is "a".</summary>
     private static readonly (string Path, (string Message, int Answers)[] Turns)[] Conversations =
@@ -89,7 +88,7 @@ public sealed class GatewaySocketTests
         using var ours = ServerProcess.OneMember(Checkout.Server, folder.Combine("ours"));
         ours.Start();
         await ours.UntilReadyAsync();
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(Timeouts.Brief);
         using var socket = new ClientWebSocket();
         await socket.ConnectAsync(new Uri($"ws://{ours.Endpoint}/v3/watch"), limit.Token);
         await socket.SendAsync(
@@ -133,7 +132,7 @@ public sealed class GatewaySocketTests
         string? token = null
     )
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(Timeouts.Brief);
         using var socket = new ClientWebSocket();
         foreach (var protocol in token is null ? [] : new[] { "Bearer", token })
             socket.Options.AddSubProtocol(protocol);

@@ -77,7 +77,7 @@ public sealed class MalformedCallTests
     {
         public HttpMethod Method { get; init; } = HttpMethod.Post;
 
-        public string Path { get; init; } = "/etcdserverpb.KV/Range";
+        public string Path { get; init; } = GrpcPaths.Range;
 
         public string ContentType { get; init; } = "application/grpc";
 

@@ -10,7 +10,6 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServers>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Theory]
     [InlineData("etcdctl", "kvctl", "ours")]
@@ -29,12 +28,12 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         waiter.Output.Should().Be("");
 
         holder.Signal(ChildProcess.SignalTerminate);
-        await holder.WaitForExitAsync(Patience);
+        await holder.WaitForExitAsync(Timeouts.Short);
         (holder.ExitCode, Said(holder)).Should().Be((0, ""));
         (await LinesAsync(waiter, 2)).Should().Equal($"{door}/<lease>", "");
 
         waiter.Signal(ChildProcess.SignalTerminate);
-        await waiter.WaitForExitAsync(Patience);
+        await waiter.WaitForExitAsync(Timeouts.Short);
         (waiter.ExitCode, Said(waiter)).Should().Be((0, ""));
         await UntilKeysAsync(member, door + "/", 0);
     }
@@ -52,7 +51,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         using var waiter = Start(tool, member, "lock", door);
         await UntilKeysAsync(member, door + "/", 2);
         waiter.Signal(ChildProcess.SignalTerminate);
-        await waiter.WaitForExitAsync(Patience);
+        await waiter.WaitForExitAsync(Timeouts.Short);
         (waiter.ExitCode, waiter.Output, Said(waiter)).Should().Be((1, "", "Error: context canceled\n"));
         await UntilKeysAsync(member, door + "/", 1);
     }
@@ -69,7 +68,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         await LinesAsync(holder, 2);
         var lease = holder.Output.Split('\n')[0][(door.Length + 1)..];
         await RunAsync("etcdctl", member, "lease", "revoke", lease);
-        await holder.WaitForExitAsync(Patience);
+        await holder.WaitForExitAsync(Timeouts.Short);
         (holder.ExitCode, Said(holder)).Should().Be((1, "Error: session expired\n"));
     }
 
@@ -117,19 +116,19 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         using var next = Start(second, member, "elect", post, "two");
         await UntilKeysAsync(member, post + "/", 2);
         leader.Signal(ChildProcess.SignalTerminate);
-        await leader.WaitForExitAsync(Patience);
+        await leader.WaitForExitAsync(Timeouts.Short);
         (leader.ExitCode, Said(leader)).Should().Be((0, ""));
         (await LinesAsync(next, 2)).Should().Equal($"{post}/<lease>", "two");
         foreach (var observer in new[] { oneObserver, otherObserver })
         {
             (await LinesAsync(observer, 4)).Should().Equal($"{post}/<lease>", "one", $"{post}/<lease>", "two");
             observer.Signal(ChildProcess.SignalTerminate);
-            await observer.WaitForExitAsync(Patience);
+            await observer.WaitForExitAsync(Timeouts.Short);
             (observer.ExitCode, Said(observer)).Should().Be((0, ""));
         }
 
         next.Signal(ChildProcess.SignalTerminate);
-        await next.WaitForExitAsync(Patience);
+        await next.WaitForExitAsync(Timeouts.Short);
         next.ExitCode.Should().Be(0);
         await UntilKeysAsync(member, post + "/", 0);
     }
@@ -152,7 +151,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
     private static async Task<string[]> LinesAsync(ChildProcess child, int count)
     {
         bool HasLines() => child.Output.Count(c => c == '\n') >= count;
-        await Until.TrueAsync(() => HasLines() || child.HasExited, Patience, interval: TimeSpan.FromMilliseconds(10));
+        await Until.TrueAsync(() => HasLines() || child.HasExited, Timeouts.Short, interval: TimeSpan.FromMilliseconds(10));
         HasLines().Should().BeTrue($"ended with {child.Output}{child.Errors}");
 
         return
@@ -170,7 +169,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
 
     private static async Task UntilKeysAsync(ServerProcess member, string prefix, int count)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(Timeouts.Short);
         using var client = new KvClient(member.Endpoint);
         await Until.ResultAsync(
             async () => await client.Kv.GetRangeAsync(KeyRange.Prefix(prefix), cancellationToken: limit.Token),

@@ -15,7 +15,6 @@ internal sealed class EtcdCluster : IDisposable
 {
     public const string SetAside = ".before-takeover";
 
-    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     private readonly ProcessCluster _cluster;
 
@@ -64,7 +63,7 @@ internal sealed class EtcdCluster : IDisposable
 
     /// <summary>Polls often, because some stages of a takeover are short.</summary>
     public static Task UntilAsync(Func<bool> condition, Func<string> details) =>
-        Until.TrueAsync(condition, Patience, TimeSpan.FromMilliseconds(10), details);
+        Until.TrueAsync(condition, Timeouts.Long, TimeSpan.FromMilliseconds(10), details);
 
     public static async Task UntilLoggedAsync(ServerProcess member, string text)
     {
@@ -73,13 +72,13 @@ internal sealed class EtcdCluster : IDisposable
             () => member.Process.Errors
         );
         if (member.Process.HasExited)
-            await member.Process.WaitForExitAsync(Patience);
+            await member.Process.WaitForExitAsync(Timeouts.Long);
         member.Process.Errors.Should().Contain(text);
     }
 
     public static async Task<string> RunAsync(string program, params string[] words)
     {
-        var result = await ChildProcess.RunAsync(program, words, limit: Patience);
+        var result = await ChildProcess.RunAsync(program, words, limit: Timeouts.Long);
         result.ExitCode.Should().Be(0, $"{program} {string.Join(' ', words)}:\n{result.Output}\n{result.Errors}");
         return result.Output;
     }
@@ -129,7 +128,7 @@ internal sealed class EtcdCluster : IDisposable
     public async Task<string> RefusalAsync(ServerProcess member, string program, params string[] further)
     {
         var refused = StartBeside(member, program, further).Process;
-        await refused.WaitForExitAsync(Patience);
+        await refused.WaitForExitAsync(Timeouts.Long);
         refused.ExitCode.Should().Be(1, refused.Errors);
         return refused.Errors;
     }
@@ -142,7 +141,7 @@ internal sealed class EtcdCluster : IDisposable
                 Tls = _cluster.ClientTls(name: "root"),
                 User = user,
                 Password = user is null ? null : "secret",
-                CallTimeout = Patience,
+                CallTimeout = Timeouts.Long,
                 ConnectTimeout = TimeSpan.FromSeconds(20),
             }
         );
@@ -194,7 +193,7 @@ internal sealed class EtcdCluster : IDisposable
                 "-uc",
                 block,
             ],
-            limit: Patience
+            limit: Timeouts.Long
         );
     }
 

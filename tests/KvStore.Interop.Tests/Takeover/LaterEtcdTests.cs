@@ -87,8 +87,8 @@ public sealed class LaterEtcdTests : IDisposable
             new KvClientOptions
             {
                 Endpoints = ["http://" + member.Endpoint],
-                CallTimeout = Patience,
-                ConnectTimeout = Patience,
+                CallTimeout = Timeouts.Long,
+                ConnectTimeout = Timeouts.Long,
             }
         );
         (await client.Kv.RangeAsync(Prefix("/registry/"))).Count.Should().Be(59);

@@ -413,7 +413,7 @@ public sealed class TakeoverStartTests
         using var ours = ServerProcess.OneMember(Checkout.Server, data);
         ours.Start();
         await UntilLoggedAsync(ours, "it has keys of the v2 API, such as /old");
-        await ours.Process.WaitForExitAsync(Patience);
+        await ours.Process.WaitForExitAsync(Timeouts.Long);
         Directory.GetFileSystemEntries(data, "*", SearchOption.AllDirectories).Should().BeEquivalentTo(entries);
 
         using var again = etcd.With("--snapshot-count=1");

@@ -21,7 +21,6 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         "--warm-up",
         "0s",
     ];
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     // The test accepts either verdict on the latencies, because they depend on the machine.
     [Fact]
@@ -30,7 +29,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         var run = await ChildProcess.RunAsync(
             Checkout.Ctl,
             [.. CtlWords.At(member.Endpoint), .. Short, "-w", "json"],
-            limit: Patience
+            limit: Timeouts.Recovery
         );
 
         var result = JsonDocument.Parse(run.Output).RootElement;
@@ -67,7 +66,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         var run = await ChildProcess.RunAsync(
             Checkout.Ctl,
             [.. CtlWords.At(store.Endpoint), .. Short],
-            limit: Patience
+            limit: Timeouts.Recovery
         );
 
         (run.ExitCode, run.Errors).Should().Be((1, ""));
@@ -104,7 +103,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
 
         await reached.Task;
         run.Signal(ChildProcess.SignalTerminate);
-        await run.WaitForExitAsync(Patience);
+        await run.WaitForExitAsync(Timeouts.Recovery);
 
         (run.ExitCode, run.Output, run.Errors).Should().Be((128 + ChildProcess.SignalTerminate, "", ""));
         (await Kvctl.At(member.Endpoint).RunAsync("del", "other")).Output.Should().Be("1\n");
@@ -146,7 +145,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         var run = await ChildProcess.RunAsync(
             Checkout.Ctl,
             [.. CtlWords.At($"{member.Endpoint},{other.Endpoint}"), .. Short],
-            limit: Patience
+            limit: Timeouts.Recovery
         );
 
         run.ExitCode.Should().Be(3);
@@ -169,7 +168,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         var run = await ChildProcess.RunAsync(
             Checkout.Ctl,
             [.. CtlWords.At(store.Endpoint), .. Short],
-            limit: Patience
+            limit: Timeouts.Recovery
         );
 
         run.ExitCode.Should().Be(1);

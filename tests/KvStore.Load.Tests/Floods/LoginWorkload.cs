@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -9,7 +10,7 @@ namespace KvStore.Load.Tests;
 /// <summary>Simulates programs that start together: each logs in, and puts a key with its token.</summary>
 internal sealed class LoginWorkload : IWorkload
 {
-    private const string Service = "/etcdserverpb.Auth/";
+    private const string Service = GrpcPaths.AuthService;
     private const string Root = "root";
     private const string Password = "secret";
 

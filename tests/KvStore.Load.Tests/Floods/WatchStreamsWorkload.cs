@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Collections.Concurrent;
 using Google.Protobuf;
 using KvStore.Grpc;
@@ -44,7 +45,7 @@ internal sealed class WatchStreamsWorkload(int streams, bool closesWatches) : IW
             await Parallel.ForAsync(0, streams, _atOnce, async (_, failed) =>
             {
                 var watch = channel.Duplex<WatchRequest, WatchResponse>(
-                    "/etcdserverpb.Watch/Watch",
+                    GrpcPaths.Watch,
                     WatchResponse.Parser,
                     CallOptions.None,
                     CancellationToken.None

@@ -109,6 +109,6 @@ public sealed class ListFloodSoakTests(ITestOutputHelper output)
             Key = _keys.Key(number),
             Value = ByteString.CopyFrom(new byte[_keys.ValueBytes]),
         };
-        return channel.UnaryAsync("/etcdserverpb.KV/Put", request, PutResponse.Parser, options);
+        return channel.UnaryAsync(GrpcPaths.Put, request, PutResponse.Parser, options);
     }
 }

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Benchmarks;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
@@ -10,7 +11,7 @@ namespace KvStore.Load.Tests;
 /// </summary>
 internal sealed class RenewedLeases(GrpcChannel granter) : IAsyncDisposable
 {
-    private const string Service = "/etcdserverpb.Lease/";
+    private const string Service = GrpcPaths.LeaseService;
     private const int LifetimeSeconds = 5;
 
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(LifetimeSeconds / 3.0);

@@ -74,7 +74,7 @@ internal sealed class TimedWatch : IAsyncDisposable
             RangeEnd = _ledger.Keys.End,
             StartRevision = Revision + 1,
         };
-        using var stream = channel.OpenStream("/etcdserverpb.Watch/Watch", CallOptions.None, _ending.Token);
+        using var stream = channel.OpenStream(GrpcPaths.Watch, CallOptions.None, _ending.Token);
         try
         {
             await stream.WriteAsync(new WatchRequest { CreateRequest = create }.ToByteArray(), _ending.Token);

@@ -6,7 +6,6 @@ namespace KvStore.Load.Tests;
 [Trait("Tier", "e2e")]
 public sealed class WatchRunTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task ServerThatDies_IsAFailureOfEachStream_AndWhatCameBeforeIsKept()
@@ -37,9 +36,9 @@ public sealed class WatchRunTests
         using var stop = new CancellationTokenSource();
 
         var running = run.RunAsync(stop.Token);
-        SpinWait.SpinUntil(() => run.Events.Done > 0, Patience).Should().BeTrue();
+        SpinWait.SpinUntil(() => run.Events.Done > 0, Timeouts.Short).Should().BeTrue();
         await server.KillAsync();
-        SpinWait.SpinUntil(() => run.Events.Result("watch").Failures.Values.Sum() == 2, Patience).Should().BeTrue();
+        SpinWait.SpinUntil(() => run.Events.Result("watch").Failures.Values.Sum() == 2, Timeouts.Short).Should().BeTrue();
         await stop.CancelAsync();
         var result = await running;
 

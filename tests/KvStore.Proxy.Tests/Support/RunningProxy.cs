@@ -51,10 +51,10 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
                 options = options with
                 {
                     CacheAgeMax = TimeSpan.FromHours(1),
-                    AnswerTimeMax = Patience,
-                    StopTime = Patience,
-                    CloseTime = Patience,
-                    Channel = options.Channel with { ConnectTimeout = Patience },
+                    AnswerTimeMax = Timeouts.Long,
+                    StopTime = Timeouts.Long,
+                    CloseTime = Timeouts.Long,
+                    Channel = options.Channel with { ConnectTimeout = Timeouts.Long },
                 };
                 await command.ServeAsync(change(options), logger, onReady, stop);
             }
@@ -78,7 +78,7 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
     public Task StopAsync()
     {
         _stop.Cancel();
-        return _running.WaitAsync(Patience);
+        return _running.WaitAsync(Timeouts.Long);
     }
 
     public async ValueTask DisposeAsync()
@@ -102,7 +102,7 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
             .WriteTo.Sink(proxy)
             .CreateLogger();
         proxy._running = Task.Run(() => run(proxy.Address, logger, ready.SetResult, proxy._stop.Token));
-        await await Task.WhenAny(ready.Task, proxy._running).WaitAsync(Patience);
+        await await Task.WhenAny(ready.Task, proxy._running).WaitAsync(Timeouts.Long);
         return proxy;
     }
 }

@@ -10,7 +10,6 @@ internal static class Steps
     public const string Ours = "kvstore";
     public const string Etcd = "etcd";
 
-    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     private static readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
@@ -22,7 +21,7 @@ internal static class Steps
     {
         try
         {
-            await call.WaitAsync(Patience);
+            await call.WaitAsync(Timeouts.Long);
             return GrpcStatus.OK;
         }
         catch (GrpcException failure)

@@ -8,9 +8,9 @@ internal sealed class TestClient(string endpoint, CallerHeaders caller = default
     : IDisposable
 {
     public GrpcChannel Channel { get; } =
-        new(endpoint, new GrpcChannelOptions { Tls = tls, ConnectTimeout = Patience });
+        new(endpoint, new GrpcChannelOptions { Tls = tls, ConnectTimeout = Timeouts.Long });
 
-    private CallOptions Options => new() { Headers = caller.ToHeaders(), Timeout = 2 * Patience };
+    private CallOptions Options => new() { Headers = caller.ToHeaders(), Timeout = 2 * Timeouts.Long };
 
     public Task<T> CallAsync<T>(string path, IMessage request, MessageParser<T> answers)
         where T : IMessage<T> =>

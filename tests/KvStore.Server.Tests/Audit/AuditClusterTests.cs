@@ -21,7 +21,6 @@ public sealed class AuditClusterTests
     private const string Secret = "canary-";
     private const string Expiring = "expiring";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
     private static readonly int Seed = Setting("KVSTORE_SEED", 1);
     private static readonly int Calls = Setting("KVSTORE_AUDIT", 30);
 
@@ -88,7 +87,7 @@ public sealed class AuditClusterTests
         await RepeatAsync(channel, "KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("last") });
         await Until.TrueAsync(
             () => WholeLines(path).Any(line => Text(line, "key") == "last" && line["index"] is not null),
-            Patience,
+            Timeouts.Long,
             interval: TimeSpan.FromMilliseconds(50)
         );
     }
@@ -99,7 +98,7 @@ public sealed class AuditClusterTests
     private static async Task UnlockByJsonAsync(ProcessCluster cluster, ServerProcess member)
     {
         using var http = GatewayTlsTests.Client(cluster);
-        using var patience = new CancellationTokenSource(Patience);
+        using var patience = new CancellationTokenSource(Timeouts.Long);
         await Until.TrueAsync(
             IsUnlockedAsync,
             interval: TimeSpan.FromMilliseconds(50),
@@ -185,7 +184,7 @@ public sealed class AuditClusterTests
             try
             {
                 var answer = await channel.UnaryAsync(
-                    "/etcdserverpb." + method,
+                    GrpcPaths.EtcdPackage + method,
                     request.ToByteArray(),
                     new CallOptions { Headers = headers, Timeout = timeout }
                 );
@@ -301,7 +300,7 @@ public sealed class AuditClusterTests
         );
         var last = now.Header.Revision;
         var awaitsExpiry = now.Count > 0;
-        using var watch = channel.OpenStream("/etcdserverpb.Watch/Watch", new CallOptions { Timeout = Patience });
+        using var watch = channel.OpenStream(GrpcPaths.Watch, new CallOptions { Timeout = Timeouts.Long });
         await watch.WriteAsync(
             new WatchRequest
             {
@@ -336,16 +335,16 @@ public sealed class AuditClusterTests
     /// </summary>
     private static async Task<ReadOnlyMemory<byte>> RepeatAsync(GrpcChannel channel, string method, IMessage request)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var patience = new CancellationTokenSource(Timeouts.Long);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
         while (true)
         {
             try
             {
                 return await channel.UnaryAsync(
-                    "/etcdserverpb." + method,
+                    GrpcPaths.EtcdPackage + method,
                     request.ToByteArray(),
-                    new CallOptions { Timeout = Patience }
+                    new CallOptions { Timeout = Timeouts.Long }
                 );
             }
             catch (GrpcException refused) when (refused.Code is StatusCode.FailedPrecondition or StatusCode.NotFound)

@@ -16,7 +16,6 @@ internal sealed class AutoCluster : IDisposable
     /// <summary>With a shorter election timeout, a leader on a busy machine does not last for a replacement.</summary>
     public const int ElectionMillisWhenBusy = 600;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(4);
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(60) };
     private static readonly CallOptions Brief = new() { Timeout = TimeSpan.FromSeconds(10) };
 
@@ -136,7 +135,7 @@ internal sealed class AutoCluster : IDisposable
         {
             var request = new MemberListRequest { Linearizable = true };
             var list = await channel.UnaryAsync(
-                "/etcdserverpb.Cluster/MemberList",
+                GrpcPaths.MemberList,
                 request,
                 MemberListResponse.Parser,
                 Brief
@@ -156,7 +155,7 @@ internal sealed class AutoCluster : IDisposable
                 Running.FirstOrDefault(static member => member.Process.HasExited) is { } ended
                     ? throw new InvalidOperationException($"{ended.Name} has exited before {what}\n{Logs}")
                     : condition(),
-            Patience,
+            Timeouts.Recovery,
             interval,
             details: () => Logs,
             what: what

@@ -48,7 +48,7 @@ public sealed class AutoStartTests
         cluster.Start(1);
         await cluster[0].UntilReadyAsync();
         var join = new JoinRequest { PeerUrls = { cluster.PeerUrl(1) } };
-        await cluster.CallAsync(0, "/kvstore.membership.Membership/Join", join, JoinResponse.Parser);
+        await cluster.CallAsync(0, GrpcPaths.MembershipJoin, join, JoinResponse.Parser);
         await cluster[1].UntilReadyAsync();
         await cluster.WipeAsync(0);
         cluster.Start(0);
@@ -137,12 +137,12 @@ public sealed class AutoStartTests
         for (var member = 1; member <= 2; member++)
         {
             var join = new JoinRequest { PeerUrls = { cluster.PeerUrl(member) } };
-            await cluster.CallAsync(0, "/kvstore.membership.Membership/Join", join, JoinResponse.Parser);
+            await cluster.CallAsync(0, GrpcPaths.MembershipJoin, join, JoinResponse.Parser);
             await cluster.UntilAsync("the added member votes", () => cluster.HasVotersAsync(member, member + 1));
         }
 
         var replica = new SetReplicaRequest { PeerUrls = { cluster.PeerUrl(3) }, IsReadReplica = true };
-        await cluster.CallAsync(0, "/kvstore.membership.Membership/SetReplica", replica, JoinResponse.Parser);
+        await cluster.CallAsync(0, GrpcPaths.MembershipSetReplica, replica, JoinResponse.Parser);
         await cluster[3].UntilReadyAsync();
         cluster.Logs.Should().NotContain(Replaces);
     }
@@ -157,7 +157,7 @@ public sealed class AutoStartTests
         {
             try
             {
-                await cluster.CallAsync(0, "/etcdserverpb.Auth/" + method, request, AuthEnableResponse.Parser);
+                await cluster.CallAsync(0, GrpcPaths.AuthService + method, request, AuthEnableResponse.Parser);
             }
             catch (Grpc.GrpcException repeated)
                 when (repeated.Message.Contains("already exists", StringComparison.Ordinal))
@@ -221,7 +221,7 @@ public sealed class AutoStartTests
     private static async Task<Dictionary<string, Member>> MembersAsync(AutoCluster cluster)
     {
         var request = new MemberListRequest { Linearizable = true };
-        var list = await cluster.CallAsync(1, "/etcdserverpb.Cluster/MemberList", request, MemberListResponse.Parser);
+        var list = await cluster.CallAsync(1, GrpcPaths.MemberList, request, MemberListResponse.Parser);
         return list.Members.ToDictionary(static member => member.Name);
     }
 }

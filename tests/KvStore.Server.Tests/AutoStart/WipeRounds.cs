@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Diagnostics;
 using System.Net;
 using System.Text.RegularExpressions;
@@ -269,7 +270,7 @@ internal sealed partial class WipeRounds : IAsyncDisposable
         };
         foreach (var member in All)
         {
-            var answer = await _cluster.CallAsync(member, "/etcdserverpb.KV/Range", request, RangeResponse.Parser);
+            var answer = await _cluster.CallAsync(member, GrpcPaths.Range, request, RangeResponse.Parser);
             var stored = answer.Kvs.ToDictionary(static kv => kv.Key.ToStringUtf8(), static kv => kv.ModRevision);
             var lost = acknowledged.Where(write => stored.GetValueOrDefault(write.Key) != write.Value);
             lost.Should().BeEmpty($"{_cluster[member].Name} has every acknowledged write");

@@ -20,7 +20,6 @@ public sealed class AuthClusterTests
 {
     private const string Canary = "canary-7f3a91";
     private const string Denied = "PermissionDenied: etcdserver: permission denied";
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     [Fact]
     public async Task Users_AreTheSameOnEveryMember_AndTheirPasswordsNowhere()
@@ -31,7 +30,7 @@ public sealed class AuthClusterTests
 
         // Without a token, the certificate's common name identifies the user.
         await PutAsync(channels[0], "k/1", token: null);
-        (await RefusalAsync(channels[0], "/etcdserverpb.KV/Put", Put("secret"), token: null)).Should().Be(Denied);
+        (await RefusalAsync(channels[0], GrpcPaths.Put, Put("secret"), token: null)).Should().Be(Denied);
         await AssertGatewayIgnoresTheCertificateAsync(cluster);
 
         for (var i = 0; i < 10; i++)
@@ -50,7 +49,7 @@ public sealed class AuthClusterTests
             (
                 await RefusalAsync(
                     channel,
-                    "/etcdserverpb.Lease/LeaseTimeToLive",
+                    GrpcPaths.LeaseTimeToLive,
                     new LeaseTimeToLiveRequest { ID = 7, Keys = true },
                     token: null
                 )
@@ -62,7 +61,7 @@ public sealed class AuthClusterTests
         (
             await RefusalAsync(
                 channels[0],
-                "/etcdserverpb.Auth/Authenticate",
+                GrpcPaths.Authenticate,
                 new AuthenticateRequest { Name = "root", Password = Canary + "x" },
                 token: null
             )
@@ -73,7 +72,7 @@ public sealed class AuthClusterTests
         cluster.Members[2].Start();
         await cluster.Members[2].UntilReadyAsync();
         // A restarted member loads its users and permissions before it serves (C12).
-        (await RefusalAsync(channels[2], "/etcdserverpb.KV/Put", Put("secret"), token: null)).Should().Be(Denied);
+        (await RefusalAsync(channels[2], GrpcPaths.Put, Put("secret"), token: null)).Should().Be(Denied);
         foreach (var channel in channels)
             channel.Dispose();
         await AssertNobodyWroteAsync(cluster, Canary);
@@ -81,7 +80,7 @@ public sealed class AuthClusterTests
 
     private static async Task PrepareAsync(GrpcChannel channel)
     {
-        const string auth = "/etcdserverpb.Auth/";
+        const string auth = GrpcPaths.AuthService;
         await AskAsync(channel, auth + "UserAdd", new AuthUserAddRequest { Name = "root", Password = "first" });
         await AskAsync(
             channel,
@@ -112,10 +111,10 @@ public sealed class AuthClusterTests
         );
         await AskAsync(channel, auth + "UserGrantRole", new AuthUserGrantRoleRequest { User = "client", Role = "app" });
         foreach (var lease in new[] { 7, 8 })
-            await AskAsync(channel, "/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 600 });
+            await AskAsync(channel, GrpcPaths.LeaseGrant, new LeaseGrantRequest { ID = lease, TTL = 600 });
         await AskAsync(
             channel,
-            "/etcdserverpb.KV/Put",
+            GrpcPaths.Put,
             new PutRequest { Key = ByteString.CopyFromUtf8("other secret"), Lease = 7 }
         );
         await AskAsync(channel, auth + "AuthEnable", new AuthEnableRequest());
@@ -194,7 +193,7 @@ public sealed class AuthClusterTests
                 (
                     await AskAsync(
                         channel,
-                        "/etcdserverpb.Auth/Authenticate",
+                        GrpcPaths.Authenticate,
                         new AuthenticateRequest { Name = "root", Password = Canary }
                     )
                 ).Span
@@ -204,14 +203,14 @@ public sealed class AuthClusterTests
     private static PutRequest Put(string key) => new() { Key = ByteString.CopyFromUtf8(key) };
 
     private static async Task PutAsync(GrpcChannel channel, string key, string? token) =>
-        await AskAsync(channel, "/etcdserverpb.KV/Put", Put(key), token);
+        await AskAsync(channel, GrpcPaths.Put, Put(key), token);
 
     private static async Task<string> KeepAliveAsync(GrpcChannel channel, long lease)
     {
         using var call = channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-            "/etcdserverpb.Lease/LeaseKeepAlive",
+            GrpcPaths.LeaseKeepAlive,
             LeaseKeepAliveResponse.Parser,
-            new CallOptions { Timeout = Patience }
+            new CallOptions { Timeout = Timeouts.Long }
         );
         try
         {
@@ -245,7 +244,7 @@ public sealed class AuthClusterTests
             new CallOptions
             {
                 Headers = headers,
-                Timeout = Patience,
+                Timeout = Timeouts.Long,
                 Repeat = RepeatRule.IfUnavailable,
             }
         );

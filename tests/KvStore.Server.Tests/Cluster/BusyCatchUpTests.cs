@@ -145,7 +145,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
                 var options = new CallOptions { Timeout = TimeSpan.FromSeconds(5) };
                 return (
                         await channel.UnaryAsync(
-                            "/etcdserverpb.Maintenance/Status",
+                            GrpcPaths.Status,
                             new StatusRequest(),
                             StatusResponse.Parser,
                             options

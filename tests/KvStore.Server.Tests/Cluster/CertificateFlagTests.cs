@@ -141,7 +141,7 @@ public sealed class CertificateFlagTests
 
     private static Task<StatusResponse> StatusAsync(GrpcChannel channel) =>
         channel.UnaryAsync(
-            "/etcdserverpb.Maintenance/Status",
+            GrpcPaths.Status,
             new StatusRequest(),
             StatusResponse.Parser,
             new CallOptions()

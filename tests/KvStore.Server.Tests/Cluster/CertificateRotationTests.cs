@@ -13,7 +13,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class CertificateRotationTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     [Fact]
     public async Task AuthorityAndCertificates_ReplacedUnderLoad_NobodyNotices()
@@ -29,16 +28,16 @@ public sealed class CertificateRotationTests
             File.Copy(Now(name), Path.Combine(before, name));
 
         using var channel = cluster.Connect(cluster.Members);
-        using var load = new PutLoad(channel, writers: 4, putsPerSecond: 200, attemptLimit: Patience);
+        using var load = new PutLoad(channel, writers: 4, putsPerSecond: 200, attemptLimit: Timeouts.Long);
         load.Start();
-        await load.UntilAcknowledgedAsync(200, Patience);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
 
         Replace(
             Now("ca.crt"),
             await File.ReadAllTextAsync(Now("ca.crt")) + await File.ReadAllTextAsync(Next("ca.crt"))
         );
         await AssertAllServeAsync(cluster);
-        await load.UntilAcknowledgedAsync(200, Patience);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
 
         foreach (var name in cluster.Members.Select(member => member.Name).Append("client"))
         {
@@ -49,11 +48,11 @@ public sealed class CertificateRotationTests
         }
 
         await AssertAllServeAsync(cluster);
-        await load.UntilAcknowledgedAsync(200, Patience);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
         // From here on, clients trust only the new CA. A successful call proves that the member uses a new certificate.
         Replace(Now("ca.crt"), await File.ReadAllTextAsync(Next("ca.crt")));
         await AssertAllServeAsync(cluster);
-        await load.UntilAcknowledgedAsync(200, Patience);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
         load.Failures.Should().Be(0);
 
         foreach (var member in cluster.Members)
@@ -74,7 +73,7 @@ public sealed class CertificateRotationTests
         await restarted.KillAsync();
         restarted.Start();
         await restarted.UntilReadyAsync();
-        await load.UntilAcknowledgedAsync(300, Patience);
+        await load.UntilAcknowledgedAsync(300, Timeouts.Long);
         await load.StopAsync();
         await cluster.AssertHoldsAsync(load.Acknowledged);
     }
@@ -129,10 +128,10 @@ public sealed class CertificateRotationTests
                 new GrpcChannelOptions { Tls = cluster.ClientTls(certificates) }
             );
             await channel.UnaryAsync(
-                "/etcdserverpb.Maintenance/Status",
+                GrpcPaths.Status,
                 new StatusRequest(),
                 StatusResponse.Parser,
-                new CallOptions { Timeout = Patience }
+                new CallOptions { Timeout = Timeouts.Long }
             );
         }
     }

@@ -10,8 +10,7 @@ namespace KvStore.Server.Tests;
 /// </summary>
 internal static class ClusterQuestions
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
-    private static readonly CallOptions Patient = new() { Timeout = Patience };
+    private static readonly CallOptions Patient = new() { Timeout = Timeouts.Long };
 
     public static Task<PutResponse> PutAsync(
         this GrpcChannel channel,
@@ -20,7 +19,7 @@ internal static class ClusterQuestions
         TimeSpan? limit = null
     ) =>
         channel.UnaryAsync(
-            "/etcdserverpb.KV/Put",
+            GrpcPaths.Put,
             new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) },
             PutResponse.Parser,
             limit is { } time ? new CallOptions { Timeout = time } : Patient
@@ -28,7 +27,7 @@ internal static class ClusterQuestions
 
     public static Task<RangeResponse> GetAsync(this GrpcChannel channel, string key, TimeSpan? limit = null) =>
         channel.UnaryAsync(
-            "/etcdserverpb.KV/Range",
+            GrpcPaths.Range,
             new RangeRequest { Key = ByteString.CopyFromUtf8(key) },
             RangeResponse.Parser,
             limit is { } time ? new CallOptions { Timeout = time } : Patient
@@ -36,7 +35,7 @@ internal static class ClusterQuestions
 
     public static Task<MemberListResponse> MembersAsync(this GrpcChannel channel) =>
         channel.UnaryAsync(
-            "/etcdserverpb.Cluster/MemberList",
+            GrpcPaths.MemberList,
             new MemberListRequest { Linearizable = true },
             MemberListResponse.Parser,
             Patient
@@ -62,7 +61,7 @@ internal static class ClusterQuestions
                 Key = ByteString.CopyFromUtf8("writer/"),
                 RangeEnd = ByteString.CopyFromUtf8("writer0"),
             };
-            var answer = await channel.UnaryAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser, Patient);
+            var answer = await channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser, Patient);
             var stored = answer.Kvs.ToDictionary(
                 kv => kv.Key.ToStringUtf8(),
                 kv => kv.ModRevision,
@@ -78,7 +77,7 @@ internal static class ClusterQuestions
 
             revision = revision == 0 ? answer.Header.Revision : revision;
             var hash = await channel.UnaryAsync(
-                "/etcdserverpb.Maintenance/HashKV",
+                GrpcPaths.HashKv,
                 new HashKVRequest { Revision = revision },
                 HashKVResponse.Parser,
                 Patient
@@ -93,7 +92,7 @@ internal static class ClusterQuestions
     public static Task UntilLoggedAsync(this ServerProcess member, string text) =>
         Until.TrueAsync(
             () => member.Process.Errors.Contains(text, StringComparison.Ordinal),
-            Patience,
+            Timeouts.Long,
             interval: TimeSpan.FromMilliseconds(20),
             details: () => $"'{text}' is not in the log of {member.Name}:\n{member.Process.Errors}"
         );

@@ -58,7 +58,7 @@ public sealed class CombinedFaultsTests
         try
         {
             var status = await channel.UnaryAsync(
-                "/etcdserverpb.Maintenance/Status",
+                GrpcPaths.Status,
                 new StatusRequest(),
                 StatusResponse.Parser
             );

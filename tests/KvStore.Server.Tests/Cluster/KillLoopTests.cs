@@ -22,7 +22,6 @@ public sealed class KillLoopTests(ITestOutputHelper output)
 
     private static readonly TimeSpan GapOfKilledLeader = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan GapOfStoppedLeader = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task KilledInTurnUnderLoad_NothingAcknowledgedIsLost()
@@ -32,7 +31,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, Writers, PutsPerSecond);
         load.Start();
-        await load.UntilAcknowledgedAsync(PutsBetween, Patience);
+        await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
 
         for (var i = 0; i < kills; i++)
         {
@@ -40,7 +39,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
             var victim = i % 2 == 0 ? await cluster.LeaderAsync() : cluster.Members[i / 2 % 3];
             load.TakeLongestGap();
             await victim.KillAsync();
-            await load.UntilAcknowledgedAsync(PutsBetween, Patience);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
             var gap = load.TakeLongestGap();
             output.WriteLine($"kill {i + 1}: {victim.Name}, longest gap {gap.TotalMilliseconds:f0} ms");
             gap.Should()
@@ -50,7 +49,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
                 );
             victim.Start();
             await victim.UntilReadyAsync();
-            await load.UntilAcknowledgedAsync(PutsBetween, Patience);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
         }
 
         await load.StopAsync();
@@ -67,13 +66,13 @@ public sealed class KillLoopTests(ITestOutputHelper output)
         load.Start();
         for (var i = 0; i < 3; i++)
         {
-            await load.UntilAcknowledgedAsync(PutsBetween, Patience);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
             var leader = await cluster.LeaderAsync();
             load.TakeLongestGap();
             leader.Process.Signal(ChildProcess.SignalTerminate);
             await leader.Process.WaitForExitAsync(TimeSpan.FromSeconds(2));
             leader.Process.ExitCode.Should().Be(0);
-            await load.UntilAcknowledgedAsync(PutsBetween, Patience);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
             var gap = load.TakeLongestGap();
             output.WriteLine($"stop {i + 1}: {leader.Name}, longest gap {gap.TotalMilliseconds:f0} ms");
             gap.Should()

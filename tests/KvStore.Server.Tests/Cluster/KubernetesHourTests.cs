@@ -189,7 +189,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
                 using var channel = cluster.Connect(member);
                 await channel.GetAsync("any");
                 var answer = await channel.UnaryAsync(
-                    "/etcdserverpb.Maintenance/HashKV",
+                    GrpcPaths.HashKv,
                     request,
                     HashKVResponse.Parser,
                     Patient

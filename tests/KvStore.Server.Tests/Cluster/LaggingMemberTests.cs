@@ -16,10 +16,9 @@ public sealed class LaggingMemberTests : IDisposable
     private const int Writers = 16;
     private const int PutsOfEach = 100;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     private readonly TestFolder _folder = new();
-    private readonly HttpClient _http = new() { Timeout = Patience };
+    private readonly HttpClient _http = new() { Timeout = Timeouts.Long };
     private readonly Socket _systemd = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
 
     public void Dispose()
@@ -46,8 +45,8 @@ public sealed class LaggingMemberTests : IDisposable
         late.Start();
         await UntilSaidReadyAsync();
         await late.KillAsync();
-        await first.UntilReadyAsync(Patience);
-        await second.UntilReadyAsync(Patience);
+        await first.UntilReadyAsync(Timeouts.Long);
+        await second.UntilReadyAsync(Timeouts.Long);
 
         var value = Convert.ToBase64String(new byte[10_000]);
         var written = await Task.WhenAll(
@@ -77,7 +76,7 @@ public sealed class LaggingMemberTests : IDisposable
     private async Task UntilSaidReadyAsync()
     {
         var said = new byte[100];
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(Timeouts.Long);
         var length = await _systemd.ReceiveAsync(said, limit.Token);
         Encoding.ASCII.GetString(said, 0, length).Should().Be("READY=1");
     }

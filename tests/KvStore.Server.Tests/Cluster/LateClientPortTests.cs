@@ -27,7 +27,6 @@ public sealed class LateClientPortTests
 
     private const string Closed = "the client ports are not open yet";
 
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(2);
 
     [Fact]
     public async Task MetricsPort_SaysReady_OnlyWhenTheClientPortIsOpen()
@@ -53,12 +52,12 @@ public sealed class LateClientPortTests
         member.Start();
         await Until.TrueAsync(
             () => member.Process.Errors.Contains("the port is held", StringComparison.Ordinal),
-            _patience
+            Timeouts.Long
         );
 
-        await Until.TrueAsync(NamesTheClosedPortAsync, _patience);
+        await Until.TrueAsync(NamesTheClosedPortAsync, Timeouts.Long);
         await File.WriteAllTextAsync(folder.Combine("open"), "");
-        await Until.TrueAsync(IsReadyAsync, _patience);
+        await Until.TrueAsync(IsReadyAsync, Timeouts.Long);
 
         async Task<bool> NamesTheClosedPortAsync()
         {

@@ -11,7 +11,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class MemberReplaceTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     /// <summary>
     /// Covers a whole replacement by name, a repeat of the finished command, and the refusals. The replaced member
@@ -43,7 +42,7 @@ public sealed class MemberReplaceTests
         {
             await Until.TrueAsync(
                 () => command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"", StringComparison.Ordinal),
-                Patience
+                Timeouts.Long
             );
             command.Output.Should().Contain($"ETCD_NAME=\"{joiner.Name}\"");
             command.Output.Should().Contain($"{joiner.Name}={url}");
@@ -59,7 +58,7 @@ public sealed class MemberReplaceTests
                     )
                 );
             joiner.Start();
-            await command.WaitForExitAsync(Patience);
+            await command.WaitForExitAsync(Timeouts.Long);
             (command.ExitCode, command.Errors).Should().Be((0, ""));
             command.Output.Should().Contain(" is replaced by ");
         }
@@ -67,7 +66,7 @@ public sealed class MemberReplaceTests
         var members = (await channel.MembersAsync()).Members;
         members.Select(static member => member.Name).Order().Should().Equal("m2", "m3", "m4");
         members.Should().NotContain(static member => member.IsLearner);
-        await old.Process.WaitForExitAsync(Patience);
+        await old.Process.WaitForExitAsync(Timeouts.Long);
         old.Process.ExitCode.Should().Be(0);
         cluster.Retire(old);
         var again = await cluster.Ctl().RunAsync("member", "replace", old.Name, url);
@@ -105,7 +104,7 @@ public sealed class MemberReplaceTests
         await joiner.UntilReadyAsync();
         await Until.TrueAsync(
             async () => (await channel.MembersAsync()).Members.Count(static member => !member.IsLearner) == 4,
-            Patience
+            Timeouts.Long
         );
         (await channel.MembersAsync())
             .Members.Should()
@@ -125,14 +124,14 @@ public sealed class MemberReplaceTests
         {
             using var channel = cluster.Connect(member);
             var joined = await channel.UnaryAsync(
-                "/kvstore.membership.Membership/Join",
+                GrpcPaths.MembershipJoin,
                 new JoinRequest { PeerUrls = { "https://127.0.0.1:1" }, Replaces = old },
                 JoinResponse.Parser
             );
             ids.Add(joined.Member.ID);
             joined.Members.Should().HaveCount(4);
             var seen = await channel.UnaryAsync(
-                "/kvstore.membership.Membership/Progress",
+                GrpcPaths.MembershipProgress,
                 new ProgressRequest(),
                 ProgressResponse.Parser
             );
@@ -145,19 +144,19 @@ public sealed class MemberReplaceTests
                 async () =>
                     (
                         await channel.UnaryAsync(
-                            "/kvstore.membership.Membership/Progress",
+                            GrpcPaths.MembershipProgress,
                             new ProgressRequest(),
                             ProgressResponse.Parser
                         )
                     ).Members.All(static progress => progress.Member.IsLearner || progress.Active),
-                Patience
+                Timeouts.Long
             );
         }
 
         var taken = (
             await Awaiting(() =>
                     all.UnaryAsync(
-                        "/kvstore.membership.Membership/Join",
+                        GrpcPaths.MembershipJoin,
                         new JoinRequest
                         {
                             PeerUrls = { $"https://127.0.0.1:{cluster.Members[1].PeerPort}" },
@@ -171,7 +170,7 @@ public sealed class MemberReplaceTests
         ).Which;
         taken.Status.Message.Should().Be("kvstore: these peer URLs already belong to another voting member");
         await all.UnaryAsync(
-            "/etcdserverpb.Cluster/MemberRemove",
+            GrpcPaths.MemberRemove,
             new MemberRemoveRequest { ID = ids.Should().ContainSingle().Which },
             MemberRemoveResponse.Parser
         );

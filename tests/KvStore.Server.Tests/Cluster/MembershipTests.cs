@@ -13,7 +13,6 @@ public sealed class MembershipTests
     /// <summary>A short log, so that a member that is away for a moment needs a snapshot.</summary>
     private static readonly string[] ShortLog = ["--snapshot-count", "100", "--snapshot-catchup-entries", "50"];
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     /// <summary>
     /// The transient error for a membership change while some member is too busy to answer within a second. The change
@@ -28,15 +27,15 @@ public sealed class MembershipTests
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, writers: 20, putsPerSecond: 300);
         load.Start();
-        await load.UntilAcknowledgedAsync(200, Patience);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
         var leader = await cluster.LeaderAsync();
         var follower = cluster.Members.First(member => member != leader);
         await follower.KillAsync();
-        await load.UntilAcknowledgedAsync(600, Patience);
+        await load.UntilAcknowledgedAsync(600, Timeouts.Long);
         follower.Start();
         await follower.UntilReadyAsync();
         await follower.UntilLoggedAsync("installed a snapshot");
-        await load.UntilAcknowledgedAsync(300, Patience);
+        await load.UntilAcknowledgedAsync(300, Timeouts.Long);
         await load.StopAsync();
         await cluster.AssertHoldsAsync(load.Acknowledged);
     }
@@ -61,7 +60,7 @@ public sealed class MembershipTests
         var promote = new MemberPromoteRequest { ID = added.Member.ID };
         var tooEarly = (
             await Awaiting(() =>
-                    follower.UnaryAsync("/etcdserverpb.Cluster/MemberPromote", promote, MemberPromoteResponse.Parser)
+                    follower.UnaryAsync(GrpcPaths.MemberPromote, promote, MemberPromoteResponse.Parser)
                 )
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
@@ -92,14 +91,14 @@ public sealed class MembershipTests
         // A member that nobody added is told so.
         var joiner = await cluster.MakeJoinerAsync();
         joiner.Start();
-        await joiner.Process.WaitForExitAsync(Patience);
+        await joiner.Process.WaitForExitAsync(Timeouts.Long);
         joiner.Process.ExitCode.Should().Be(1);
         joiner.Process.Errors.Should().Contain("member count is unequal");
 
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, writers: 20, putsPerSecond: 300);
         load.Start();
-        await load.UntilAcknowledgedAsync(700, Patience);
+        await load.UntilAcknowledgedAsync(700, Timeouts.Long);
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
         var added = await ChangeAsync(
             channel,
@@ -113,7 +112,7 @@ public sealed class MembershipTests
         await joiner.UntilLoggedAsync("installed a snapshot");
         var listed = (await channel.MembersAsync()).Members.Single(member => member.ID == added.Member.ID);
         (listed.Name, listed.ClientURLs.Single()).Should().Be(("m4", $"https://127.0.0.1:{joiner.ClientPort}"));
-        await load.UntilAcknowledgedAsync(500, Patience);
+        await load.UntilAcknowledgedAsync(500, Timeouts.Long);
         await load.StopAsync();
         await cluster.AssertHoldsAsync(load.Acknowledged);
 
@@ -128,13 +127,13 @@ public sealed class MembershipTests
             MemberRemoveResponse.Parser,
             Unhealthy
         );
-        await joiner.Process.WaitForExitAsync(Patience);
+        await joiner.Process.WaitForExitAsync(Timeouts.Long);
         joiner.Process.ExitCode.Should().Be(0);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
 
         // A removed member that restarts with its old data is refused again (C1).
         joiner.Start();
-        await joiner.Process.WaitForExitAsync(Patience);
+        await joiner.Process.WaitForExitAsync(Timeouts.Long);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
         (await channel.MembersAsync()).Members.Should().HaveCount(3);
     }
@@ -150,13 +149,13 @@ public sealed class MembershipTests
         await lost.KillAsync();
         Directory.Delete(cluster.Folder("m3"), recursive: true);
         lost.Start();
-        await lost.Process.WaitForExitAsync(Patience);
+        await lost.Process.WaitForExitAsync(Timeouts.Long);
         lost.Process.ExitCode.Should().Be(1);
         lost.Process.Errors.Should().Contain("has already been bootstrapped");
         using var channel = cluster.Connect(cluster.Members.Take(2));
         // The lost member may have been the leader.
         await channel.UnaryAsync(
-            "/etcdserverpb.KV/Put",
+            GrpcPaths.Put,
             new PutRequest { Key = ByteString.CopyFromUtf8("still") },
             PutResponse.Parser,
             new CallOptions { Repeat = RepeatRule.IfUnavailable }
@@ -183,7 +182,7 @@ public sealed class MembershipTests
         {
             try
             {
-                return await channel.UnaryAsync("/etcdserverpb.Cluster/" + method, request, answers);
+                return await channel.UnaryAsync(GrpcPaths.ClusterService + method, request, answers);
             }
             catch (GrpcException refused) when (attempt < AttemptsMax && passing.Contains(refused.Status.Message))
             {

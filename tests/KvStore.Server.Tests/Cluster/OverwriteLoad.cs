@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Diagnostics;
 using System.Globalization;
 using Google.Protobuf;
@@ -114,7 +115,7 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
         await Task.Delay(CompactInterval, _stop.Token);
         if (Revision > old)
             await channel.UnaryAsync(
-                "/etcdserverpb.KV/Compact",
+                GrpcPaths.Compact,
                 new CompactionRequest { Revision = old },
                 CompactionResponse.Parser,
                 Patient
@@ -130,7 +131,7 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
             Key = ByteString.CopyFromUtf8(string.Create(CultureInfo.InvariantCulture, $"bulk/{key:d7}")),
             Value = UnsafeByteOperations.UnsafeWrap(value),
         };
-        var answer = await channel.UnaryAsync("/etcdserverpb.KV/Put", request, PutResponse.Parser, Patient);
+        var answer = await channel.UnaryAsync(GrpcPaths.Put, request, PutResponse.Parser, Patient);
         Interlocked.Exchange(ref _revision, answer.Header.Revision);
     }
 }

@@ -82,7 +82,7 @@ internal sealed class PutLoad(
                     Value = ByteString.CopyFromUtf8(key),
                 };
                 var answer = await channel.UnaryAsync(
-                    "/etcdserverpb.KV/Put",
+                    GrpcPaths.Put,
                     request,
                     PutResponse.Parser,
                     new CallOptions { Timeout = _attemptLimit }

@@ -9,7 +9,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class RefusalTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     [Fact]
     public async Task ClientWithoutCertificate_IsRefusedAndLogged()
@@ -63,9 +62,9 @@ public sealed class RefusalTests
 
     private static Task<StatusResponse> StatusAsync(GrpcChannel channel) =>
         channel.UnaryAsync(
-            "/etcdserverpb.Maintenance/Status",
+            GrpcPaths.Status,
             new StatusRequest(),
             StatusResponse.Parser,
-            new CallOptions { Timeout = Patience }
+            new CallOptions { Timeout = Timeouts.Brief }
         );
 }

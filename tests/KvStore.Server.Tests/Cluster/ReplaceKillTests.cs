@@ -22,7 +22,6 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
     private const int KilledAfterPutsMax = 500;
 
     private static readonly TimeSpan GapMax = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task SomebodyKilledDuringAReplacement_EndsWithThreeMembersThatHoldEverything()
@@ -45,13 +44,13 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
                 string.Create(CultureInfo.InvariantCulture, $"{round:d3}/")
             );
             load.Start();
-            await load.UntilAcknowledgedAsync(PutsBetween, Patience);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Medium);
             load.TakeLongestGap();
             var began = Stopwatch.GetTimestamp();
             using var replacement = new Replacement(cluster, old, await cluster.MakeJoinerAsync());
             var story = await replacement.RunAsync(victim, load, chance.Next(KilledAfterPutsMax));
             var took = Stopwatch.GetElapsedTime(began);
-            await load.UntilAcknowledgedAsync(PutsBetween, Patience);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Medium);
             var gap = load.TakeLongestGap();
             await load.StopAsync();
             output.WriteLine(
@@ -72,7 +71,7 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
         foreach (var member in replaced)
         {
             // Every replaced member exits by itself, even if it was killed and restarted with its old data (C1).
-            await member.Process.WaitForExitAsync(Patience);
+            await member.Process.WaitForExitAsync(Timeouts.Medium);
             member.Process.ExitCode.Should().Be(0);
         }
 

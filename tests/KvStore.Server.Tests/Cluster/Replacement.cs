@@ -10,7 +10,6 @@ namespace KvStore.Server.Tests;
 internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, ServerProcess joiner) : IDisposable
 {
     private const int CommandsMax = 10;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     private readonly TaskCompletionSource _joinerStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -64,10 +63,10 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
         _commands++;
         using var command = cluster.Ctl().Start(words);
         _command = command;
-        await Until.TrueAsync(HasEndedAsync, Patience, interval: TimeSpan.FromMilliseconds(20), details: () =>
+        await Until.TrueAsync(HasEndedAsync, Timeouts.Medium, interval: TimeSpan.FromMilliseconds(20), details: () =>
             DescribeHang(command)
         );
-        await command.WaitForExitAsync(Patience);
+        await command.WaitForExitAsync(Timeouts.Medium);
         _command = null;
         return (command.ExitCode, command.Output + command.Errors);
 
@@ -75,7 +74,7 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
         {
             if (command.HasExited)
                 return true;
-            if (!await _joinerTurn.WaitAsync(Patience))
+            if (!await _joinerTurn.WaitAsync(Timeouts.Medium))
                 Assert.Fail(DescribeHang(command));
             if (
                 !joiner.WasStarted
@@ -103,8 +102,8 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
     private async Task<string> KillAsync(ReplacementVictim victim, PutLoad load, int afterPuts)
     {
         if (victim == ReplacementVictim.New)
-            await _joinerStarted.Task.WaitAsync(Patience);
-        await load.UntilAcknowledgedAsync(afterPuts, Patience);
+            await _joinerStarted.Task.WaitAsync(Timeouts.Medium);
+        await load.UntilAcknowledgedAsync(afterPuts, Timeouts.Medium);
         switch (victim)
         {
             case ReplacementVictim.Command when _command is { } running:

@@ -15,7 +15,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class StartingMemberTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     private static readonly Metadata WantsLeader = new() { { "hasleader", "true" } };
 
     /// <summary>
@@ -28,7 +27,7 @@ public sealed class StartingMemberTests
         using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         foreach (var member in cluster.Members)
         {
-            using var limit = new CancellationTokenSource(Patience);
+            using var limit = new CancellationTokenSource(Timeouts.Medium);
             var (channel, watch) = await WatchAsync(cluster, member, limit.Token);
             await member.TerminateAsync();
             await Awaiting(async () => (await watch.MoveNextAsync(limit.Token)).Should().BeTrue())
@@ -68,7 +67,7 @@ public sealed class StartingMemberTests
         alone.Process.Errors.Should().NotContain("ready to serve");
 
         second.Start();
-        await alone.UntilReadyAsync(Patience);
+        await alone.UntilReadyAsync(Timeouts.Medium);
         (await ConnectAsync(alone)).Should().Be(SocketError.Success);
         await UntilAnsweredAsync(http, new Uri(metrics + "/health"), HttpStatusCode.OK);
 
@@ -98,7 +97,7 @@ public sealed class StartingMemberTests
         {
             var channel = cluster.Connect(member);
             var watch = channel.Duplex<WatchRequest, WatchResponse>(
-                "/etcdserverpb.Watch/Watch",
+                GrpcPaths.Watch,
                 WatchResponse.Parser,
                 new CallOptions { Headers = WantsLeader },
                 limit
@@ -129,7 +128,7 @@ public sealed class StartingMemberTests
 
     private static async Task UntilAnsweredAsync(HttpClient http, Uri url, HttpStatusCode status)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(Timeouts.Medium);
         await Until.TrueAsync(IsAnsweredAsync, interval: TimeSpan.FromMilliseconds(20), cancellationToken: limit.Token);
 
         async Task<bool> IsAnsweredAsync()

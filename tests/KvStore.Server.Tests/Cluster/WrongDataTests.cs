@@ -15,7 +15,6 @@ public sealed class WrongDataTests : IDisposable
 {
     private const string HasHistory = "the cluster's history has an ID";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
     private static readonly RangeRequest Serializable = new()
     {
         Key = ByteString.CopyFromUtf8("k"),
@@ -164,7 +163,7 @@ public sealed class WrongDataTests : IDisposable
         await removed.TerminateAsync();
         await RemoveAsync(id);
         removed.Start();
-        await removed.Process.WaitForExitAsync(Patience);
+        await removed.Process.WaitForExitAsync(Timeouts.Medium);
         await KillAsync(_members[..2]);
 
         await AssertRemovedAsync(removed);
@@ -356,21 +355,21 @@ public sealed class WrongDataTests : IDisposable
 
         (await StatusAsync(survivor)).Errors.Should().Equal("etcdserver: no leader");
         using var channel = Connect(survivor);
-        (await channel.UnaryAsync("/etcdserverpb.KV/Range", Serializable, RangeResponse.Parser))
+        (await channel.UnaryAsync(GrpcPaths.Range, Serializable, RangeResponse.Parser))
             .Kvs.Single()
             .Value.ToStringUtf8()
             .Should()
             .Be("kept");
         (
             await channel.UnaryAsync(
-                "/etcdserverpb.Cluster/MemberList",
+                GrpcPaths.MemberList,
                 new MemberListRequest(),
                 MemberListResponse.Parser
             )
         )
             .Members.Should()
             .HaveCount(3);
-        (await channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", new HashKVRequest(), HashKVResponse.Parser))
+        (await channel.UnaryAsync(GrpcPaths.HashKv, new HashKVRequest(), HashKVResponse.Parser))
             .HashRevision.Should()
             .BeGreaterThan(1);
         await CtlAt(survivor).SucceedAsync("snapshot", "save", _folder.Combine("last.db"));
@@ -394,7 +393,7 @@ public sealed class WrongDataTests : IDisposable
         };
         using var channel = Connect(_members[0]);
         await channel.UnaryAsync(
-            "/etcdserverpb.Maintenance/Alarm",
+            GrpcPaths.Alarm,
             alarm,
             AlarmResponse.Parser,
             new CallOptions { Repeat = RepeatRule.IfUnavailable }
@@ -402,7 +401,7 @@ public sealed class WrongDataTests : IDisposable
         var leader = await Until.ResultAsync(
             async () => (await StatusAsync(_members[0])).Leader,
             id => id != named && id != 0,
-            Patience,
+            Timeouts.Medium,
             interval: TimeSpan.FromMilliseconds(20)
         );
 
@@ -438,7 +437,7 @@ public sealed class WrongDataTests : IDisposable
     private static async Task AssertRemovedAsync(ServerProcess member)
     {
         member.Start();
-        await member.Process.WaitForExitAsync(Patience);
+        await member.Process.WaitForExitAsync(Timeouts.Medium);
         member.Process.ExitCode.Should().Be(0);
         member.Process.Errors.Should().Contain("permanently removed").And.NotContain("opened the member");
         member.Process.Errors.Should().NotContain("member trust");
@@ -446,7 +445,7 @@ public sealed class WrongDataTests : IDisposable
 
     private static async Task AssertStopsAsync(ServerProcess member, string reason)
     {
-        await member.Process.WaitForExitAsync(Patience);
+        await member.Process.WaitForExitAsync(Timeouts.Medium);
         member.Process.ExitCode.Should().Be(1);
         member.Process.Errors.Should().Contain(reason).And.NotContain("ready to serve");
     }
@@ -455,7 +454,7 @@ public sealed class WrongDataTests : IDisposable
     {
         using var channel = Connect(member);
         (
-            await Awaiting(() => channel.UnaryAsync("/etcdserverpb.KV/Range", Serializable, RangeResponse.Parser))
+            await Awaiting(() => channel.UnaryAsync(GrpcPaths.Range, Serializable, RangeResponse.Parser))
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).WithMessage("etcdserver: no leader");
@@ -479,7 +478,7 @@ public sealed class WrongDataTests : IDisposable
             ]);
 
     private static GrpcChannel Connect(ServerProcess member) =>
-        new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Patience });
+        new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Timeouts.Medium });
 
     /// <summary>A busy machine may cause an election, so the put is retried.</summary>
     private static async Task PutAsync(ServerProcess member, string value)
@@ -487,7 +486,7 @@ public sealed class WrongDataTests : IDisposable
         using var channel = Connect(member);
         var put = new PutRequest { Key = Serializable.Key, Value = ByteString.CopyFromUtf8(value) };
         await channel.UnaryAsync(
-            "/etcdserverpb.KV/Put",
+            GrpcPaths.Put,
             put,
             PutResponse.Parser,
             new CallOptions { Repeat = RepeatRule.IfUnavailable }
@@ -499,7 +498,7 @@ public sealed class WrongDataTests : IDisposable
         using var channel = Connect(member);
         var range = new RangeRequest { Key = Serializable.Key };
         var answer = await channel.UnaryAsync(
-            "/etcdserverpb.KV/Range",
+            GrpcPaths.Range,
             range,
             RangeResponse.Parser,
             new CallOptions { Repeat = RepeatRule.IfUnavailable }
@@ -510,7 +509,7 @@ public sealed class WrongDataTests : IDisposable
     private static async Task<StatusResponse> StatusAsync(ServerProcess member)
     {
         using var channel = Connect(member);
-        return await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser);
+        return await channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
     }
 
     private static Kvctl CtlAt(ServerProcess member) =>

@@ -12,7 +12,6 @@ namespace KvStore.Server.Tests;
 public sealed class RegistryDiscoveryTests
 {
     private const string Folder = "/_etcd/registry/the-token/";
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     public static TheoryData<string> Services => ["ours", "etcd"];
 
@@ -48,7 +47,7 @@ public sealed class RegistryDiscoveryTests
                 );
 
             members[3].Start();
-            await members[3].Process.WaitForExitAsync(Patience);
+            await members[3].Process.WaitForExitAsync(Timeouts.Long);
             members[3].Process.ExitCode.Should().Be(1);
             members[3].Process.Errors.Should().Contain("failed to join discovery cluster (discovery: cluster is full)");
 
@@ -85,7 +84,7 @@ public sealed class RegistryDiscoveryTests
                 await registry.Kv.PutAsync(Folder + "_config/size", size);
             using var member = Member(folder, "m" + size, service);
             member.Start();
-            await member.Process.WaitForExitAsync(Patience);
+            await member.Process.WaitForExitAsync(Timeouts.Long);
             (size, member.Process.ExitCode).Should().Be((size, 1));
             member.Process.Errors.Should().Contain($"failed to join discovery cluster ({reason})");
         }
@@ -223,7 +222,7 @@ public sealed class RegistryDiscoveryTests
     private static Task UntilSaidAsync(ServerProcess member, string words) =>
         Until.TrueAsync(
             () => member.Process.Errors.Contains(words, StringComparison.Ordinal),
-            Patience,
+            Timeouts.Long,
             TimeSpan.FromMilliseconds(20)
         );
 }

@@ -8,9 +8,9 @@ namespace KvStore.Server.Tests;
 /// <summary>A warmed-up member process on which the memory and processor cost of floods is measured.</summary>
 internal sealed class FloodedMember : IDisposable
 {
-    public const string Range = "/etcdserverpb.KV/Range";
-    public const string Put = "/etcdserverpb.KV/Put";
-    public const string Watch = "/etcdserverpb.Watch/Watch";
+    public const string Range = GrpcPaths.Range;
+    public const string Put = GrpcPaths.Put;
+    public const string Watch = GrpcPaths.Watch;
 
     private readonly TestFolder _folder = new();
 

@@ -22,8 +22,6 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
     /// <summary>The number of a member's descriptors that are not connections varies slightly.</summary>
     private const int OtherDescriptors = 20;
 
-    /// <summary>The timeout is far longer than the ten seconds that a member allows for a handshake.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     /// <summary>The first bytes of a ClientHello: 512 bytes are announced, and nothing more comes.</summary>
     private static readonly byte[] Begun = [0x16, 3, 1, 2, 0, 1, 0, 1, 0xFC, 3, 3];
@@ -99,7 +97,7 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
 
     private static async Task PutAsync(ProcessCluster cluster)
     {
-        using var limit = new CancellationTokenSource(Patience);
+        using var limit = new CancellationTokenSource(Timeouts.Long);
         using var client = new KvClient(
             new KvClientOptions { Endpoints = [cluster.Url(cluster.Members[0])], Tls = cluster.ClientTls() }
         );
@@ -109,7 +107,7 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
     private static Task UntilClosedAsync(ServerProcess member, int descriptors) =>
         Until.TrueAsync(
             () => ProcessFigures.Of(member.Process.Id).Descriptors <= descriptors,
-            Patience,
+            Timeouts.Long,
             TimeSpan.FromMilliseconds(100)
         );
 }

@@ -25,7 +25,6 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
     /// </summary>
     private const long BytesPerConnection = 80 * 1024;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task TenThousand_EachIsAnswered_WatchersHear_AndMemoryComesBack()
@@ -127,7 +126,7 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
         var waited = Stopwatch.StartNew();
         var goal = before.ResidentBytes + (open.ResidentBytes - before.ResidentBytes) / 4;
         var now = member.Figures;
-        await Until.TrueAsync(IsGivenBack, Patience, interval: TimeSpan.FromMilliseconds(100), details: Details);
+        await Until.TrueAsync(IsGivenBack, Timeouts.Medium, interval: TimeSpan.FromMilliseconds(100), details: Details);
         output.WriteLine(
             $"{now.ResidentBytes >> 20} MiB {waited.Elapsed.TotalSeconds:0.0} s after the last was closed"
         );

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Security.Cryptography;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
@@ -25,7 +26,7 @@ internal static class ColdKeys
         {
             await member.GetAsync("absent");
             await member.UnaryAsync(
-                "/etcdserverpb.Maintenance/Defragment",
+                GrpcPaths.Defragment,
                 new DefragmentRequest(),
                 DefragmentResponse.Parser
             );

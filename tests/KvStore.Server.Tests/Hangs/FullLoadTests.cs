@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Globalization;
 using Google.Protobuf;
 using KvStore.Grpc.Client;
@@ -61,7 +62,7 @@ public sealed class FullLoadTests(ITestOutputHelper output)
             Task call = Random.Shared.Next(10_000) switch
             {
                 < 2 => channel.UnaryAsync(
-                    "/etcdserverpb.KV/DeleteRange",
+                    GrpcPaths.DeleteRange,
                     thousand,
                     DeleteRangeResponse.Parser,
                     cancellationToken: CancellationToken.None
@@ -83,7 +84,7 @@ public sealed class FullLoadTests(ITestOutputHelper output)
         {
             var request = new CompactionRequest { Revision = (await channel.GetAsync("absent")).Header.Revision };
             await channel.UnaryAsync(
-                "/etcdserverpb.KV/Compact",
+                GrpcPaths.Compact,
                 request,
                 CompactionResponse.Parser,
                 cancellationToken: CancellationToken.None

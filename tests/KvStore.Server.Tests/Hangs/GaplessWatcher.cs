@@ -17,7 +17,7 @@ internal sealed class GaplessWatcher : IDisposable
     public GaplessWatcher(GrpcChannel channel, long after, CallOptions options)
     {
         _revision = after;
-        _call = channel.Duplex<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", WatchResponse.Parser, options);
+        _call = channel.Duplex<WatchRequest, WatchResponse>(GrpcPaths.Watch, WatchResponse.Parser, options);
         _reading = ReadAsync();
     }
 

@@ -12,7 +12,6 @@ internal sealed class HangRounds(ITestOutputHelper output)
 {
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(3);
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     private readonly Dictionary<string, long> _acknowledged = new(StringComparer.Ordinal);
     private readonly List<string> _faults = [];
@@ -54,7 +53,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
             }
 
             var last = await cluster.AssertAgreeAsync();
-            using var timeout = new CancellationTokenSource(Patience);
+            using var timeout = new CancellationTokenSource(Timeouts.Long);
             await Task.WhenAll(watchers.Values.Select(watcher => watcher.UntilSeenAsync(last, timeout.Token)));
         }
         finally
@@ -93,7 +92,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
         // Keep the clients running while the member recovers, because its recovery must not delay them either.
         await cluster.UntilSoundAsync();
         await over.CancelAsync();
-        await running.WaitAsync(Patience);
+        await running.WaitAsync(Timeouts.Long);
         Judge($"the {part} of {victim.Name} ({role}) hangs", clients.Where(client => client.Member != victim));
         foreach (var (key, revision) in clients.SelectMany(static client => client.Acknowledged))
             _acknowledged[key] = revision;
@@ -127,7 +126,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
                         new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("compared") } },
                     },
                 };
-                return Task.WhenAny(sound.Channel.UnaryAsync("/etcdserverpb.KV/Txn", txn, TxnResponse.Parser));
+                return Task.WhenAny(sound.Channel.UnaryAsync(GrpcPaths.Txn, txn, TxnResponse.Parser));
             default:
                 victim.Server.Process.Signal(ChildProcess.SignalStop);
                 return Task.CompletedTask;
@@ -160,7 +159,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
             KeysOnly = true,
         };
         var stored = (
-            await member.Channel.UnaryAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser)
+            await member.Channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser)
         ).Kvs.ToDictionary(
             static pair => pair.Key.ToStringUtf8(),
             static pair => pair.ModRevision,

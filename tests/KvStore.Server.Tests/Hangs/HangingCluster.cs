@@ -7,8 +7,7 @@ namespace KvStore.Server.Tests;
 /// <summary>A <see cref="ProcessCluster"/> with hanging disks, and channels that repeat no call.</summary>
 internal sealed class HangingCluster : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
-    private static readonly CallOptions Patient = new() { Timeout = Patience };
+    private static readonly CallOptions Patient = new() { Timeout = Timeouts.Medium };
 
     private readonly ProcessCluster _cluster;
     private readonly List<HangingMember> _members = [];
@@ -31,7 +30,7 @@ internal sealed class HangingCluster : IDisposable
     /// <summary>Waits until all members name the same leader and report no error.</summary>
     public async Task<(HangingMember Leader, ulong Term)> UntilSoundAsync()
     {
-        var all = await Until.ResultAsync(AskAllAsync, AreSound, Patience, interval: TimeSpan.FromMilliseconds(50));
+        var all = await Until.ResultAsync(AskAllAsync, AreSound, Timeouts.Medium, interval: TimeSpan.FromMilliseconds(50));
         return (
             _members[Array.FindIndex(all, static status => status.Header.MemberId == status.Leader)],
             all[0].RaftTerm
@@ -41,7 +40,7 @@ internal sealed class HangingCluster : IDisposable
             await Task.WhenAll(
                 _members.Select(static member =>
                     member.Channel.UnaryAsync(
-                        "/etcdserverpb.Maintenance/Status",
+                        GrpcPaths.Status,
                         new StatusRequest(),
                         StatusResponse.Parser,
                         Patient
@@ -63,7 +62,7 @@ internal sealed class HangingCluster : IDisposable
         var request = new HashKVRequest { Revision = revisions.Min(static answer => answer.Header.Revision) };
         var hashes = await Task.WhenAll(
             _members.Select(member =>
-                member.Channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", request, HashKVResponse.Parser, Patient)
+                member.Channel.UnaryAsync(GrpcPaths.HashKv, request, HashKVResponse.Parser, Patient)
             )
         );
         hashes.Select(static hash => (hash.Hash, hash.CompactRevision)).Distinct().Should().ContainSingle();

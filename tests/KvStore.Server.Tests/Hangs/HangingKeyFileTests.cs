@@ -14,7 +14,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class HangingKeyFileTests : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private readonly TestFolder _folder = new();
     private readonly int _tlsPort = FreePorts.Take(1)[0];
@@ -37,7 +36,7 @@ public sealed class HangingKeyFileTests : IDisposable
             Enumerable.Range(0, Environment.ProcessorCount + 100).Select(_ => ShownCertificateAsync())
         );
         shown.Should().AllBe(first);
-        using var http = new HttpClient { Timeout = Patience };
+        using var http = new HttpClient { Timeout = Timeouts.Short };
         (await MetricsPage.ReadAsync(http, member))[
             $"kvstore_certificate_expiration_timestamp_seconds{{file=\"{own}\"}}"
         ]
@@ -46,7 +45,7 @@ public sealed class HangingKeyFileTests : IDisposable
         (await member.IsHealthyAsync()).Should().BeTrue();
         await member.UntilLoggedAsync($"reading {own} hangs");
         var second = WriteCertificate(own);
-        await Until.TrueAsync(async () => await ShownCertificateAsync() == second, 2 * Patience);
+        await Until.TrueAsync(async () => await ShownCertificateAsync() == second, 2 * Timeouts.Short);
     }
 
     [Fact]
@@ -74,7 +73,7 @@ public sealed class HangingKeyFileTests : IDisposable
                 CertificateFile = own,
                 KeyFile = own,
             },
-            ConnectTimeout = Patience,
+            ConnectTimeout = Timeouts.Short,
         };
         using var connected = new GrpcChannel(TlsUrl, tls);
         await connected.PutAsync("k", "before");
@@ -86,7 +85,7 @@ public sealed class HangingKeyFileTests : IDisposable
         await connected.PutAsync("k", "meanwhile");
         File.Delete(list);
         await File.WriteAllTextAsync(list, RevocationLists.Empty);
-        await Until.TrueAsync(() => CanConnectAsync(tls), 2 * Patience);
+        await Until.TrueAsync(() => CanConnectAsync(tls), 2 * Timeouts.Short);
     }
 
     [Fact]
@@ -106,9 +105,9 @@ public sealed class HangingKeyFileTests : IDisposable
         await returns.KillAsync();
         returns.Start();
 
-        await returns.UntilReadyAsync(Patience);
+        await returns.UntilReadyAsync(Timeouts.Short);
         using var channel = cluster.Connect(stays);
-        (await channel.GetAsync("k", Patience)).Count.Should().Be(0);
+        (await channel.GetAsync("k", Timeouts.Short)).Count.Should().Be(0);
     }
 
     [Fact]
@@ -148,7 +147,7 @@ public sealed class HangingKeyFileTests : IDisposable
         await HangingDisk.HangOpeningAsync(ofProxy);
 
         var puts = await Task.WhenAll(
-            Enumerable.Range(0, 100).Select(_ => channel.PutAsync("k", "meanwhile", Patience))
+            Enumerable.Range(0, 100).Select(_ => channel.PutAsync("k", "meanwhile", Timeouts.Short))
         );
         puts.Max(static put => put.Header.Revision).Should().Be(102);
     }
@@ -187,7 +186,7 @@ public sealed class HangingKeyFileTests : IDisposable
 
     private async Task<string> ShownCertificateAsync()
     {
-        using var timeout = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(Timeouts.Short);
         using var client = new TcpClient();
         await client.ConnectAsync("127.0.0.1", _tlsPort, timeout.Token);
         await using var ssl = new SslStream(client.GetStream());
@@ -207,7 +206,7 @@ public sealed class HangingKeyFileTests : IDisposable
         using var channel = new GrpcChannel(TlsUrl, options with { RepeatsMax = 0 });
         try
         {
-            await channel.GetAsync("k", Patience);
+            await channel.GetAsync("k", Timeouts.Short);
             return true;
         }
         catch (GrpcException)

@@ -41,7 +41,7 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
             async () =>
             {
                 var status = await leader.Channel.UnaryAsync(
-                    "/etcdserverpb.Maintenance/Status",
+                    GrpcPaths.Status,
                     new StatusRequest(),
                     StatusResponse.Parser
                 );
@@ -56,7 +56,7 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
 
         foreach (var member in cluster.Members)
             await member.Channel.UnaryAsync(
-                "/etcdserverpb.KV/Range",
+                GrpcPaths.Range,
                 new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") },
                 RangeResponse.Parser,
                 marked

@@ -13,7 +13,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class HangingStoreTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     [Fact]
     public async Task HundredsOfReads_BlockNothingThatDoesNotNeedTheFiles()
@@ -27,11 +26,11 @@ public sealed class HangingStoreTests
         member.Start();
         await member.UntilReadyAsync();
         using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions { RepeatsMax = 0 });
-        using var http = new HttpClient { Timeout = Patience };
-        var patient = new CallOptions { Timeout = Patience };
+        using var http = new HttpClient { Timeout = Timeouts.Brief };
+        var patient = new CallOptions { Timeout = Timeouts.Brief };
         await ColdKeys.WriteAsync(Keys, channel);
         var lease = await channel.UnaryAsync(
-            "/etcdserverpb.Lease/LeaseGrant",
+            GrpcPaths.LeaseGrant,
             new LeaseGrantRequest { TTL = 600 },
             LeaseGrantResponse.Parser
         );
@@ -43,21 +42,21 @@ public sealed class HangingStoreTests
             .ToArray();
         await disk.UntilHeldAsync(Environment.ProcessorCount + 48);
 
-        await channel.PutAsync("fresh", "in memory", Patience);
-        (await channel.GetAsync("fresh", Patience)).Kvs.Single().Value.ToStringUtf8().Should().Be("in memory");
+        await channel.PutAsync("fresh", "in memory", Timeouts.Brief);
+        (await channel.GetAsync("fresh", Timeouts.Brief)).Kvs.Single().Value.ToStringUtf8().Should().Be("in memory");
         var all = new RangeRequest
         {
             Key = ByteString.CopyFromUtf8("cold/"),
             RangeEnd = ByteString.CopyFromUtf8("cold0"),
             CountOnly = true,
         };
-        (await channel.UnaryAsync("/etcdserverpb.KV/Range", all, RangeResponse.Parser, patient))
+        (await channel.UnaryAsync(GrpcPaths.Range, all, RangeResponse.Parser, patient))
             .Count.Should()
             .Be(Keys);
         var renewal = new LeaseKeepAliveRequest { ID = lease.ID };
         (
             await channel.UnaryAsync(
-                "/etcdserverpb.Lease/LeaseKeepAlive",
+                GrpcPaths.LeaseKeepAlive,
                 renewal,
                 LeaseKeepAliveResponse.Parser,
                 patient
@@ -67,7 +66,7 @@ public sealed class HangingStoreTests
             .Be(600);
         (
             await channel.UnaryAsync(
-                "/etcdserverpb.Maintenance/Status",
+                GrpcPaths.Status,
                 new StatusRequest(),
                 StatusResponse.Parser,
                 patient
@@ -77,7 +76,7 @@ public sealed class HangingStoreTests
             .NotBe(0);
         (await MetricsPage.ReadAsync(http, member))["kvstore_store_files_size_in_bytes"].Should().BePositive();
         // /readyz reads a random key, and passes if that key is still in memory. So only some checks fail.
-        using var timeout = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(Timeouts.Brief);
         while (await ReadinessAsync(http, member) == HttpStatusCode.OK)
             timeout.Token.ThrowIfCancellationRequested();
         (await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => ReadinessAsync(http, member))))
@@ -104,9 +103,9 @@ public sealed class HangingStoreTests
         {
             var answer = isStream
                 ? (
-                    await channel.UnaryAsync("/etcdserverpb.KV/RangeStream", request, RangeStreamResponse.Parser)
+                    await channel.UnaryAsync(GrpcPaths.RangeStream, request, RangeStreamResponse.Parser)
                 ).RangeResponse
-                : await channel.UnaryAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser);
+                : await channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser);
             return answer.Kvs is [{ Value.Length: 32_000 }] ? "read" : "a wrong answer";
         }
         catch (GrpcException refused)

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Google.Protobuf;
@@ -18,7 +19,6 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     public static readonly TimeSpan RenewInterval = TimeSpan.FromSeconds(LeaseSeconds / 3.0);
 
     private static readonly TimeSpan CallInterval = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<string, TimeSpan> _longest = new(StringComparer.Ordinal);
     private long _lease;
@@ -39,13 +39,13 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     {
         _lease = (
             await member.Channel.UnaryAsync(
-                "/etcdserverpb.Lease/LeaseGrant",
+                GrpcPaths.LeaseGrant,
                 new LeaseGrantRequest { TTL = LeaseSeconds },
                 LeaseGrantResponse.Parser
             )
         ).ID;
         var put = new PutRequest { Key = ByteString.CopyFromUtf8($"lock/{_lease}"), Lease = _lease };
-        await member.Channel.UnaryAsync("/etcdserverpb.KV/Put", put, PutResponse.Parser);
+        await member.Channel.UnaryAsync(GrpcPaths.Put, put, PutResponse.Parser);
     }
 
     /// <summary>
@@ -71,7 +71,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     {
         var request = new LeaseKeepAliveRequest { ID = _lease };
         var renewed = await TimeAsync("renewal", () =>
-            member.Channel.UnaryAsync("/etcdserverpb.Lease/LeaseKeepAlive", request, LeaseKeepAliveResponse.Parser)
+            member.Channel.UnaryAsync(GrpcPaths.LeaseKeepAlive, request, LeaseKeepAliveResponse.Parser)
         );
         if (renewed.TTL != LeaseSeconds)
             HasLostLease = true;
@@ -84,7 +84,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
         Acknowledged[key] = revision;
         await TimeAsync("event", async () =>
         {
-            using var timeout = new CancellationTokenSource(Patience);
+            using var timeout = new CancellationTokenSource(Timeouts.Medium);
             await watcher.UntilSeenAsync(revision, timeout.Token);
             return revision;
         });

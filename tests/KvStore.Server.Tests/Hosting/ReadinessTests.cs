@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -8,7 +9,6 @@ namespace KvStore.Server.Tests;
 /// <summary>A member says that it is ready when it has caught up, not when it has heard of a leader.</summary>
 public sealed class ReadinessTests
 {
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(20);
     private static readonly NodeStatus _published = new()
     {
         Cluster = new ClusterId(1),
@@ -26,7 +26,7 @@ public sealed class ReadinessTests
         );
         ready.IsCompleted.Should().BeFalse();
         applied.SetResult(new Reply());
-        await ready.WaitAsync(_patience);
+        await ready.WaitAsync(Timeouts.Brief);
     }
 
     [Fact]
@@ -38,7 +38,7 @@ public sealed class ReadinessTests
             () => new ValueTask<Reply>(++reads < 3 ? new Reply { Error = EtcdErrors.Timeout } : new Reply())
         )
             .WaitAsync(CancellationToken.None)
-            .WaitAsync(_patience);
+            .WaitAsync(Timeouts.Brief);
         reads.Should().Be(3);
     }
 
@@ -58,7 +58,7 @@ public sealed class ReadinessTests
         {
             looksAtRead = looks;
             return new ValueTask<Reply>(new Reply());
-        }).WaitAsync(CancellationToken.None).WaitAsync(_patience);
+        }).WaitAsync(CancellationToken.None).WaitAsync(Timeouts.Brief);
         looksAtRead.Should().Be(3);
     }
 
@@ -84,7 +84,7 @@ public sealed class ReadinessTests
                 TimeSpan.FromMilliseconds(20),
                 TimeProvider.System
             )
-            .WaitAsync(_patience);
+            .WaitAsync(Timeouts.Brief);
         outcome.Should().Be(StartOutcome.NoLeader);
         looks.Should().BeGreaterThan(30);
     }
@@ -106,7 +106,7 @@ public sealed class ReadinessTests
                 TimeSpan.FromMilliseconds(20),
                 TimeProvider.System
             )
-            .WaitAsync(_patience);
+            .WaitAsync(Timeouts.Brief);
 
         (outcome, looks).Should().Be((StartOutcome.TooFull, 5));
     }
@@ -120,6 +120,6 @@ public sealed class ReadinessTests
             () => new ValueTask<Reply>(new TaskCompletionSource<Reply>().Task)
         ).WaitAsync(stopping.Token);
         await stopping.CancelAsync();
-        await Awaiting(() => ready.WaitAsync(_patience)).Should().ThrowAsync<OperationCanceledException>();
+        await Awaiting(() => ready.WaitAsync(Timeouts.Brief)).Should().ThrowAsync<OperationCanceledException>();
     }
 }

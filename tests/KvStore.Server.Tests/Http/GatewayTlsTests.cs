@@ -36,7 +36,7 @@ public sealed class GatewayTlsTests
         // The same certificate identifies the user "client" over gRPC, but no user over JSON.
         using var channel = cluster.Connect(member);
         var list = await channel.UnaryAsync(
-            "/etcdserverpb.Auth/UserList",
+            GrpcPaths.UserList,
             new AuthUserListRequest(),
             AuthUserListResponse.Parser,
             new CallOptions()

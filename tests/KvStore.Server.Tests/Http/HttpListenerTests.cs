@@ -38,7 +38,7 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
             .ThrowExactlyAsync<HttpRequestException>();
         using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions { RepeatsMax = 0 });
         await channel.UnaryAsync(
-            "/etcdserverpb.Maintenance/Status",
+            GrpcPaths.Status,
             new StatusRequest(),
             StatusResponse.Parser,
             new CallOptions()
@@ -46,7 +46,7 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
         using var wrong = new GrpcChannel(plain, new GrpcChannelOptions { RepeatsMax = 0 });
         await Awaiting(() =>
                 wrong.UnaryAsync(
-                    "/etcdserverpb.Maintenance/Status",
+                    GrpcPaths.Status,
                     new StatusRequest(),
                     StatusResponse.Parser,
                     new CallOptions()
@@ -74,7 +74,7 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
             new GrpcChannelOptions()
         );
         await channel.UnaryAsync(
-            "/etcdserverpb.Maintenance/Status",
+            GrpcPaths.Status,
             new StatusRequest(),
             StatusResponse.Parser,
             new CallOptions()

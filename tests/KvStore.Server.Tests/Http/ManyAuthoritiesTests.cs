@@ -23,8 +23,6 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
     /// </summary>
     private static readonly TimeSpan EachMax = TimeSpan.FromMilliseconds(60);
 
-    /// <summary>The first handshake waits until the large CA file is read, which is slow on a busy machine.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     [Fact]
     public async Task Handshake_WithManyAuthorities_CostsLittle()
@@ -49,10 +47,10 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
         {
             using var channel = new GrpcChannel(
                 cluster.Url(cluster.Members[0]),
-                new GrpcChannelOptions { Tls = tls, ConnectTimeout = Patience }
+                new GrpcChannelOptions { Tls = tls, ConnectTimeout = Timeouts.Medium }
             );
             await channel.UnaryAsync(
-                "/etcdserverpb.Maintenance/Status",
+                GrpcPaths.Status,
                 new StatusRequest(),
                 StatusResponse.Parser,
                 new CallOptions { Repeat = RepeatRule.IfUnavailable }

@@ -11,7 +11,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class MetricsTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// Requests to the JSON gateway, each with the samples that it must change and by how much. Zero means any
@@ -502,7 +501,7 @@ public sealed class MetricsTests
     private static Task UntilAsync(HttpClient http, ServerProcess member, Func<MetricsPage, bool> holds) =>
         Until.TrueAsync(
             async () => holds(await MetricsPage.ReadAsync(http, member)),
-            Patience,
+            Timeouts.Short,
             TimeSpan.FromMilliseconds(50)
         );
 

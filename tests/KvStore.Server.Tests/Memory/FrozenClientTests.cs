@@ -64,7 +64,7 @@ public sealed class FrozenClientTests
         using var wire = await Http2Wire.TryConnectAsync(cluster.Members[0].ClientPort);
         var calls = Enumerable
             .Range(0, 300)
-            .SelectMany(call => Http2Wire.Call((2 * call) + 1, "/etcdserverpb." + method, request.ToByteArray()));
+            .SelectMany(call => Http2Wire.Call((2 * call) + 1, GrpcPaths.EtcdPackage + method, request.ToByteArray()));
         (await wire!.SendAsync([.. Http2Wire.Hello, .. calls], CancellationToken.None)).Should().BeTrue();
         var channel = cluster.Connect(0);
         try

@@ -287,7 +287,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             range.Limit = (long)Math.Pow(2, chance.Next(10));
             return Http2Wire.Call(
                 stream,
-                chance.Next(8) == 0 ? "/etcdserverpb.KV/RangeStream" : FloodedMember.Range,
+                chance.Next(8) == 0 ? GrpcPaths.RangeStream : FloodedMember.Range,
                 range.ToByteArray()
             );
         });

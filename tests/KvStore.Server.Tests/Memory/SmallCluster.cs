@@ -108,7 +108,7 @@ internal sealed class SmallCluster : IDisposable
     )
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse> =>
-        await channel.UnaryAsync("/etcdserverpb." + method, request, parser, Patient);
+        await channel.UnaryAsync(GrpcPaths.EtcdPackage + method, request, parser, Patient);
 
     /// <summary>Repeats a call until it succeeds.</summary>
     public static async Task<T> EventuallyAsync<T>(Func<Task<T>> call)

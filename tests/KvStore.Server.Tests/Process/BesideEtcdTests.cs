@@ -11,7 +11,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class BesideEtcdTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     public static TheoryData<string> WrongArguments { get; } =
     [
@@ -50,8 +49,8 @@ public sealed class BesideEtcdTests
     {
         using var folder = new TestFolder();
         string[] all = ["--data-dir", folder.Combine("data"), .. arguments.Split(' ')];
-        var theirs = await ChildProcess.RunAsync(Checkout.Etcd, all, limit: Patience);
-        var ours = await ChildProcess.RunAsync(Checkout.Server, all, limit: Patience);
+        var theirs = await ChildProcess.RunAsync(Checkout.Etcd, all, limit: Timeouts.Medium);
+        var ours = await ChildProcess.RunAsync(Checkout.Server, all, limit: Timeouts.Medium);
         ours.ExitCode.Should().Be(theirs.ExitCode);
         ours.Errors.Should().Contain(ReasonOf(theirs.Errors));
         ours.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries).Should().ContainSingle(line => line[0] != '{');
@@ -73,7 +72,7 @@ public sealed class BesideEtcdTests
                 arguments.Split(' ')
             );
             member.Start();
-            await member.UntilReadyAsync(Patience);
+            await member.UntilReadyAsync(Timeouts.Medium);
         }
     }
 
@@ -81,8 +80,8 @@ public sealed class BesideEtcdTests
     public async Task WrongVariable_IsRefusedAlike()
     {
         var environment = new Dictionary<string, string> { ["ETCD_HEARTBEAT_INTERVAL"] = "x" };
-        var theirs = await ChildProcess.RunAsync(Checkout.Etcd, [], environment: environment, limit: Patience);
-        var ours = await ChildProcess.RunAsync(Checkout.Server, [], environment: environment, limit: Patience);
+        var theirs = await ChildProcess.RunAsync(Checkout.Etcd, [], environment: environment, limit: Timeouts.Medium);
+        var ours = await ChildProcess.RunAsync(Checkout.Server, [], environment: environment, limit: Timeouts.Medium);
         ours.ExitCode.Should().Be(theirs.ExitCode);
         ours.Errors.Should().Contain(ReasonOf(theirs.Errors));
     }
@@ -145,7 +144,7 @@ public sealed class BesideEtcdTests
                 ["--config-file", file, "--election-timeout=1", "--name=flag"]
             );
             member.Start();
-            await member.UntilReadyAsync(Patience);
+            await member.UntilReadyAsync(Timeouts.Medium);
             (await member.IsHealthyAsync()).Should().BeTrue();
             await member.KillAsync();
         }

@@ -73,7 +73,7 @@ public sealed class BusyDefragmentationTests
     {
         using var channel = new GrpcChannel("http://" + member.Endpoint);
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
-        var found = await channel.UnaryAsync("/etcdserverpb.KV/Range", all, RangeResponse.Parser, _patient);
+        var found = await channel.UnaryAsync(GrpcPaths.Range, all, RangeResponse.Parser, _patient);
         var revision = found.Header.Revision;
         found
             .Kvs.Select(static pair => pair.ModRevision)
@@ -123,7 +123,7 @@ public sealed class BusyDefragmentationTests
     private async Task PutAsync(GrpcChannel channel)
     {
         var answer = await channel.UnaryAsync(
-            "/etcdserverpb.KV/Put",
+            GrpcPaths.Put,
             PutOf(_acknowledged + 1),
             PutResponse.Parser,
             _patient
@@ -136,7 +136,7 @@ public sealed class BusyDefragmentationTests
         try
         {
             var compaction = new CompactionRequest { Revision = Interlocked.Read(ref _acknowledged) };
-            await channel.UnaryAsync("/etcdserverpb.KV/Compact", compaction, CompactionResponse.Parser, _patient);
+            await channel.UnaryAsync(GrpcPaths.Compact, compaction, CompactionResponse.Parser, _patient);
         }
         catch (GrpcException repeated) when (repeated.Code == StatusCode.OutOfRange)
         {
@@ -144,7 +144,7 @@ public sealed class BusyDefragmentationTests
         }
 
         await channel.UnaryAsync(
-            "/etcdserverpb.Maintenance/Defragment",
+            GrpcPaths.Defragment,
             new DefragmentRequest(),
             DefragmentResponse.Parser,
             _patient
@@ -155,7 +155,7 @@ public sealed class BusyDefragmentationTests
     private async Task SaveAsync(GrpcChannel channel)
     {
         using var stream = channel.ServerStreaming(
-            "/etcdserverpb.Maintenance/Snapshot",
+            GrpcPaths.Snapshot,
             new SnapshotRequest(),
             SnapshotResponse.Parser,
             _patient

@@ -12,7 +12,6 @@ namespace KvStore.Server.Tests;
 public sealed class EverydayStartTests
 {
     private const int FileSizeSignal = 25;
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     /// <summary>
     /// USR1, ALRM, USR2, XCPU, XFSZ, VTALRM, PROF, IO and PWR end a process by default, but Go programs such as etcd
@@ -45,7 +44,7 @@ public sealed class EverydayStartTests
             string.Create(CultureInfo.InvariantCulture, $"http://localhost:{plain.PeerPort}")
         );
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         (await member.IsHealthyAsync()).Should().BeTrue();
     }
 
@@ -64,7 +63,7 @@ public sealed class EverydayStartTests
             [.. times, "--auto-compaction-retention=2562047", "--auth-token-ttl=9000000000", "--bcrypt-cost=4"]
         );
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         foreach (var command in (string[])["user add root:pw", "auth enable", "--user root:pw put k v"])
         {
             var done = await ChildProcess.RunAsync(
@@ -86,12 +85,12 @@ public sealed class EverydayStartTests
             .OneMember("/bin/sh", folder.Combine("data"))
             .Behind("-c", "trap '' INT; exec \"$@\"", "sh", Checkout.Server);
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         foreach (var signal in _harmless)
             member.Process.Signal(signal);
         (await member.IsHealthyAsync()).Should().BeTrue();
         member.Process.Signal(ChildProcess.SignalInterrupt);
-        await member.Process.WaitForExitAsync(Patience);
+        await member.Process.WaitForExitAsync(Timeouts.Medium);
         member.Process.ExitCode.Should().Be(0);
         member.Process.Errors.Should().ContainAll("closed the member", "closed etcd server");
     }
@@ -111,7 +110,7 @@ public sealed class EverydayStartTests
             "https://" + place
         );
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         using var handler = new SocketsHttpHandler
         {
             SslOptions = new SslClientAuthenticationOptions
@@ -156,7 +155,7 @@ public sealed class EverydayStartTests
         var before = Describe(data);
         using var member = ServerProcess.OneMember(Checkout.Server, data, "--auto-tls", "--peer-auto-tls");
         member.Start();
-        await member.Process.WaitForExitAsync(Patience);
+        await member.Process.WaitForExitAsync(Timeouts.Medium);
         member.Process.ExitCode.Should().Be(1);
         member
             .Process.Errors.Should()
@@ -179,7 +178,7 @@ public sealed class EverydayStartTests
     private static async Task StartAndStopAsync(ServerProcess member)
     {
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         await member.TerminateAsync();
         member.Process.ExitCode.Should().Be(0);
     }

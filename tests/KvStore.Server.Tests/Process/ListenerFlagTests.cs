@@ -10,7 +10,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ListenerFlagTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task AutoTls_ServesACertificateOfItsOwnAndKeepsIt()
@@ -23,7 +22,7 @@ public sealed class ListenerFlagTests
             "--self-signed-cert-validity=2"
         );
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         var first = await ShownAsync(member);
         using var certificate = X509CertificateLoader.LoadCertificate(first.Certificate);
         certificate.Subject.Should().Be("O=etcd");
@@ -40,7 +39,7 @@ public sealed class ListenerFlagTests
 
         await member.KillAsync();
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         var second = await ShownAsync(member);
         second.Certificate.Should().Equal(first.Certificate);
     }
@@ -53,7 +52,7 @@ public sealed class ListenerFlagTests
         using var folder = new TestFolder();
         using var member = SecureMember(folder, "--tls-max-version=TLS1.2", "--cipher-suites", name);
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         var shown = await ShownAsync(member);
         shown.Suite.Should().Be(suite);
     }
@@ -70,7 +69,7 @@ public sealed class ListenerFlagTests
             foreach (var member in members)
                 member.Start();
             foreach (var member in members)
-                await member.UntilReadyAsync(Patience);
+                await member.UntilReadyAsync(Timeouts.Medium);
         }
         finally
         {
@@ -95,9 +94,9 @@ public sealed class ListenerFlagTests
             shared
         );
         first.Start();
-        await first.UntilReadyAsync(Patience);
+        await first.UntilReadyAsync(Timeouts.Medium);
         second.Start();
-        await second.UntilReadyAsync(Patience);
+        await second.UntilReadyAsync(Timeouts.Medium);
     }
 
     [Fact]
@@ -111,7 +110,7 @@ public sealed class ListenerFlagTests
             "stderr,stdout," + folder.Combine("a.log")
         );
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         await member.TerminateAsync();
         member.Process.Output.Should().Contain("ready to serve client requests");
         (await File.ReadAllTextAsync(folder.Combine("a.log"))).Should().Contain("ready to serve client requests");

@@ -12,7 +12,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class SigningKeyTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     [Fact]
     public async Task Keys_Replaced_OutdateOldTokens_AndRubbishChangesNothing()
@@ -137,7 +136,7 @@ public sealed class SigningKeyTests
         Metadata? headers = null
     ) =>
         channel.UnaryAsync(
-            "/etcdserverpb." + method,
+            GrpcPaths.EtcdPackage + method,
             request.ToByteArray(),
             new CallOptions { Headers = headers ?? Metadata.Empty }
         );
@@ -145,7 +144,7 @@ public sealed class SigningKeyTests
     private static Task UntilSaidAsync(ServerProcess member, string words) =>
         Until.TrueAsync(
             () => member.Process.Errors.Contains(words, StringComparison.Ordinal),
-            Patience,
+            Timeouts.Long,
             TimeSpan.FromMilliseconds(50)
         );
 }

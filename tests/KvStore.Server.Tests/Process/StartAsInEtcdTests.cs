@@ -26,7 +26,6 @@ public sealed class StartAsInEtcdTests : IDisposable
         "--ambient-caps=+dac_read_search",
     ];
 
-    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(2);
 
     private readonly TestFolder _folder = new();
 
@@ -187,7 +186,7 @@ public sealed class StartAsInEtcdTests : IDisposable
         (await CtlInFolder().SucceedAsync("--endpoints", second.Endpoint, "member", "list")).Should().NotContain(id);
 
         returned.Start();
-        await returned.Process.WaitForExitAsync(_patience);
+        await returned.Process.WaitForExitAsync(Timeouts.Long);
 
         returned
             .Process.Errors.Should()
@@ -200,7 +199,7 @@ public sealed class StartAsInEtcdTests : IDisposable
         {
             Flags = ["--dial-timeout=1m", "--command-timeout=1m"],
             Folder = _folder.Path,
-            Timeout = _patience,
+            Timeout = Timeouts.Long,
         };
 
     /// <summary>Creates a directory like Kubernetes' emptyDir: owned by root and writable by all.</summary>

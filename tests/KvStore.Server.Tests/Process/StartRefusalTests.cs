@@ -13,7 +13,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class StartRefusalTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [Theory]
     [InlineData(2, "flag provided but not defined: -no-such", "--no-such=1")]
@@ -26,7 +25,7 @@ public sealed class StartRefusalTests
     )]
     public async Task WrongFlag_IsOneLine(int exitCode, string message, string argument)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Server, [argument], limit: Patience);
+        var result = await ChildProcess.RunAsync(Checkout.Server, [argument], limit: Timeouts.Medium);
         result.ExitCode.Should().Be(exitCode);
         result.Errors.Should().StartWith(message);
         result.Errors.Should().NotContain("   at ");
@@ -254,7 +253,7 @@ public sealed class StartRefusalTests
     private static async Task<ChildProcess> EndAsync(ServerProcess member)
     {
         member.Start();
-        await member.Process.WaitForExitAsync(Patience);
+        await member.Process.WaitForExitAsync(Timeouts.Medium);
         return member.Process;
     }
 

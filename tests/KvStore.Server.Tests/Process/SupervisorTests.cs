@@ -13,7 +13,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class SupervisorTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task AlmostNoEnvironment_StartsServesAndStops()
@@ -23,7 +22,7 @@ public sealed class SupervisorTests
             .OneMember("/usr/bin/env", folder.Combine("data"))
             .Behind("-i", "PATH=" + Environment.GetEnvironmentVariable("PATH"), Checkout.Server);
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         (await member.IsHealthyAsync()).Should().BeTrue();
         await member.TerminateAsync();
         member.Process.ExitCode.Should().Be(0);
@@ -44,13 +43,13 @@ public sealed class SupervisorTests
         );
         await Until.TrueAsync(
             () => terminal.Output.Contains("ready to serve client requests", StringComparison.Ordinal),
-            Patience
+            Timeouts.Medium
         );
         (await plain.IsHealthyAsync()).Should().BeTrue();
         // Type Ctrl-C.
         await terminal.Input.WriteAsync('\u0003');
         await terminal.Input.FlushAsync();
-        await terminal.WaitForExitAsync(Patience);
+        await terminal.WaitForExitAsync(Timeouts.Medium);
         terminal.ExitCode.Should().Be(0);
         terminal.Output.Should().Contain("closed the member").And.StartWith("{").And.NotContain("\e");
     }
@@ -61,12 +60,12 @@ public sealed class SupervisorTests
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         // SIGINT from a terminal and SIGTERM from a script may arrive together. The second signal must not cut the
         // shutdown short.
         member.Process.Signal(ChildProcess.SignalInterrupt);
         member.Process.Signal(ChildProcess.SignalTerminate);
-        await member.Process.WaitForExitAsync(Patience);
+        await member.Process.WaitForExitAsync(Timeouts.Medium);
         member.Process.ExitCode.Should().Be(0);
         member.Process.Errors.Should().Contain("closed the member");
     }
@@ -92,9 +91,9 @@ public sealed class SupervisorTests
         );
         joiner.Start();
         // Wait until the joining member has connected to the peer that never answers.
-        using var question = await silent.AcceptTcpClientAsync().WaitAsync(Patience);
+        using var question = await silent.AcceptTcpClientAsync().WaitAsync(Timeouts.Medium);
         joiner.Process.Signal(ChildProcess.SignalTerminate);
-        await joiner.Process.WaitForExitAsync(Patience);
+        await joiner.Process.WaitForExitAsync(Timeouts.Medium);
         joiner.Process.ExitCode.Should().Be(0);
         joiner.Process.Errors.Should().Contain("\"msg\":\"stopped\"");
         joiner.Process.Errors.Should().NotContain("closed the member");
@@ -112,12 +111,12 @@ public sealed class SupervisorTests
             "--unsafe-no-fsync"
         );
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         Directory.GetFiles(folder.Combine("wal")).Should().NotBeEmpty();
         Directory.Exists(Path.Combine(folder.Combine("data"), "member", "wal")).Should().BeFalse();
         await member.KillAsync();
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
     }
 
     /// <summary>
@@ -130,11 +129,11 @@ public sealed class SupervisorTests
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         var limited = await ChildProcess.RunAsync(
             "prlimit",
             ["--pid", member.Process.Id.ToString(CultureInfo.InvariantCulture), "--fsize=1048576"],
-            limit: Patience
+            limit: Timeouts.Medium
         );
         limited.ExitCode.Should().Be(0, limited.Errors);
         using var channel = new GrpcChannel("http://" + member.Endpoint);
@@ -146,7 +145,7 @@ public sealed class SupervisorTests
             })
             .Should()
             .ThrowExactlyAsync<GrpcException>();
-        await member.Process.WaitForExitAsync(Patience);
+        await member.Process.WaitForExitAsync(Timeouts.Medium);
         member.Process.ExitCode.Should().Be(1);
         member.Process.Errors.Should().NotContain("   at ");
         var record = member
@@ -163,7 +162,7 @@ public sealed class SupervisorTests
     [InlineData("-version")]
     public async Task Version_BeginsAsEtcds(string flag)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Server, [flag], limit: Patience);
+        var result = await ChildProcess.RunAsync(Checkout.Server, [flag], limit: Timeouts.Medium);
         result.ExitCode.Should().Be(0);
         var lines = result.Output.Split('\n');
         lines[0].Should().MatchRegex(@"^etcd Version: 3\.7\.\d+$");
@@ -178,7 +177,7 @@ public sealed class SupervisorTests
     [InlineData("-h")]
     public async Task Help_ListsFlagsAsEtcdDoes(string flag)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Server, [flag], limit: Patience);
+        var result = await ChildProcess.RunAsync(Checkout.Server, [flag], limit: Timeouts.Medium);
         result.ExitCode.Should().Be(0);
         // controller-runtime looks for --unsafe-no-fsync in the help before it passes that flag.
         result.Output.Should().Contain("--unsafe-no-fsync");

@@ -12,7 +12,6 @@ public sealed class UnreadableStoreTests
 {
     private const string Reason = "the storage failed; the process is stopping";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     [Theory]
     [InlineData("stderr", "info")]
@@ -24,7 +23,7 @@ public sealed class UnreadableStoreTests
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--unsafe-no-fsync");
         member.Start();
-        await member.UntilReadyAsync(Patience);
+        await member.UntilReadyAsync(Timeouts.Medium);
         using (var channel = new GrpcChannel("http://" + member.Endpoint))
         {
             // Write enough data that a start does not read all blocks of the table file.
@@ -34,7 +33,7 @@ public sealed class UnreadableStoreTests
 
         // A clean stop flushes the store to its files, and the restarted member has none of the values cached.
         member.Process.Signal(ChildProcess.SignalTerminate);
-        await member.Process.WaitForExitAsync(Patience);
+        await member.Process.WaitForExitAsync(Timeouts.Medium);
         var log = folder.Combine("log");
         using var again = member.With(
             "--log-outputs",
@@ -53,7 +52,7 @@ public sealed class UnreadableStoreTests
         await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz")))
             .Should()
             .ThrowExactlyAsync<HttpRequestException>();
-        await again.Process.WaitForExitAsync(Patience);
+        await again.Process.WaitForExitAsync(Timeouts.Medium);
         again.Process.ExitCode.Should().Be(1);
         again
             .Process.Errors.Split('\n')
@@ -71,7 +70,7 @@ public sealed class UnreadableStoreTests
     /// </summary>
     private static async Task UntilLeadingAsync(HttpClient http, ServerProcess member)
     {
-        using var timeout = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(Timeouts.Medium);
         await Until.TrueAsync(
             IsLeadingAsync,
             interval: TimeSpan.FromMilliseconds(20),

@@ -297,7 +297,7 @@ public sealed class ProcessCluster : IDisposable
             try
             {
                 var status = await channel.UnaryAsync(
-                    "/etcdserverpb.Maintenance/Status",
+                    GrpcPaths.Status,
                     new StatusRequest(),
                     StatusResponse.Parser,
                     _statusCall

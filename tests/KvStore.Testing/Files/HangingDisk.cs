@@ -67,7 +67,6 @@ public sealed class HangingDisk : IDisposable
         }
         """;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
     private static readonly Lazy<Task<byte[]>> Library = new(static () => CompileAsync(Source));
 
     private readonly TestFolder _folder = new();
@@ -113,7 +112,7 @@ public sealed class HangingDisk : IDisposable
     public void HangStore() => Hang(DiskCall.Read, ".sst", ".blob");
 
     public Task UntilHeldAsync(int threads = 1) =>
-        Until.TrueAsync(() => HeldThreads >= threads, Patience, interval: TimeSpan.FromMilliseconds(10));
+        Until.TrueAsync(() => HeldThreads >= threads, Timeouts.Medium, interval: TimeSpan.FromMilliseconds(10));
 
     public void Release()
     {

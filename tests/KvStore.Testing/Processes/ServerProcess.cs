@@ -8,8 +8,6 @@ namespace KvStore.Testing;
 /// </summary>
 public sealed class ServerProcess : IDisposable
 {
-    /// <summary>The timeout for a member to start or exit on a busy machine.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(30) };
 
@@ -122,7 +120,7 @@ public sealed class ServerProcess : IDisposable
     {
         await Until.TrueAsync(
             () => IsReady() || Process.HasExited,
-            limit ?? Patience,
+            limit ?? Timeouts.Long,
             interval: TimeSpan.FromMilliseconds(20),
             details: () => $"{Name} was not ready in time; it printed:\n{Process.Output}\n{Process.Errors}"
         );
@@ -159,13 +157,13 @@ public sealed class ServerProcess : IDisposable
     public async Task KillAsync()
     {
         Process.Signal(ChildProcess.SignalKill);
-        await Process.WaitForExitAsync(Patience).ConfigureAwait(false);
+        await Process.WaitForExitAsync(Timeouts.Long).ConfigureAwait(false);
     }
 
     public async Task TerminateAsync()
     {
         Process.Signal(ChildProcess.SignalTerminate);
-        await Process.WaitForExitAsync(Patience).ConfigureAwait(false);
+        await Process.WaitForExitAsync(Timeouts.Long).ConfigureAwait(false);
     }
 
     public void Dispose() => _process?.Dispose();

@@ -21,7 +21,6 @@ internal sealed class MembersMix
     private const int RequestsToALearner = 8;
     private const int RequestsToARest = 10;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private readonly TwinClusters _clusters;
     private readonly ulong _seed;
@@ -56,7 +55,7 @@ internal sealed class MembersMix
 
     public async Task BeginAsync()
     {
-        const string service = "/etcdserverpb.Auth/";
+        const string service = GrpcPaths.AuthService;
         foreach (var user in new[] { Root, Powerless })
             await AskAsync(
                 _clusters.Leader,
@@ -294,7 +293,7 @@ internal sealed class MembersMix
 
     private async Task ToggleAuthAsync()
     {
-        const string service = "/etcdserverpb.Auth/";
+        const string service = GrpcPaths.AuthService;
         RandomRequest request = _isAuthOn
             ? new(service + "AuthDisable", new AuthDisableRequest(), AuthDisableResponse.Parser)
             : new(service + "AuthEnable", new AuthEnableRequest(), AuthEnableResponse.Parser);
@@ -323,7 +322,7 @@ internal sealed class MembersMix
     private async Task UntilRefusedAsync(string text)
     {
         await _clusters.SettleAsync();
-        using var timeout = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(Timeouts.Short);
         var probe = MembersRequests.Add([TwinAnswers.PeerOf(_clusters.Leader.Name)], isLearner: false);
         foreach (var member in _clusters.Members.Where(member => member.IsUp && member != _clusters.Learner))
         {

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
@@ -10,8 +11,8 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class MembersRequests(Prng random, TwinClusters clusters)
 {
-    private const string Cluster = "/etcdserverpb.Cluster/";
-    private const string Kv = "/etcdserverpb.KV/";
+    private const string Cluster = GrpcPaths.ClusterService;
+    private const string Kv = GrpcPaths.KvService;
     private const ulong UnknownId = 77;
     private const int Keys = 8;
 
@@ -46,9 +47,9 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
             < 12 => Put(),
             < 24 => Range(),
             < 28 => new(Kv + "Txn", Txn(), TxnResponse.Parser),
-            < 30 => new("/etcdserverpb.Maintenance/HashKV", new HashKVRequest(), HashKVResponse.Parser),
+            < 30 => new(GrpcPaths.HashKv, new HashKVRequest(), HashKVResponse.Parser),
             < 40 => List(),
-            < 50 => new("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser),
+            < 50 => new(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser),
             < 62 => AddGhost(),
             < 70 => Update(),
             < 79 => Promote(Someone()),
@@ -118,7 +119,7 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
 
     public static RandomRequest MoveLeader(ulong target) =>
         new(
-            "/etcdserverpb.Maintenance/MoveLeader",
+            GrpcPaths.MoveLeader,
             new MoveLeaderRequest { TargetID = target },
             MoveLeaderResponse.Parser
         );

@@ -12,7 +12,6 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
 {
     private const int Founders = 3;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     /// <summary>The election timeout is long, so that a busy machine causes few elections.</summary>
     private static readonly string[] Flags =
@@ -26,12 +25,12 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
     ];
 
     private static readonly RandomRequest Status = new(
-        "/etcdserverpb.Maintenance/Status",
+        GrpcPaths.Status,
         new StatusRequest(),
         StatusResponse.Parser
     );
     private static readonly RandomRequest List = new(
-        "/etcdserverpb.Cluster/MemberList",
+        GrpcPaths.MemberList,
         new MemberListRequest { Linearizable = true },
         MemberListResponse.Parser
     );
@@ -135,12 +134,12 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
     {
         _members.Remove(member);
         _gone.Add(member);
-        return await member.UntilEndedAsync(Patience);
+        return await member.UntilEndedAsync(Timeouts.Medium);
     }
 
     public async Task SettleAsync()
     {
-        using var timeout = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(Timeouts.Medium);
         var seen = "";
         try
         {
@@ -166,7 +165,7 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
                 return true;
             Alignments++;
             var move = new RandomRequest(
-                "/etcdserverpb.Maintenance/MoveLeader",
+                GrpcPaths.MoveLeader,
                 new MoveLeaderRequest { TargetID = Ids.IdOf(1, wanted.Number) },
                 MoveLeaderResponse.Parser
             );
