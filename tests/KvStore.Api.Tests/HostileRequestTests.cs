@@ -1,4 +1,3 @@
-using KvStore.Testing;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
@@ -6,6 +5,7 @@ using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -185,7 +185,7 @@ public sealed class HostileRequestTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task KeepAliveRequest_ThatIsNoMessage_EndsItsStream()
+    public async Task KeepAliveRequest_ThatIsMalformed_EndsItsStream()
     {
         using var stream = _host.Channel.OpenStream(ApiHost.Path("Lease/LeaseKeepAlive"));
         // The field declares a length of two bytes, but only one byte follows.

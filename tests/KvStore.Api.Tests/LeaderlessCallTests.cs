@@ -79,7 +79,7 @@ public sealed class LeaderlessCallTests
     /// A long election ends the open watches. A watch that is opened right after the election must stay open.
     /// </summary>
     [Fact]
-    public async Task WatchAfterALongElection_IsNotEndedWithThoseOfBefore()
+    public async Task Watch_OpenedAfterALongElection_StaysOpen()
     {
         var time = new FakeTimeProvider();
         var options = new ApiOptions { Time = time };

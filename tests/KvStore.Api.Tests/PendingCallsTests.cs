@@ -7,12 +7,12 @@ namespace KvStore.Api.Tests;
 
 public sealed class PendingCallsTests
 {
-    private static readonly ApiOptions Options = new() { Time = TimeProvider.System };
+    private static readonly ApiOptions _options = new() { Time = TimeProvider.System };
 
     [Fact]
     public async Task Complete_OfAWaitingCall_EndsItOnce()
     {
-        using var calls = new PendingCalls(Options);
+        using var calls = new PendingCalls(_options);
         var reply = calls.Begin(new RequestId(1));
         calls.IsAwaited(new RequestId(1)).Should().BeTrue();
         calls.Complete(new RequestId(1), new Reply { Revision = new Revision(5) });
@@ -27,7 +27,7 @@ public sealed class PendingCallsTests
     [Fact]
     public void Complete_OfAnUnknownCall_DoesNothing()
     {
-        using var calls = new PendingCalls(Options);
+        using var calls = new PendingCalls(_options);
         calls.Complete(new RequestId(1), default);
         calls.Count.Should().Be(0);
     }
@@ -35,7 +35,7 @@ public sealed class PendingCallsTests
     [Fact]
     public async Task Calls_ManyAtOnce_EachGetTheirOwnReply()
     {
-        using var calls = new PendingCalls(Options);
+        using var calls = new PendingCalls(_options);
         var ids = new RequestIds(new MemberId(7), entropy: 12345);
         await Parallel.ForEachAsync(Enumerable.Range(0, 20_000), async (i, _) =>
         {

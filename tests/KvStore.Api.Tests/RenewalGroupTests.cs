@@ -15,7 +15,6 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class RenewalGroupTests : IAsyncLifetime
 {
-
     private readonly Channel<Question> _questions = Channel.CreateUnbounded<Question>();
     private readonly List<Http2Wire> _wires = [];
     private ApiHost _host = null!;
@@ -127,7 +126,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         (await GroupAsync(1)).Answer(10);
 
         (await AnswersAsync(wire, 1)).Should().Equal((1, 10));
-        await wire.UntilAnsweredAsync(1).WaitAsync(Timeouts.Brief);
+        await wire.UntilAnsweredAsync(1).WaitAsync(Timeouts.Shortest);
         _questions.Reader.TryRead(out _).Should().BeFalse();
     }
 
@@ -139,7 +138,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         while (answers.Count < count)
         {
             var answer = LeaseKeepAliveResponse.Parser.ParseFrom(
-                (await wire.UntilAsync(Http2Frame.Data).WaitAsync(Timeouts.Brief)).Payload.AsSpan(5)
+                (await wire.UntilAsync(Http2Frame.Data).WaitAsync(Timeouts.Shortest)).Payload.AsSpan(5)
             );
             answers.Add((answer.ID, answer.TTL));
         }
@@ -189,7 +188,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         return wire;
     }
 
-    private Task<Question> NextAsync() => _questions.Reader.ReadAsync().AsTask().WaitAsync(Timeouts.Brief);
+    private Task<Question> NextAsync() => _questions.Reader.ReadAsync().AsTask().WaitAsync(Timeouts.Shortest);
 
     private async Task<Question> GroupAsync(params long[] leases)
     {

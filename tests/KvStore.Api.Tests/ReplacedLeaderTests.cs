@@ -15,8 +15,8 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class ReplacedLeaderTests : IAsyncLifetime
 {
-    private static readonly MemberId Frozen = new(0xB);
-    private static readonly MemberId Successor = new(0xC);
+    private static readonly MemberId _frozen = new(0xB);
+    private static readonly MemberId _successor = new(0xC);
 
     private readonly TaskCompletionSource<CancellationToken> _askedFrozen = new(
         TaskCreationOptions.RunContinuationsAsynchronously
@@ -31,7 +31,7 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
         _host = await ApiHost.StartAsync(new ApiOptions { Time = TimeProvider.System, ElectionTicks = 10_000 });
         _host.Peers.AnswerLater = (to, method, ending) =>
         {
-            if (to == Successor)
+            if (to == _successor)
                 return AnswerOfSuccessorAsync(method);
             _askedFrozen.SetResult(ending);
             return _answerOfFrozen.Task;
@@ -51,13 +51,13 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
     [MemberData(nameof(Calls))]
     public async Task Call_ForwardedToAFrozenLeader_GoesToItsSuccessor(string name)
     {
-        Follow(Frozen);
+        Follow(_frozen);
         var call = CallAsync(name);
-        var forwarded = await _askedFrozen.Task.WaitAsync(Timeouts.Brief);
+        var forwarded = await _askedFrozen.Task.WaitAsync(Timeouts.Shortest);
 
-        Follow(Successor);
+        Follow(_successor);
 
-        (await call.WaitAsync(Timeouts.Brief)).Should().Be(42);
+        (await call.WaitAsync(Timeouts.Shortest)).Should().Be(42);
         forwarded.IsCancellationRequested.Should().BeTrue();
     }
 
@@ -69,9 +69,9 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
         var call = CallAsync(name);
         await UntilHeldAsync();
 
-        Follow(Successor);
+        Follow(_successor);
 
-        (await call.WaitAsync(Timeouts.Brief)).Should().Be(42);
+        (await call.WaitAsync(Timeouts.Shortest)).Should().Be(42);
     }
 
     [Theory]
@@ -84,9 +84,9 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
         _host.Member.HoldsReplies = true;
         var call = _host.Services.PeerCalls.AnswerAsync(method, default).AsTask();
 
-        Follow(Successor);
+        Follow(_successor);
 
-        (await Awaiting(() => call.WaitAsync(Timeouts.Brief)).Should().ThrowExactlyAsync<GrpcException>())
+        (await Awaiting(() => call.WaitAsync(Timeouts.Shortest)).Should().ThrowExactlyAsync<GrpcException>())
             .Which.Status.ToString()
             .Should()
             .Be("Unavailable: etcdserver: leader changed");
@@ -104,19 +104,19 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
             IsLearner = true,
         };
         _host.Member.Status = _host.Member.Status with { Members = [learner] };
-        Follow(Frozen);
+        Follow(_frozen);
         var call = _host.CallAsync<MemberPromoteResponse>(
             "Cluster/MemberPromote",
             new MemberPromoteRequest { ID = 0xD }
         );
-        await _askedFrozen.Task.WaitAsync(Timeouts.Brief);
+        await _askedFrozen.Task.WaitAsync(Timeouts.Shortest);
 
         _host.Peers.AnswerLater = static (_, _, _) =>
             throw new GrpcException(StatusCode.FailedPrecondition, EtcdErrors.MemberNotLearner.Text);
         _host.Member.Status = _host.Member.Status with { Members = [learner with { IsLearner = false }] };
-        Follow(Successor);
+        Follow(_successor);
 
-        (await call.WaitAsync(Timeouts.Brief)).Members.Should().ContainSingle().Which.IsLearner.Should().BeFalse();
+        (await call.WaitAsync(Timeouts.Shortest)).Members.Should().ContainSingle().Which.IsLearner.Should().BeFalse();
         (await _host.RefusalAsync("Cluster/MemberPromote", new MemberPromoteRequest { ID = 0xD }))
             .Should()
             .EndWith(EtcdErrors.MemberNotLearner.Text);
@@ -131,7 +131,7 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
         };
 
     private Task UntilHeldAsync() =>
-        Until.TrueAsync(() => _host.Member.HeldReplies != 0, Timeouts.Brief, interval: TimeSpan.FromMilliseconds(1));
+        Until.TrueAsync(() => _host.Member.HeldReplies != 0, Timeouts.Shortest, interval: TimeSpan.FromMilliseconds(1));
 
     /// <summary>
     /// Makes the named call, and returns a field of the response that shows whether the new leader answered.

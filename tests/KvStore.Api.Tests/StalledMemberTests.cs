@@ -1,4 +1,3 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -6,6 +5,7 @@ using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Health;
+using KvStore.Testing;
 using static KvStore.Protocol.Health.HealthCheckResponse.Types;
 
 namespace KvStore.Api.Tests;

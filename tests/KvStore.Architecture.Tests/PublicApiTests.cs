@@ -10,7 +10,7 @@ namespace KvStore.Architecture.Tests;
 /// </summary>
 public sealed class PublicApiTests
 {
-    private static readonly string Folder = Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/PublicApi");
+    private static readonly string _folder = Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/PublicApi");
 
     public static TheoryData<string> Packages => [.. PackedProjects()];
 
@@ -29,7 +29,7 @@ public sealed class PublicApiTests
             ExcludeAttributes = ["System.Runtime.CompilerServices.AsyncIteratorStateMachineAttribute"],
         };
         var api = Assembly.LoadFrom(Assemblies.PathOf(project)).GeneratePublicApi(options).Split('\n');
-        var path = Path.Combine(Folder, $"KvStore.{project}.txt");
+        var path = Path.Combine(_folder, $"KvStore.{project}.txt");
         if (Environment.GetEnvironmentVariable("KVSTORE_REWRITE") == "1")
             File.WriteAllLines(path, api);
         var listed = File.ReadAllLines(path);
@@ -41,7 +41,7 @@ public sealed class PublicApiTests
     [Fact]
     public void EveryFile_HasItsPackage() =>
         Directory
-            .GetFiles(Folder)
+            .GetFiles(_folder)
             .Select(Path.GetFileName)
             .Should()
             .BeEquivalentTo(PackedProjects().Select(static project => $"KvStore.{project}.txt"));

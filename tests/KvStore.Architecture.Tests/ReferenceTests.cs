@@ -59,7 +59,7 @@ public sealed class ReferenceTests
     /// If another project benchmarks or tests Core code, it must use the public API, not InternalsVisibleTo.
     /// </summary>
     [Fact]
-    public void Core_ShowsItsInsideToItsTwinTestsAlone()
+    public void Core_ExposesItsInternalsOnlyToItsOwnTests()
     {
         var showing =
             from project in _graph.Allowed.Keys

@@ -27,14 +27,14 @@ public sealed class RpcTests : IDisposable
         _tokens = new SimpleTokens(options.Time, TimeSpan.FromMinutes(5));
         var security = new CallerSecurity
         {
-            Passwords = DispatchProxy.Create<IPasswordHashes, Nobody>(),
+            Passwords = DispatchProxy.Create<IPasswordHashes, ThrowingStub>(),
             Tokens = _tokens,
         };
         _services = new EtcdServices(
-            DispatchProxy.Create<IKvNode, Nobody>(),
+            DispatchProxy.Create<IKvNode, ThrowingStub>(),
             _calls,
             new RequestIds(new MemberId(1), entropy: 1),
-            DispatchProxy.Create<IPeerCalls, Nobody>(),
+            DispatchProxy.Create<IPeerCalls, ThrowingStub>(),
             options,
             security
         );
@@ -74,7 +74,7 @@ public sealed class RpcTests : IDisposable
     /// <summary>
     /// A stub for the node and its peers. Every call throws, because building the method table must not call them.
     /// </summary>
-    public class Nobody : DispatchProxy
+    public class ThrowingStub : DispatchProxy
     {
         protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) =>
             throw new InvalidOperationException($"nobody answers {targetMethod?.Name}");

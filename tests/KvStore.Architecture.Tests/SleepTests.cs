@@ -13,7 +13,7 @@ public sealed partial class SleepTests
     private static readonly string[] _sleeps = ["Task." + "Delay(", "Thread." + "Sleep("];
 
     /// <summary>The files that may sleep, each with its number of sleeps and the reason.</summary>
-    private static readonly Dictionary<string, (int Times, string Reason)> Explained = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, (int Times, string Reason)> _explained = new(StringComparer.Ordinal)
     {
         ["tests/KvStore.Grpc.Tests/Hosts/TestMethods.cs"] = (1, "a handler that never answers: it ends with its call"),
         ["tests/KvStore.Api.Tests/WatchServiceTests.cs"] = (
@@ -72,7 +72,7 @@ public sealed partial class SleepTests
             from file in Checkout.Sources("tests", "tools")
             let name = Path.GetRelativePath(Checkout.Root, file)
             let times = CountSleeps(File.ReadAllLines(file))
-            where times > (Explained.TryGetValue(name, out var explained) ? explained.Times : 0)
+            where times > (_explained.TryGetValue(name, out var explained) ? explained.Times : 0)
             select $"{name}: {times}";
         found.Should().BeEmpty();
     }
@@ -81,7 +81,7 @@ public sealed partial class SleepTests
     public void ExplainedSleeps_AreStillThere()
     {
         var gone =
-            from entry in Explained
+            from entry in _explained
             let path = Path.Combine(Checkout.Root, entry.Key)
             where !File.Exists(path) || CountSleeps(File.ReadAllLines(path)) < entry.Value.Times
             select entry.Key;

@@ -12,7 +12,7 @@ public sealed partial class TierTests
     /// The environment variables that do not set the size of a run. They name programs, files or flags, select faults,
     /// or rewrite expected results.
     /// </summary>
-    private static readonly string[] NotSizes =
+    private static readonly string[] _notSizes =
     [
         "KVSTORE_REWRITE",
         "KVSTORE_EXPECTED_SKIPS",
@@ -28,28 +28,29 @@ public sealed partial class TierTests
         "KVSTORE_KUBERNETES_SOURCES",
     ];
 
-    private static readonly string Soak = File.ReadAllText(Path.Combine(Checkout.Root, "eng/soak.sh"));
-    private static readonly string[] Sources = [.. Checkout.Sources("tests", "tools").Select(File.ReadAllText)];
+    private static readonly string _soak = File.ReadAllText(Path.Combine(Checkout.Root, "eng/soak.sh"));
+    private static readonly string[] _sources = [.. Checkout.Sources("tests", "tools").Select(File.ReadAllText)];
 
     [Fact]
     public void Variables_ThatMakeATestLong_AreSetBySoak()
     {
-        var read = Sources
+        var read = _sources
             .SelectMany(static text => Variable().Matches(text))
             .Select(static match => match.Groups[1].Value)
             .Distinct();
         read.Where(static name =>
-                !name.EndsWith("_DIR", StringComparison.Ordinal) && !Soak.Contains(name + "=", StringComparison.Ordinal)
+                !name.EndsWith("_DIR", StringComparison.Ordinal)
+                && !_soak.Contains(name + "=", StringComparison.Ordinal)
             )
             .Should()
-            .BeSubsetOf(NotSizes);
+            .BeSubsetOf(_notSizes);
     }
 
     [Fact]
     public void Classes_HaveOneKnownTier_AndSoakRunsItsOwn()
     {
         var classes = (
-            from text in Sources
+            from text in _sources
             from match in ClassWithAttributes().Matches(text)
             let attributes = match.Groups["attributes"].Value
             where !attributes.Contains("CollectionDefinition", StringComparison.Ordinal)
@@ -71,7 +72,7 @@ public sealed partial class TierTests
             .Where(static one => one.IsQuiet && one.Tier == "")
             .Should()
             .BeEmpty("the first tier runs no test alone");
-        classes.Where(static one => one.Tier == "soak" && !Regex.IsMatch(Soak, $@"\b{one.Name}\b")).Should().BeEmpty();
+        classes.Where(static one => one.Tier == "soak" && !Regex.IsMatch(_soak, $@"\b{one.Name}\b")).Should().BeEmpty();
     }
 
     /// <summary><c>./build.sh test</c> skips a project with this file, so the tier e2e must run its tests.</summary>
@@ -88,10 +89,10 @@ public sealed partial class TierTests
     [Fact]
     public void Classes_ThatSoakNames_Exist() =>
         TestClass()
-            .Matches(Soak)
+            .Matches(_soak)
             .Select(static match => match.Value)
             .Where(static name =>
-                !Array.Exists(Sources, text => text.Contains("class " + name, StringComparison.Ordinal))
+                !Array.Exists(_sources, text => text.Contains("class " + name, StringComparison.Ordinal))
             )
             .Should()
             .BeEmpty();

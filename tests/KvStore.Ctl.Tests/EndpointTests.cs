@@ -13,7 +13,7 @@ public sealed class EndpointTests(OneMember member)
     [InlineData("get", "k")]
     [InlineData("del", "none")]
     [InlineData("lease", "list")]
-    public async Task Silent_WhereverItStands_IsPassedOver(params string[] words)
+    public async Task SilentEndpoint_AtAnyPosition_IsSkipped(params string[] words)
     {
         // The kernel accepts connections for this listener, but nothing reads them, as with a frozen process.
         using var silent = new TcpListener(IPAddress.Loopback, 0);
@@ -91,7 +91,7 @@ public sealed class EndpointTests(OneMember member)
 
     /// <summary>etcdctl also ignores the path of an endpoint's URL.</summary>
     [Fact]
-    public async Task PathOfAUrl_IsOverlooked()
+    public async Task PathOfAUrl_IsIgnored()
     {
         var run = new CtlRun();
         (await run.RunAsync("--endpoints", $"http://{member.Endpoint}/path", "get", "none"), run.Errors)
@@ -116,7 +116,7 @@ public sealed class EndpointTests(OneMember member)
         "",
         "Failed to get the hash of endpoint  (endpoint \"\" is not a host with a port)\nError: endpoint \"\" is not a host with a port\n"
     )]
-    public async Task Malformed_AmongOthers_IsOneThatFails(string command, string wrong, string errors)
+    public async Task MalformedEndpoint_AmongValidEndpoints_FailsAlone(string command, string wrong, string errors)
     {
         var run = new CtlRun();
         (await run.RunAsync("--endpoints", $"{member.Endpoint},{wrong}", "endpoint", command)).Should().Be(1);

@@ -75,13 +75,7 @@ public sealed class LeaderlessEndpointTests(OneMember sound)
         var call = new CallOptions { Headers = new Metadata { { "hasleader", "true" } } };
         try
         {
-            await channel.UnaryAsync(
-                GrpcPaths.Range,
-                read,
-                RangeResponse.Parser,
-                call,
-                CancellationToken.None
-            );
+            await channel.UnaryAsync(GrpcPaths.Range, read, RangeResponse.Parser, call, CancellationToken.None);
             return false;
         }
         catch (GrpcException failure)

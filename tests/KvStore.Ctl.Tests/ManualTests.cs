@@ -7,12 +7,12 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ManualTests(OneMember member)
 {
-    private static readonly string Manual = File.ReadAllText(Path.Combine(Checkout.Root, "docs/develop/kvctl.md"));
+    private static readonly string _manual = File.ReadAllText(Path.Combine(Checkout.Root, "docs/develop/kvctl.md"));
 
     [Fact]
     public async Task Transaction_OfTheManual_SucceedsOnce()
     {
-        var input = Regex.Match(Manual, "(?s)kvctl txn <<'END'\n(.*?)END\n").Groups[1].Value;
+        var input = Regex.Match(_manual, "(?s)kvctl txn <<'END'\n(.*?)END\n").Groups[1].Value;
         string[] words = ["--endpoints", member.Endpoint, "--command-timeout=1m", "txn"];
         (await ChildProcess.RunAsync(Checkout.Ctl, words, input))
             .Should()
@@ -47,7 +47,7 @@ public sealed class ManualTests(OneMember member)
         );
         IEnumerable<string> Names(string text) =>
             Regex.Matches(text, prefix + "[A-Z_]+").Select(static name => name.Value).Distinct();
-        Names(result.Output).Should().NotBeEmpty().And.BeEquivalentTo(Names(Manual));
+        Names(result.Output).Should().NotBeEmpty().And.BeEquivalentTo(Names(_manual));
     }
 
     /// <summary>
@@ -64,9 +64,9 @@ public sealed class ManualTests(OneMember member)
                 [Path.Combine(Checkout.Root, "deploy/package/make-man-page.sh"), folder.Combine("kvctl"), "1"]
             )
         ).Output.Replace(@"\-", "-", StringComparison.Ordinal);
-        page.Should().Contain(Regex.Match(Manual, "(?s)kvctl txn <<'END'\n(.*?)END\n").Groups[1].Value);
+        page.Should().Contain(Regex.Match(_manual, "(?s)kvctl txn <<'END'\n(.*?)END\n").Groups[1].Value);
         var sections = Regex
-            .Match(Manual, "(?s)## Transactions.*## Scripts")
+            .Match(_manual, "(?s)## Transactions.*## Scripts")
             .Value.Replace("`", "", StringComparison.Ordinal);
         var rows = Regex
             .Matches(sections, @"(?m)^\| (.+) \| (.+) \|\n(?!\|-)")

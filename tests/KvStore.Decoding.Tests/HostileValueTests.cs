@@ -14,17 +14,17 @@ namespace KvStore.Decoding.Tests;
 /// </summary>
 public sealed partial class HostileValueTests
 {
-    private static readonly int Seeds = int.TryParse(
+    private static readonly int _seeds = int.TryParse(
         Environment.GetEnvironmentVariable("KVSTORE_DECODER_SEEDS"),
         out var seeds
     )
         ? seeds
         : 1500;
-    private static readonly int First = int.TryParse(Environment.GetEnvironmentVariable("KVSTORE_SEED"), out var first)
+    private static readonly int _first = int.TryParse(Environment.GetEnvironmentVariable("KVSTORE_SEED"), out var first)
         ? first
         : 0;
 
-    private static readonly string[] Pieces =
+    private static readonly string[] _pieces =
     [
         " ",
         "  ",
@@ -89,7 +89,7 @@ public sealed partial class HostileValueTests
             Utf8("k8s:enc:kms:v2:name:data"),
         ];
         var kinds = new HashSet<ValueKind>();
-        for (var seed = First; seed < First + Seeds; seed++)
+        for (var seed = _first; seed < _first + _seeds; seed++)
         {
             var random = new Prng((ulong)seed);
             var whole = samples[random.Below(samples.Length)];
@@ -106,11 +106,11 @@ public sealed partial class HostileValueTests
     [Fact]
     public void AnyText_StaysOneText_InYamlAndJson()
     {
-        for (var seed = First; seed < First + Seeds; seed++)
+        for (var seed = _first; seed < _first + _seeds; seed++)
         {
             var random = new Prng((ulong)seed);
             string Text() =>
-                string.Concat(Enumerable.Range(0, random.Below(7)).Select(_ => Pieces[random.Below(Pieces.Length)]));
+                string.Concat(Enumerable.Range(0, random.Below(7)).Select(_ => _pieces[random.Below(_pieces.Length)]));
             var key = Text();
             var text = Text();
             var value = Decode(ConfigMap(key, text));

@@ -11,7 +11,6 @@ internal static class Waits
     /// <summary>The timeout for one attempt of the calls that the run itself makes and retries.</summary>
     public static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(10);
 
-
     /// <summary>Sleeps during a fault or between calls. Returns false if the sleep was cancelled.</summary>
     public static async Task<bool> PassAsync(TimeSpan time, CancellationToken stop = default)
     {
@@ -27,7 +26,7 @@ internal static class Waits
         GrpcException? lastFailure = null;
         return Until.TrueAsync(
             PollAsync,
-            Timeouts.Recovery,
+            Timeouts.Longest,
             TimeSpan.FromMilliseconds(200),
             () => $"{lastFailure?.Message}",
             what
@@ -49,9 +48,9 @@ internal static class Waits
 
     public static async Task ForAsync(string what, Task task)
     {
-        await task.WaitAsync(Timeouts.Recovery).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await task.WaitAsync(Timeouts.Longest).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!task.IsCompleted)
-            throw new TimeoutException($"waited {Timeouts.Recovery} for {what}");
+            throw new TimeoutException($"waited {Timeouts.Longest} for {what}");
         await task;
     }
 

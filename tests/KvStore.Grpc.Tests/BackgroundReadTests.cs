@@ -4,7 +4,6 @@ namespace KvStore.Grpc.Tests;
 
 public sealed class BackgroundReadTests
 {
-
     [Fact]
     public async Task Callers_DuringARead_ShareTheNextOne()
     {
@@ -17,7 +16,7 @@ public sealed class BackgroundReadTests
                 mayEnd.Wait();
                 return last + "x";
             },
-            Timeouts.Medium
+            Timeouts.Usual
         );
         var first = reading.RefreshAsync(default).AsTask();
         await began.WaitAsync();
@@ -62,7 +61,7 @@ public sealed class BackgroundReadTests
                 await reading.RefreshAsync(default);
                 return false;
             },
-            Timeouts.Medium,
+            Timeouts.Usual,
             interval: TimeSpan.FromMilliseconds(5)
         );
 
@@ -74,7 +73,10 @@ public sealed class BackgroundReadTests
     public async Task Read_ThatFails_ThrowsToItsCallers_AndIsTriedAgain()
     {
         var reads = 0;
-        var reading = new BackgroundRead<string>(_ => ++reads == 1 ? throw new IOException("gone") : "there", Timeouts.Medium);
+        var reading = new BackgroundRead<string>(
+            _ => ++reads == 1 ? throw new IOException("gone") : "there",
+            Timeouts.Usual
+        );
 
         await Awaiting(() => reading.RefreshAsync(default).AsTask())
             .Should()

@@ -9,7 +9,7 @@ namespace KvStore.Integrations.Tests;
 
 public sealed class LeaderServiceTests : ApplicationFixture
 {
-    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
 
     private readonly Channel<Term> _terms = Channel.CreateUnbounded<Term>();
 
@@ -40,7 +40,7 @@ public sealed class LeaderServiceTests : ApplicationFixture
         using var service = await StartAsync("only");
         var term = await NextTermAsync();
         await term.Leadership.ProclaimAsync("another value");
-        await (expires ? Server.AdvanceAsync(Hour) : Client.Kv.DeleteAsync(term.Leadership.Key));
+        await (expires ? Server.AdvanceAsync(_hour) : Client.Kv.DeleteAsync(term.Leadership.Key));
         await term.Cancelled.Task.WaitAsync(Patience);
         term.Work.SetCanceled();
         (await NextTermAsync()).Leadership.Fence.Should().BeGreaterThan(term.Leadership.Fence);
@@ -65,11 +65,11 @@ public sealed class LeaderServiceTests : ApplicationFixture
         using var service = await StartAsync("only");
         var term = await NextTermAsync();
         await Server.StopAsync();
-        await Server.AdvanceAsync(Hour);
+        await Server.AdvanceAsync(_hour);
         await term.Cancelled.Task.WaitAsync(Patience);
 
         await Server.RestartAsync();
-        await Server.AdvanceAsync(2 * Hour);
+        await Server.AdvanceAsync(2 * _hour);
         term.Work.SetCanceled();
         (await NextTermAsync()).Leadership.Fence.Should().BeGreaterThan(term.Leadership.Fence);
     }
@@ -112,7 +112,7 @@ public sealed class LeaderServiceTests : ApplicationFixture
     {
         public IKvCalls Kv { get; } = client.Kv;
 
-        protected override TimeSpan TimeToLive => Hour;
+        protected override TimeSpan TimeToLive => _hour;
 
         protected override string Identity => name;
 
@@ -148,6 +148,6 @@ public sealed class LeaderServiceTests : ApplicationFixture
         /// <summary>
         /// A renewal is due after a third of the TTL. The first renewal is earlier, by the time that the grant took.
         /// </summary>
-        private static bool IsOfRenewal(TimeSpan dueTime) => dueTime > Hour / 4 && dueTime <= Hour / 3;
+        private static bool IsOfRenewal(TimeSpan dueTime) => dueTime > _hour / 4 && dueTime <= _hour / 3;
     }
 }

@@ -16,7 +16,7 @@ public sealed class TestMember
     private readonly TestCluster _cluster;
     private readonly Prng _prng;
     private ulong _requests;
-    private int _lives;
+    private int _starts;
 
     public TestMember(TestCluster cluster, MemberId id, string name, BootstrapPlan plan)
     {
@@ -71,7 +71,7 @@ public sealed class TestMember
         EndedBecause = null;
         Answers = new Answers();
         // Request IDs are unique across restarts, because a proposal of an earlier process may still be applied.
-        _requests = (Id.Value << 48) | ((ulong)++_lives << 40);
+        _requests = (Id.Value << 48) | ((ulong)++_starts << 40);
         Process.Run(() =>
         {
             var platform = new NodePlatform

@@ -13,7 +13,6 @@ namespace KvStore.PeerTransport.Tests;
 /// </summary>
 public sealed class CallBackTests : IAsyncDisposable
 {
-
     private readonly int _closedPort = FreePorts.Take(1)[0];
     private readonly TaskCompletionSource<string> _oneWay = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _twoWay = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -39,7 +38,7 @@ public sealed class CallBackTests : IAsyncDisposable
         new Random(1).NextBytes(frame);
         await Until.TrueAsync(
             () => Open.Network.TrySend(Closed.Id, channel, frame) && !Closed.Inbox.IsEmpty(channel),
-            Timeouts.Short
+            Timeouts.Shorter
         );
         var (from, arrived) = await Closed.Inbox.NextAsync(channel);
         (from, arrived.AsSpan().SequenceEqual(frame)).Should().Be((Open.Id, true));
@@ -50,11 +49,11 @@ public sealed class CallBackTests : IAsyncDisposable
     public async Task ClosedPort_IsReportedOnBothSides_AndProbesReachTheGate()
     {
         await StartAsync();
-        (await _oneWay.Task.WaitAsync(Timeouts.Short)).Should().Contain("connection refused");
+        (await _oneWay.Task.WaitAsync(Timeouts.Shorter)).Should().Contain("connection refused");
         Open.Network.Counters.Single().IsOneWay.Should().BeTrue();
-        (await _told.Task.WaitAsync(Timeouts.Short)).Should().Be(Open.Id);
+        (await _told.Task.WaitAsync(Timeouts.Shorter)).Should().Be(Open.Id);
         _gateOfOpen.Name = "newer";
-        await Until.TrueAsync(() => _gateOfClosed.LastAdmitted == "newer", Timeouts.Short);
+        await Until.TrueAsync(() => _gateOfClosed.LastAdmitted == "newer", Timeouts.Shorter);
     }
 
     [Fact]
@@ -65,7 +64,7 @@ public sealed class CallBackTests : IAsyncDisposable
         await StartAsync(connectTimeout: TimeSpan.FromSeconds(1));
         await UntilConnectedAsync();
         await Open.SendUntilTakenAsync(Closed, PeerChannel.Log, [7]);
-        (await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Short)).Frame.Should().Equal(7);
+        (await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shorter)).Frame.Should().Equal(7);
     }
 
     [Fact]
@@ -89,11 +88,14 @@ public sealed class CallBackTests : IAsyncDisposable
         Open.Network.SetPeer(Closed.Id, [proxy.Endpoint]);
         Closed.Start();
         Open.Start();
-        await Until.TrueAsync(() => Open.Network.ConnectedFor(Closed.Id) is not null, Timeouts.Short);
+        await Until.TrueAsync(() => Open.Network.ConnectedFor(Closed.Id) is not null, Timeouts.Shorter);
         Closed.Meet(Open);
 
-        await _oneWay.Task.WaitAsync(Timeouts.Short);
-        (await Open.Network.CallAsync(Closed.Id, "echo", new byte[] { 7 }, Timeouts.Short)).ToArray().Should().Equal(7);
+        await _oneWay.Task.WaitAsync(Timeouts.Shorter);
+        (await Open.Network.CallAsync(Closed.Id, "echo", new byte[] { 7 }, Timeouts.Shorter))
+            .ToArray()
+            .Should()
+            .Equal(7);
         Open.Network.RemovePeer(Closed.Id);
     }
 
@@ -102,9 +104,9 @@ public sealed class CallBackTests : IAsyncDisposable
     {
         await using var other = await Member.StartAsync(3, port: _closedPort);
         await StartAsync();
-        (await _oneWay.Task.WaitAsync(Timeouts.Short)).Should().Be("member ID mismatch: sent to 2, this is 3");
-        await Open.SendUntilTakenAsync(Closed, PeerChannel.Log, [7]).WaitAsync(Timeouts.Short);
-        (await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Short)).Frame.Should().Equal(7);
+        (await _oneWay.Task.WaitAsync(Timeouts.Shorter)).Should().Be("member ID mismatch: sent to 2, this is 3");
+        await Open.SendUntilTakenAsync(Closed, PeerChannel.Log, [7]).WaitAsync(Timeouts.Shorter);
+        (await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shorter)).Frame.Should().Equal(7);
     }
 
     [Fact]
@@ -131,31 +133,33 @@ public sealed class CallBackTests : IAsyncDisposable
         });
 
         using var giveUp = new CancellationTokenSource();
-        var hanging = FailureOfAsync("hang", 0, Timeouts.Short, giveUp.Token);
+        var hanging = FailureOfAsync("hang", 0, Timeouts.Shorter, giveUp.Token);
         var answers = await Task.WhenAll(
-            Enumerable.Range(0, 200).Select(i => Open.Network.CallAsync(Closed.Id, "echo", new[] { (byte)i }, Timeouts.Short))
+            Enumerable
+                .Range(0, 200)
+                .Select(i => Open.Network.CallAsync(Closed.Id, "echo", new[] { (byte)i }, Timeouts.Shorter))
         );
         answers
             .Select(static answer => (answer.Span[0], answer.Span[1]))
             .Should()
             .Equal(Enumerable.Range(0, 200).Select(static i => ((byte)1, (byte)i)));
-        await begun.Task.WaitAsync(Timeouts.Short);
+        await begun.Task.WaitAsync(Timeouts.Shorter);
         await giveUp.CancelAsync();
         (await hanging).Code.Should().Be(StatusCode.Canceled);
-        await cancelled.Task.WaitAsync(Timeouts.Short);
+        await cancelled.Task.WaitAsync(Timeouts.Shorter);
 
         var max = Open.Network.Options.CallBytesMax;
-        (await Open.Network.CallAsync(Closed.Id, "echo", new byte[max], Timeouts.Short)).Length.Should().Be(max + 1);
-        (await FailureOfAsync("echo", max + 1, Timeouts.Short)).Should().Be(GrpcTexts.TooLarge(max + 1, max));
-        (await FailureOfAsync("refuse", 0, Timeouts.Short))
+        (await Open.Network.CallAsync(Closed.Id, "echo", new byte[max], Timeouts.Shorter)).Length.Should().Be(max + 1);
+        (await FailureOfAsync("echo", max + 1, Timeouts.Shorter)).Should().Be(GrpcTexts.TooLarge(max + 1, max));
+        (await FailureOfAsync("refuse", 0, Timeouts.Shorter))
             .Should()
             .Be(new GrpcStatus(StatusCode.FailedPrecondition, "not a learner"));
-        (await FailureOfAsync("nothing", 0, Timeouts.Short))
+        (await FailureOfAsync("nothing", 0, Timeouts.Shorter))
             .Should()
             .Be(new GrpcStatus(StatusCode.Unimplemented, "unknown peer method nothing"));
         (await FailureOfAsync("hang", 0, TimeSpan.FromMilliseconds(50))).Code.Should().Be(StatusCode.DeadlineExceeded);
         _gateOfClosed.Refuses = true;
-        (await FailureOfAsync("echo", 0, Timeouts.Short)).Should().Be(Gate.Refusal.Status);
+        (await FailureOfAsync("echo", 0, Timeouts.Shorter)).Should().Be(Gate.Refusal.Status);
     }
 
     [Fact]
@@ -170,12 +174,12 @@ public sealed class CallBackTests : IAsyncDisposable
             return await new TaskCompletionSource<ReadOnlyMemory<byte>>().Task;
         });
         var hanging = FailureOfAsync("hang", 0, TimeSpan.FromHours(1));
-        await begun.Task.WaitAsync(Timeouts.Short);
+        await begun.Task.WaitAsync(Timeouts.Shorter);
         await Closed.Network.DisposeAsync();
-        (await hanging.WaitAsync(Timeouts.Short)).Code.Should().Be(StatusCode.Unavailable);
+        (await hanging.WaitAsync(Timeouts.Shorter)).Code.Should().Be(StatusCode.Unavailable);
         await Until.TrueAsync(
             () => Open.Network.ConnectedFor(Closed.Id) is null && !Open.Network.Counters.Single().IsOneWay,
-            Timeouts.Short
+            Timeouts.Shorter
         );
     }
 
@@ -202,12 +206,12 @@ public sealed class CallBackTests : IAsyncDisposable
                 Send(20);
                 return _twoWay.Task.IsCompleted && Open.CalledBackStreams == 0;
             },
-            Timeouts.Short
+            Timeouts.Shorter
         );
         Send(20);
         for (var expected = 0; expected < sent; expected++)
             BitConverter
-                .ToInt32((await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Short)).Frame)
+                .ToInt32((await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shorter)).Frame)
                 .Should()
                 .Be(expected);
         (Closed.Inbox.IsEmpty(PeerChannel.Log), _disconnections, Open.Network.Counters.Single().IsOneWay)
@@ -226,7 +230,7 @@ public sealed class CallBackTests : IAsyncDisposable
                 Open.Network.TrySend(Closed.Id, PeerChannel.Log, new byte[1]);
                 return _gateOfClosed.Refusals > 10;
             },
-            Timeouts.Short
+            Timeouts.Shorter
         );
         (Open.Network.ConnectedFor(Closed.Id), Closed.Inbox.IsEmpty(PeerChannel.Log), _oneWay.Task.IsCompleted)
             .Should()
@@ -243,7 +247,7 @@ public sealed class CallBackTests : IAsyncDisposable
         // connect fails.
         var dropped = Open.Network.Counters.Single().FramesDropped;
         Open.Network.TrySend(Closed.Id, PeerChannel.Snapshot, new byte[1]).Should().BeTrue();
-        await Until.TrueAsync(() => Open.Network.Counters.Single().FramesDropped > dropped, Timeouts.Short);
+        await Until.TrueAsync(() => Open.Network.Counters.Single().FramesDropped > dropped, Timeouts.Shorter);
         Closed.Inbox.IsEmpty(PeerChannel.Snapshot).Should().BeTrue();
     }
 
@@ -267,7 +271,7 @@ public sealed class CallBackTests : IAsyncDisposable
             head += (char)older.GetStream().ReadByte();
 
         var failures = open.Network.Counters.Single().SendFailures;
-        await Until.TrueAsync(() => open.Network.Counters.Single().SendFailures > failures + 10, Timeouts.Short);
+        await Until.TrueAsync(() => open.Network.Counters.Single().SendFailures > failures + 10, Timeouts.Shorter);
         older.Available.Should().Be(0);
     }
 
@@ -277,7 +281,7 @@ public sealed class CallBackTests : IAsyncDisposable
             await member.DisposeAsync();
     }
 
-    private Task StartAsync() => StartAsync(Timeouts.Short);
+    private Task StartAsync() => StartAsync(Timeouts.Shorter);
 
     private async Task StartAsync(TimeSpan connectTimeout)
     {
@@ -303,7 +307,13 @@ public sealed class CallBackTests : IAsyncDisposable
             await Member.StartAsync(
                 2,
                 new PeerEvents { OnOwnUrlUnreachable = peer => _told.TrySetResult(peer) },
-                options => options with { Gate = _gateOfClosed, ConnectTimeout = Timeouts.Short, RedialAfter = Timeouts.Short }
+                options =>
+                    options with
+                    {
+                        Gate = _gateOfClosed,
+                        ConnectTimeout = Timeouts.Shorter,
+                        RedialAfter = Timeouts.Shorter,
+                    }
             )
         );
         Open.Network.SetPeer(Closed.Id, [$"http://127.0.0.1:{_closedPort}"]);
@@ -318,7 +328,7 @@ public sealed class CallBackTests : IAsyncDisposable
                 _oneWay.Task.IsCompleted
                 && Open.CalledBackStreams == 2
                 && Open.Network.ConnectedFor(Closed.Id) is not null,
-            Timeouts.Short
+            Timeouts.Shorter
         );
 
     private async Task<GrpcStatus> FailureOfAsync(

@@ -1,4 +1,3 @@
-using KvStore.Testing;
 using System.Collections.Concurrent;
 using System.IO.Pipelines;
 using System.Net;
@@ -6,6 +5,7 @@ using System.Net.Sockets;
 using System.Text;
 using KvStore.Grpc.Server;
 using KvStore.Primitives;
+using KvStore.Testing;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -21,7 +21,6 @@ namespace KvStore.PeerTransport.Tests;
 /// </summary>
 public sealed class LostPeerTests : ILoggerProvider, ILogger
 {
-
     private readonly ConcurrentQueue<string> _warnings = new();
     private readonly TaskCompletionSource _lost = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -91,11 +90,11 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
                 )
             );
         var answer = new byte[12];
-        await peer.GetStream().ReadExactlyAsync(answer).AsTask().WaitAsync(Timeouts.Brief);
+        await peer.GetStream().ReadExactlyAsync(answer).AsTask().WaitAsync(Timeouts.Shortest);
         Encoding.ASCII.GetString(answer).Should().Be("HTTP/1.1 101");
 
         _lost.SetResult();
-        await streamEnded.Task.WaitAsync(Timeouts.Brief);
+        await streamEnded.Task.WaitAsync(Timeouts.Shortest);
         await app.StopAsync();
 
         _warnings.IsEmpty.Should().BeTrue(string.Join('\n', _warnings));

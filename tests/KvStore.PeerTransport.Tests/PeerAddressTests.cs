@@ -10,32 +10,33 @@ namespace KvStore.PeerTransport.Tests;
 /// </summary>
 public sealed class PeerAddressTests
 {
-
-    private static readonly MemberId Lost = new(7);
+    private static readonly MemberId _lost = new(7);
 
     [Theory]
     [InlineData("http://:2380")]
     [InlineData("http://a,b:2380")]
-    public async Task Stored_ThatCannotBeDialled_IsAMemberThatIsNotReachable(string url)
+    public async Task StoredUrl_ThatCannotBeDialled_MakesTheMemberUnreachable(string url)
     {
         var reason = new TaskCompletionSource<(MemberId, string)>();
         await using var a = await Member.StartAsync(
             1,
             new PeerEvents { OnUnreachable = (member, why) => reason.TrySetResult((member, why)) }
         );
-        await using var b = await Member.StartAsync(Lost.Value);
-        a.Network.SetPeer(Lost, [url]);
+        await using var b = await Member.StartAsync(_lost.Value);
+        a.Network.SetPeer(_lost, [url]);
         a.Start();
         b.Start();
-        var (member, why) = await reason.Task.WaitAsync(Timeouts.Brief);
-        member.Should().Be(Lost);
+        var (member, why) = await reason.Task.WaitAsync(Timeouts.Shortest);
+        member.Should().Be(_lost);
         why.Should().Contain($"URL address does not have the form \"host:port\": {url}");
-        (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().Be(Lost);
+        (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().Be(_lost);
 
         // Gives the unreachable member a valid address, as an operator would.
         a.Meet(b);
-        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
-        (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief)).Frame.Should().Equal(new byte[] { 1 });
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
+        (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest))
+            .Frame.Should()
+            .Equal(new byte[] { 1 });
     }
 
     [Fact]
@@ -51,9 +52,9 @@ public sealed class PeerAddressTests
         a.Meet(b);
         a.Start();
         b.Start();
-        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
         (
-            (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief)) is var (from, frame)
+            (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest)) is var (from, frame)
                 ? (from, frame.Length)
                 : default
         )
@@ -96,7 +97,7 @@ public sealed class PeerAddressTests
         string[] urls = [.. Enumerable.Range(1, 20_000).Select(static port => $"http://127.0.0.1:{port}")];
         network.SetPeer(new MemberId(2), ["http://127.0.0.1:1"]);
         var before = GC.GetAllocatedBytesForCurrentThread();
-        network.SetPeer(Lost, urls);
+        network.SetPeer(_lost, urls);
         (GC.GetAllocatedBytesForCurrentThread() - before).Should().BeInRange(0, 4 * 1024 * 1024);
     }
 

@@ -1,12 +1,11 @@
-using KvStore.Testing;
 using KvStore.Primitives;
+using KvStore.Testing;
 
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>Small request/response calls between members.</summary>
 public sealed class PeerCallTests
 {
-
     [Fact]
     public async Task Call_Answered_CarriesBytesAndTheCaller()
     {
@@ -14,7 +13,7 @@ public sealed class PeerCallTests
         pair.B.Network.Handle("lease.renew", (from, request, _) =>
             ValueTask.FromResult<ReadOnlyMemory<byte>>(new[] { (byte)from.Value, request.Span[0] })
         );
-        var answer = await pair.A.Network.CallAsync(pair.B.Id, "lease.renew", new byte[] { 9 }, Timeouts.Brief);
+        var answer = await pair.A.Network.CallAsync(pair.B.Id, "lease.renew", new byte[] { 9 }, Timeouts.Shortest);
         answer.ToArray().Should().Equal(1, 9);
     }
 
@@ -26,7 +25,7 @@ public sealed class PeerCallTests
             throw new GrpcException(StatusCode.FailedPrecondition, "etcdserver: can only promote a learner member")
         );
         var thrown = (
-            await Awaiting(() => pair.A.Network.CallAsync(pair.B.Id, "promote", default, Timeouts.Brief))
+            await Awaiting(() => pair.A.Network.CallAsync(pair.B.Id, "promote", default, Timeouts.Shortest))
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).Which;
@@ -34,13 +33,13 @@ public sealed class PeerCallTests
             .Status.Should()
             .Be(new GrpcStatus(StatusCode.FailedPrecondition, "etcdserver: can only promote a learner member"));
         var unknown = (
-            await Awaiting(() => pair.A.Network.CallAsync(pair.B.Id, "nothing", default, Timeouts.Brief))
+            await Awaiting(() => pair.A.Network.CallAsync(pair.B.Id, "nothing", default, Timeouts.Shortest))
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).Which;
         unknown.Status.Should().Be(new GrpcStatus(StatusCode.Unimplemented, "unknown peer method nothing"));
         var nobody = (
-            await Awaiting(() => pair.A.Network.CallAsync(new MemberId(77), "nothing", default, Timeouts.Brief))
+            await Awaiting(() => pair.A.Network.CallAsync(new MemberId(77), "nothing", default, Timeouts.Shortest))
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).Which;
@@ -55,7 +54,7 @@ public sealed class PeerCallTests
         pair.B.Network.Handle("big", (_, _, _) => ValueTask.FromResult<ReadOnlyMemory<byte>>(default));
         var max = pair.B.Network.Options.CallBytesMax;
         var thrown = (
-            await Awaiting(() => pair.A.Network.CallAsync(pair.B.Id, "big", new byte[max + 1], Timeouts.Brief))
+            await Awaiting(() => pair.A.Network.CallAsync(pair.B.Id, "big", new byte[max + 1], Timeouts.Shortest))
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).Which;
@@ -77,11 +76,13 @@ public sealed class PeerCallTests
             "members",
             default,
             tls: null,
-            Timeouts.Brief
+            Timeouts.Shortest
         );
         answer.ToArray().Should().Equal(0);
         var thrown = (
-            await Awaiting(() => PeerNetwork.AskAsync(member.Urls, "lease.renew", default, tls: null, Timeouts.Brief))
+            await Awaiting(() =>
+                    PeerNetwork.AskAsync(member.Urls, "lease.renew", default, tls: null, Timeouts.Shortest)
+                )
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).Which;
@@ -103,7 +104,7 @@ public sealed class PeerCallTests
         a.Meet(b);
         a.Start();
         b.Start();
-        var (member, trip) = await measured.Task.WaitAsync(Timeouts.Brief);
+        var (member, trip) = await measured.Task.WaitAsync(Timeouts.Shortest);
         member.Should().Be(b.Id);
         trip.Should().BeGreaterThan(TimeSpan.Zero);
     }

@@ -4,7 +4,7 @@ namespace KvStore.PeerTransport.Tests;
 
 public sealed class PeerClockTests
 {
-    private static readonly DateTimeOffset Sent = DateTimeOffset.UnixEpoch.AddYears(50);
+    private static readonly DateTimeOffset _sent = DateTimeOffset.UnixEpoch.AddYears(50);
 
     [Theory]
     [InlineData(-3, 3.0)]
@@ -13,12 +13,12 @@ public sealed class PeerClockTests
     [InlineData(12, 2.0)]
     public void Drift_IsWhatARoundTripOfTenSecondsCannotExplain(int peerSeconds, double? expected)
     {
-        var drift = PeerClock.HighDrift(PeerClock.Answer(Sent.AddSeconds(peerSeconds)), Sent, Sent.AddSeconds(10));
+        var drift = PeerClock.HighDrift(PeerClock.Answer(_sent.AddSeconds(peerSeconds)), _sent, _sent.AddSeconds(10));
         (drift?.TotalSeconds).Should().Be(expected);
     }
 
     [Fact]
-    public void Answer_OfAnOlderRelease_ShowsNoDrift() => PeerClock.HighDrift([], Sent, Sent).Should().BeNull();
+    public void Answer_OfAnOlderRelease_ShowsNoDrift() => PeerClock.HighDrift([], _sent, _sent).Should().BeNull();
 
     [Fact]
     public async Task Peer_WhoseClockIsAhead_IsReported()

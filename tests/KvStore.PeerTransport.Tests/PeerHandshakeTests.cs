@@ -1,14 +1,13 @@
-using KvStore.Testing;
 using System.Net;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Testing;
 
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>The handshake refuses invalid peers, and both sides report the reason.</summary>
 public sealed class PeerHandshakeTests
 {
-
     [Fact]
     public async Task Cluster_Wrong_IsRefusedAndBothSidesSayWhy()
     {
@@ -28,8 +27,8 @@ public sealed class PeerHandshakeTests
         a.Start();
         b.Start();
         var refusal = PeerAnswer.Refuse(PeerRefusal.OtherCluster, "cluster ID mismatch: remote bad, local c1");
-        (await heard.Task.WaitAsync(Timeouts.Brief)).Should().Be(refusal);
-        var (remote, from, why) = await said.Task.WaitAsync(Timeouts.Brief);
+        (await heard.Task.WaitAsync(Timeouts.Shortest)).Should().Be(refusal);
+        var (remote, from, why) = await said.Task.WaitAsync(Timeouts.Shortest);
         ((IPEndPoint)remote!).Address.Should().Be(own);
         (from, why).Should().Be((a.Id, refusal));
         b.Inbox.IsEmpty(PeerChannel.Log).Should().BeTrue();
@@ -47,7 +46,7 @@ public sealed class PeerHandshakeTests
         a.Network.SetPeer(new MemberId(3), b.Urls);
         a.Start();
         b.Start();
-        (await heard.Task.WaitAsync(Timeouts.Brief))
+        (await heard.Task.WaitAsync(Timeouts.Shortest))
             .Should()
             .Be(PeerAnswer.Refuse(PeerRefusal.OtherMember, "member ID mismatch: sent to 3, this is 2"));
     }
@@ -70,7 +69,7 @@ public sealed class PeerHandshakeTests
         a.Network.SetPeer(removed, successor.Urls);
         successor.Start();
         a.Start();
-        SpinWait.SpinUntil(() => a.Network.WasRemoved(removed), Timeouts.Brief).Should().BeTrue();
+        SpinWait.SpinUntil(() => a.Network.WasRemoved(removed), Timeouts.Shortest).Should().BeTrue();
         (a.Network.TrySend(removed, PeerChannel.Control, new byte[1]), refusals).Should().Be((false, 0));
     }
 
@@ -87,10 +86,10 @@ public sealed class PeerHandshakeTests
         a.Meet(b);
         a.Start();
         b.Start();
-        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
-        await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief);
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
+        await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest);
         b.Network.RemovePeer(a.Id);
-        (await heard.Task.WaitAsync(Timeouts.Brief)).Should().Be(PeerAnswer.Removed);
+        (await heard.Task.WaitAsync(Timeouts.Shortest)).Should().Be(PeerAnswer.Removed);
         b.Network.TrySend(a.Id, PeerChannel.Log, new byte[1]).Should().BeFalse();
     }
 

@@ -6,7 +6,6 @@ namespace KvStore.PeerTransport.Tests;
 
 public sealed class PeerNetworkTests
 {
-
     [Theory]
     [InlineData(PeerChannel.Control)]
     [InlineData(PeerChannel.Log)]
@@ -22,9 +21,9 @@ public sealed class PeerNetworkTests
 
         for (var i = 0; i < 200; i++)
         {
-            var atB = await pair.B.Inbox.NextAsync(channel).AsTask().WaitAsync(Timeouts.Brief);
+            var atB = await pair.B.Inbox.NextAsync(channel).AsTask().WaitAsync(Timeouts.Shortest);
             (atB.From, BitConverter.ToInt32(atB.Frame)).Should().Be((pair.A.Id, i));
-            var atA = await pair.A.Inbox.NextAsync(channel).AsTask().WaitAsync(Timeouts.Brief);
+            var atA = await pair.A.Inbox.NextAsync(channel).AsTask().WaitAsync(Timeouts.Shortest);
             (atA.From, BitConverter.ToInt32(atA.Frame)).Should().Be((pair.B.Id, -i));
         }
     }
@@ -40,7 +39,7 @@ public sealed class PeerNetworkTests
                 .BeTrue();
         foreach (var size in sizes)
         {
-            var (_, frame) = await pair.B.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief);
+            var (_, frame) = await pair.B.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest);
             frame.Length.Should().Be(size);
             Assert.All(frame.Take(10), b => b.Should().Be((byte)size));
         }
@@ -55,13 +54,13 @@ public sealed class PeerNetworkTests
         for (var i = 0; i < 20; i++)
             pair.A.Network.TrySend(pair.B.Id, PeerChannel.Log, new byte[100_000 + i]).Should().BeTrue();
         pair.A.Network.TrySend(pair.B.Id, PeerChannel.Control, "vote"u8.ToArray()).Should().BeTrue();
-        var control = await pair.B.Inbox.NextAsync(PeerChannel.Control).AsTask().WaitAsync(Timeouts.Brief);
+        var control = await pair.B.Inbox.NextAsync(PeerChannel.Control).AsTask().WaitAsync(Timeouts.Shortest);
         control.Frame.Should().Equal("vote"u8.ToArray());
         pair.B.Inbox.IsEmpty(PeerChannel.Log).Should().BeTrue();
 
         Volatile.Write(ref open, true);
         for (var i = 0; i < 20; i++)
-            (await pair.B.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief))
+            (await pair.B.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest))
                 .Frame.Length.Should()
                 .Be(100_000 + i);
     }
@@ -76,7 +75,7 @@ public sealed class PeerNetworkTests
         await using var pair = await Pair.StartAsync();
         pair.B.Inbox.Takes = channel => channel != PeerChannel.Control;
         pair.A.Network.TrySend(pair.B.Id, PeerChannel.Control, "vote"u8.ToArray()).Should().BeTrue();
-        await Until.TrueAsync(() => pair.B.Network.Counters.Sum(peer => peer.ReceiveFailures) != 0, Timeouts.Brief);
+        await Until.TrueAsync(() => pair.B.Network.Counters.Sum(peer => peer.ReceiveFailures) != 0, Timeouts.Shortest);
         pair.B.Network.Counters.Sum(peer => peer.ReceiveFailures).Should().Be(1);
     }
 
@@ -118,15 +117,15 @@ public sealed class PeerNetworkTests
         a.Meet(b);
         await b.DisposeAsync();
         a.Start();
-        var (unreached, why) = await reason.Task.WaitAsync(Timeouts.Brief);
+        var (unreached, why) = await reason.Task.WaitAsync(Timeouts.Shortest);
         unreached.Should().Be(new MemberId(2));
         why.Should().Contain("connection refused");
-        (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().Be(new MemberId(2));
+        (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().Be(new MemberId(2));
 
         await using var again = await Member.StartAsync(2, port: port);
         again.Start();
-        await a.SendUntilTakenAsync(again, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
-        (await again.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief))
+        await a.SendUntilTakenAsync(again, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
+        (await again.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest))
             .Frame.Should()
             .Equal(new byte[] { 1 });
         down.Task.IsCompleted.Should().BeFalse();
@@ -154,16 +153,16 @@ public sealed class PeerNetworkTests
         a.Meet(b);
         a.Start();
         b.Start();
-        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
-        await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief);
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
+        await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest);
         await b.DisposeAsync();
-        await lost.Task.WaitAsync(Timeouts.Brief);
-        (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().Be(new MemberId(2));
+        await lost.Task.WaitAsync(Timeouts.Shortest);
+        (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().Be(new MemberId(2));
 
         await using var again = await Member.StartAsync(2, port: port);
         again.Start();
-        await a.SendUntilTakenAsync(again, PeerChannel.Log, [2]).WaitAsync(Timeouts.Brief);
-        (await again.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief))
+        await a.SendUntilTakenAsync(again, PeerChannel.Log, [2]).WaitAsync(Timeouts.Shortest);
+        (await again.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest))
             .Frame.Should()
             .Equal(new byte[] { 2 });
     }
@@ -181,15 +180,15 @@ public sealed class PeerNetworkTests
         a.Meet(b);
         a.Start();
         b.Start();
-        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
         // Discards earlier reports of an unreachable peer, which are correct if a busy machine stalled the first
         // attempts to connect.
         while (a.Inbox.Unreachable.TryRead(out _)) { }
-        await a.SendUntilTakenAsync(b, PeerChannel.Snapshot, new byte[2_000]).WaitAsync(Timeouts.Brief);
-        (await lost.Task.WaitAsync(Timeouts.Brief)).Should().Be(PeerChannel.Snapshot);
+        await a.SendUntilTakenAsync(b, PeerChannel.Snapshot, new byte[2_000]).WaitAsync(Timeouts.Shortest);
+        (await lost.Task.WaitAsync(Timeouts.Shortest)).Should().Be(PeerChannel.Snapshot);
         // Once a frame arrives on a new snapshot stream, all effects of the old stream's loss have happened.
         a.Network.TrySend(b.Id, PeerChannel.Snapshot, new byte[] { 3 }).Should().BeTrue();
-        (await b.Inbox.NextAsync(PeerChannel.Snapshot).AsTask().WaitAsync(Timeouts.Brief)).Frame.Should().Equal(3);
+        (await b.Inbox.NextAsync(PeerChannel.Snapshot).AsTask().WaitAsync(Timeouts.Shortest)).Frame.Should().Equal(3);
         a.Inbox.Unreachable.TryRead(out _).Should().BeFalse();
     }
 
@@ -207,11 +206,11 @@ public sealed class PeerNetworkTests
         a.Start();
         b.Start();
         b.Meet(a);
-        await b.SendUntilTakenAsync(a, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
-        await a.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief);
+        await b.SendUntilTakenAsync(a, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
+        await a.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest);
         // Member a knows member b only from b's handshake. The URL in it is wrong, so a asks b to call back.
-        await a.SendUntilTakenAsync(b, PeerChannel.Log, [2]).WaitAsync(Timeouts.Brief);
-        (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief)).Frame.Should().Equal(2);
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [2]).WaitAsync(Timeouts.Shortest);
+        (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest)).Frame.Should().Equal(2);
         port.Should().NotBe(0);
     }
 }

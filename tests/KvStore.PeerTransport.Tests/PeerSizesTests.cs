@@ -1,5 +1,5 @@
-using KvStore.Testing;
 using KvStore.Platform;
+using KvStore.Testing;
 
 namespace KvStore.PeerTransport.Tests;
 
@@ -9,7 +9,6 @@ namespace KvStore.PeerTransport.Tests;
 /// </summary>
 public sealed class PeerSizesTests
 {
-
     [Fact]
     public async Task Member_SaysWhatItTakes_LargerFramesAreNotSent()
     {
@@ -26,12 +25,12 @@ public sealed class PeerSizesTests
         other.Meet(small);
         small.Start();
         other.Start();
-        await small.SendUntilTakenAsync(other, PeerChannel.Log, [1]).WaitAsync(Timeouts.Brief);
-        await other.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief);
+        await small.SendUntilTakenAsync(other, PeerChannel.Log, [1]).WaitAsync(Timeouts.Shortest);
+        await other.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest);
         other.Network.FrameBytesMax(small.Id).Should().Be(said);
-        await other.SendUntilTakenAsync(small, PeerChannel.Log, [2]).WaitAsync(Timeouts.Brief);
+        await other.SendUntilTakenAsync(small, PeerChannel.Log, [2]).WaitAsync(Timeouts.Shortest);
         other.Network.TrySend(small.Id, PeerChannel.Log, new byte[said + 1]).Should().BeFalse();
-        (await small.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Brief)).Frame.Should().Equal(2);
+        (await small.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest)).Frame.Should().Equal(2);
     }
 
     [Theory]
@@ -59,6 +58,8 @@ public sealed class PeerSizesTests
         await using var pair = await Pair.StartAsync();
         var answer = new byte[3 * pair.B.Network.Options.CallBytesMax];
         pair.B.Network.Handle("keys", (_, _, _) => ValueTask.FromResult<ReadOnlyMemory<byte>>(answer));
-        (await pair.A.Network.CallAsync(pair.B.Id, "keys", default, Timeouts.Brief)).Length.Should().Be(answer.Length);
+        (await pair.A.Network.CallAsync(pair.B.Id, "keys", default, Timeouts.Shortest))
+            .Length.Should()
+            .Be(answer.Length);
     }
 }

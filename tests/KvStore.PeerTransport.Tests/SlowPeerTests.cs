@@ -1,9 +1,9 @@
-using KvStore.Testing;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Testing;
 
 namespace KvStore.PeerTransport.Tests;
 
@@ -26,8 +26,8 @@ public sealed class SlowPeerTests : IDisposable
     public async Task Stream_ThatIsAcceptedLate_IsReportedMeanwhile_AndThenUsed()
     {
         await using var member = await StartAsync(SlowUrl);
-        using var first = await _slow.AcceptSocketAsync().WaitAsync(Timeouts.Medium);
-        await _stalled.Task.WaitAsync(Timeouts.Medium);
+        using var first = await _slow.AcceptSocketAsync().WaitAsync(Timeouts.Usual);
+        await _stalled.Task.WaitAsync(Timeouts.Usual);
 
         await first.SendAsync(
             Encoding.ASCII.GetBytes(
@@ -35,7 +35,7 @@ public sealed class SlowPeerTests : IDisposable
             )
         );
 
-        await Awaiting(() => _connected.Task.WaitAsync(Timeouts.Medium)).Should().NotThrowAsync();
+        await Awaiting(() => _connected.Task.WaitAsync(Timeouts.Usual)).Should().NotThrowAsync();
     }
 
     [Theory]
@@ -48,9 +48,9 @@ public sealed class SlowPeerTests : IDisposable
         await using var member = await StartAsync(hasOtherUrl ? [SlowUrl, .. peer.Urls] : [SlowUrl]);
         peer.Meet(member);
 
-        await member.SendUntilTakenAsync(peer, PeerChannel.Log, [7]).WaitAsync(Timeouts.Medium);
+        await member.SendUntilTakenAsync(peer, PeerChannel.Log, [7]).WaitAsync(Timeouts.Usual);
 
-        (await peer.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Medium)).Frame.Should().Equal(7);
+        (await peer.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Usual)).Frame.Should().Equal(7);
     }
 
     private async Task<Member> StartAsync(params string[] urls)

@@ -46,7 +46,7 @@ public sealed class ProxyCommandTests(Members members)
             .Should()
             .Contain("Snapshot saved");
         proxy.Signal(ChildProcess.SignalTerminate);
-        await proxy.WaitForExitAsync(Timeouts.Long);
+        await proxy.WaitForExitAsync(Timeouts.Longer);
         proxy.ExitCode.Should().Be(0, proxy.Errors);
     }
 
@@ -69,7 +69,7 @@ public sealed class ProxyCommandTests(Members members)
 
         foreach (var call in new[] { waiting, watches.NextAsync(), keepAlives.Call.MoveNextAsync().AsTask() })
             (await StatusOfAsync(call)).Should().Be(_stopped);
-        await proxy.WaitForExitAsync(Timeouts.Long);
+        await proxy.WaitForExitAsync(Timeouts.Longer);
         proxy.ExitCode.Should().Be(0, proxy.Errors);
         await Until.TrueAsync(async () =>
             (await EtcdctlAsync(await members.EndpointAsync(Ours), "get", $"stop/{lease:x}")).Length == 0
@@ -87,7 +87,7 @@ public sealed class ProxyCommandTests(Members members)
         await using var proxy = await RunningProxy.GrpcAsync(held.LocalEndpoint.ToString()!, options =>
             options with
             {
-                StopTime = memberAnswers ? Timeouts.Long : TimeSpan.Zero,
+                StopTime = memberAnswers ? Timeouts.Longer : TimeSpan.Zero,
             }
         );
         using var watches = proxy.Client.Watches();
@@ -96,7 +96,7 @@ public sealed class ProxyCommandTests(Members members)
             1
         );
         var put = proxy.Client.PutAsync("open");
-        using var connection = await held.AcceptTcpClientAsync().WaitAsync(Timeouts.Long);
+        using var connection = await held.AcceptTcpClientAsync().WaitAsync(Timeouts.Longer);
 
         var stopping = proxy.StopAsync();
         (await StatusOfAsync(watches.NextAsync())).Should().Be(_stopped);

@@ -42,11 +42,7 @@ public sealed class ProxyFailoverTests
         await Until.TrueAsync(async () =>
         {
             // A member is unavailable during an election, which a busy machine may cause.
-            var status = proxy.Client.CallAsync(
-                GrpcPaths.Status,
-                new StatusRequest(),
-                StatusResponse.Parser
-            );
+            var status = proxy.Client.CallAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
             return (await StatusOfAsync(status)).Code != StatusCode.Unavailable
                 && answering.Add((await status).Header.MemberId)
                 && answering.Count == 3;

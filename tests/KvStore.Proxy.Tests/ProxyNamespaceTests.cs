@@ -106,7 +106,7 @@ public sealed class ProxyNamespaceTests(Members members)
             LeaderResponse.Parser
         );
 
-        (await observer.MoveNextAsync().AsTask().WaitAsync(Timeouts.Long)).Should().BeTrue();
+        (await observer.MoveNextAsync().AsTask().WaitAsync(Timeouts.Longer)).Should().BeTrue();
         observer.Current.Kv.Key.ToStringUtf8().Should().Be($"vote/{lease:x}");
         (await client.GetAsync("\0", "\0")).Should().Be($"lock/{lease:x}= vote/{lease:x}=me");
         await client.CallAsync(Paths.Unlock, new UnlockRequest { Key = held.Key });
@@ -126,7 +126,7 @@ public sealed class ProxyNamespaceTests(Members members)
             RangeStreamResponse.Parser
         );
 
-        (await range.MoveNextAsync().AsTask().WaitAsync(Timeouts.Long)).Should().BeTrue();
+        (await range.MoveNextAsync().AsTask().WaitAsync(Timeouts.Longer)).Should().BeTrue();
         range.Current.RangeResponse.Kvs.Single().Key.ToStringUtf8().Should().Be("k");
     }
 }

@@ -88,7 +88,7 @@ public sealed class ProxyOrderingTests : IAsyncLifetime
         var answer = await _proxy.Client.Channel.UnaryAsync(
             path,
             request.ToByteArray(),
-            new Grpc.Client.CallOptions { Timeout = Timeouts.Long }
+            new Grpc.Client.CallOptions { Timeout = Timeouts.Longer }
         );
         var response =
             path == Paths.RangeStream

@@ -28,7 +28,8 @@ public sealed class ProxySilenceTests(Members members)
         frozen.Set(LinkFault.Freezes);
         other.Set(LinkFault.None);
 
-        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => proxy.Client.GetAsync("silence"))).WaitAsync(Timeouts.Long);
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => proxy.Client.GetAsync("silence")))
+            .WaitAsync(Timeouts.Longer);
         var written = await proxy.Client.PutAsync("silence");
         (await watches.ReadUpToAsync(written)).Should().Equal(written);
         (await keepAlives.RenewAsync(lease)).Should().Be(600);

@@ -35,7 +35,7 @@ public sealed class TcpGatewayTests
         member.Start();
 
         using var client = await ConnectAsync(IPEndPoint.Parse(gateway.Address));
-        using var served = await member.AcceptSocketAsync().WaitAsync(Timeouts.Long);
+        using var served = await member.AcceptSocketAsync().WaitAsync(Timeouts.Longer);
 
         await SendAllAsync(client, served);
         gateway.Log.Should().ContainInOrder("deactivated endpoint", "activated");
@@ -55,14 +55,14 @@ public sealed class TcpGatewayTests
                 Targets = [new(EndpointName.Parse(member.LocalEndpoint.ToString()!))],
                 RetryDelay = TimeSpan.Zero,
                 ConnectionsMax = 1,
-                StopTime = isInTime ? 2 * Timeouts.Long : TimeSpan.Zero,
+                StopTime = isInTime ? 2 * Timeouts.Longer : TimeSpan.Zero,
                 OnActivated = _ => { },
                 OnDeactivated = (_, _) => { },
                 OnRefused = _ => { },
             }
         ).RunAsync(listener.Server, stop.Token);
         using var client = await ConnectAsync(listener.LocalEndpoint);
-        using var served = await member.AcceptSocketAsync().WaitAsync(Timeouts.Long);
+        using var served = await member.AcceptSocketAsync().WaitAsync(Timeouts.Longer);
         using (var surplus = await ConnectAsync(listener.LocalEndpoint))
             (await ReadAllAsync(surplus)).Should().BeEmpty();
         await SendAllAsync(client, served);
@@ -73,7 +73,7 @@ public sealed class TcpGatewayTests
             await SendAllAsync(served, client);
         else
             (await ReadAllAsync(client)).Should().BeEmpty();
-        await running.WaitAsync(Timeouts.Long);
+        await running.WaitAsync(Timeouts.Longer);
     }
 
     [Fact]
@@ -104,13 +104,13 @@ public sealed class TcpGatewayTests
             }
         ).RunAsync(listener.Server, stop.Token);
         using var client = await ConnectAsync(listener.LocalEndpoint);
-        using var served = await member.AcceptSocketAsync().WaitAsync(Timeouts.Long);
+        using var served = await member.AcceptSocketAsync().WaitAsync(Timeouts.Longer);
 
         await SendAllAsync(client, served);
 
-        (await reason.Task.WaitAsync(Timeouts.Long)).Should().Be("i/o timeout: the DNS lookup takes too long");
+        (await reason.Task.WaitAsync(Timeouts.Longer)).Should().Be("i/o timeout: the DNS lookup takes too long");
         await stop.CancelAsync();
-        await running.WaitAsync(Timeouts.Long);
+        await running.WaitAsync(Timeouts.Longer);
     }
 
     private static async Task<Socket> ConnectAsync(EndPoint address)
@@ -128,7 +128,7 @@ public sealed class TcpGatewayTests
         var data = new byte[1 << 20];
         new Random(1).NextBytes(data);
         var reading = ReadAllAsync(to);
-        await from.SendAsync(data).WaitAsync(Timeouts.Long);
+        await from.SendAsync(data).WaitAsync(Timeouts.Longer);
         from.Shutdown(SocketShutdown.Send);
         (await reading).AsSpan().SequenceEqual(data).Should().BeTrue();
     }
@@ -137,7 +137,7 @@ public sealed class TcpGatewayTests
     {
         using var all = new MemoryStream();
         var buffer = new byte[64 * 1024];
-        while (await socket.ReceiveAsync(buffer).WaitAsync(Timeouts.Long) is > 0 and var length)
+        while (await socket.ReceiveAsync(buffer).WaitAsync(Timeouts.Longer) is > 0 and var length)
             all.Write(buffer, 0, length);
         return all.ToArray();
     }

@@ -7,7 +7,7 @@ namespace KvStore.StateMachine.Tests;
 public sealed class EtcdErrorsTests
 {
     // etcd's server sends these errors with the code Unknown, although etcd's own table gives them other codes.
-    private static readonly string[] SentAsUnknown =
+    private static readonly string[] _sentAsUnknown =
     [
         "etcdserver: re-configuration failed due to not enough started members",
         "etcdserver: too many requests",
@@ -32,7 +32,7 @@ public sealed class EtcdErrorsTests
     public void EveryErrorOfEtcd_IsInTheTable_WithItsCode(string code, string text)
     {
         var error = All().Should().ContainSingle(error => error.Text == text).Which;
-        error.Code.Should().Be(SentAsUnknown.Contains(text) ? GrpcCode.Unknown : Enum.Parse<GrpcCode>(code));
+        error.Code.Should().Be(_sentAsUnknown.Contains(text) ? GrpcCode.Unknown : Enum.Parse<GrpcCode>(code));
     }
 
     [Fact]

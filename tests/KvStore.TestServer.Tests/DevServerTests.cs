@@ -1,8 +1,8 @@
-using KvStore.Testing;
 using System.CommandLine;
 using KvStore.Client;
 using KvStore.DevServer;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.TestServer.Tests;
 
@@ -19,13 +19,13 @@ public sealed class DevServerTests : ServerFixture
             log,
             stop.Token
         );
-        using var client = new KvClient(await log.Endpoint.Task.WaitAsync(Timeouts.Medium));
+        using var client = new KvClient(await log.Endpoint.Task.WaitAsync(Timeouts.Usual));
 
         var member = (await client.Cluster.ListAsync(new MemberListRequest())).Members.Single();
         await stop.CancelAsync();
 
         (member.Name, member.ClientURLs.Single()).Should().Be(("laptop", "http://kv.test:2379"));
-        (await run.WaitAsync(Timeouts.Medium)).Should().Be(0);
+        (await run.WaitAsync(Timeouts.Usual)).Should().Be(0);
         log.ToString().Should().Contain("Its data is in memory and is lost when it stops.");
     }
 

@@ -1,10 +1,10 @@
-using KvStore.Testing;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.TestServer.Tests;
 
@@ -212,6 +212,6 @@ public sealed class KvStoreTestServerTests : ServerFixture
                 .Watch.WatchAsync("key", new WatchOptions { From = after.Revision.Next })
                 .FirstAsync(batch => !batch.IsProgress)
                 .AsTask()
-                .WaitAsync(Timeouts.Medium)
+                .WaitAsync(Timeouts.Usual)
         ).Events[0];
 }

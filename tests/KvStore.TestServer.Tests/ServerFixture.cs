@@ -5,7 +5,6 @@ namespace KvStore.TestServer.Tests;
 /// <summary>Gives each test a server of its own with a frozen clock, and a client.</summary>
 public abstract class ServerFixture : IAsyncLifetime
 {
-
     protected static TimeSpan Minute { get; } = TimeSpan.FromMinutes(1);
 
     protected static TimeSpan OneTick { get; } = TimeSpan.FromTicks(1);

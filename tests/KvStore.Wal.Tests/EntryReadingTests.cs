@@ -103,7 +103,7 @@ public sealed class EntryReadingTests
     }
 
     [Fact]
-    public void KeptSegments_OnAFullDisk_GoAtTheStart()
+    public void KeptSegments_OnAFullDisk_AreDeletedAtStartup()
     {
         var fixture = WithKeptSegments();
         fixture.Disk.CapacityBytes = fixture.Disk.UsedBytes;

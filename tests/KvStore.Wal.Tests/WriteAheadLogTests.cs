@@ -366,7 +366,7 @@ public sealed class WriteAheadLogTests
         for (var round = 0; round < 200; round++)
         {
             for (var i = 0; i < batch.Length; i++)
-                batch[i] = new LogEntry(new Term(1), new LogIndex(next++), LogEntryKind.Command, Payload);
+                batch[i] = new LogEntry(new Term(1), new LogIndex(next++), LogEntryKind.Command, _payload);
             var before = GC.GetAllocatedBytesForCurrentThread();
             log.Append(new HardState(new Term(1), new MemberId(1), new LogIndex(next - 1)), batch);
             log.Sync();
@@ -377,7 +377,7 @@ public sealed class WriteAheadLogTests
         allocated.Should().Be(0);
     }
 
-    private static readonly byte[] Payload = new byte[256];
+    private static readonly byte[] _payload = new byte[256];
 
     internal static void AssertSame(IReadOnlyList<LogEntry> expected, IReadOnlyList<LogEntry> actual)
     {

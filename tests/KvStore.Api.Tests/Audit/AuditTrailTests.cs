@@ -17,7 +17,7 @@ public sealed class AuditTrailTests
 {
     private const string Denied = "'result':'PermissionDenied','error':'etcdserver: permission denied'";
 
-    private static readonly ByteString Value = Key("canary");
+    private static readonly ByteString _value = Key("canary");
 
     [Fact]
     public async Task EveryRpc_IsClassified()
@@ -65,7 +65,7 @@ public sealed class AuditTrailTests
             Key = Key("a"),
             Target = Compare.Types.CompareTarget.Value,
             Result = Compare.Types.CompareResult.NotEqual,
-            Value = Value,
+            Value = _value,
         };
         var nested = new RequestOp
         {
@@ -83,7 +83,7 @@ public sealed class AuditTrailTests
         await CallAsync(host, "root", "KV/DeleteRange", new DeleteRangeRequest { Key = Key("a"), RangeEnd = Key("d") });
         await CallAsync(host, "root", "Lease/LeaseRevoke", new LeaseRevokeRequest { ID = AuthHost.SecretLease });
         await CallAsync(host, "writer", GrpcPaths.Unlock, new UnlockRequest { Key = Key("k/9") });
-        await CallAsync(host, "writer", "KV/Put", new PutRequest { Value = Value });
+        await CallAsync(host, "writer", "KV/Put", new PutRequest { Value = _value });
         await CallAsync(host, "unknown", "KV/Put", Put("a").RequestPut);
         await CallAsync(
             host,
@@ -387,7 +387,7 @@ public sealed class AuditTrailTests
     private static RequestOp Put(string key) =>
         new()
         {
-            RequestPut = new PutRequest { Key = Key(key), Value = Value },
+            RequestPut = new PutRequest { Key = Key(key), Value = _value },
         };
 
     private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);

@@ -1,4 +1,3 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Election;
@@ -7,6 +6,7 @@ using KvStore.Protocol.Health;
 using KvStore.Protocol.Lock;
 using KvStore.Protocol.Memberships;
 using KvStore.Protocol.PrefixLimits;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -40,7 +40,7 @@ internal static class AccessTable
                 .Concat(Cluster())
                 .Concat(Maintenance())
                 .Concat(Users())
-                .Concat(Lines())
+                .Concat(LocksAndElections())
         )
             yield return row;
         yield return new(GrpcPaths.HealthCheck, new HealthCheckRequest(), Open);
@@ -305,7 +305,7 @@ internal static class AccessTable
     }
 
     /// <summary>The lock and election services access keys and leases with their caller's permissions.</summary>
-    private static IEnumerable<AccessRow> Lines()
+    private static IEnumerable<AccessRow> LocksAndElections()
     {
         const string election = GrpcPaths.ElectionService;
         var leader = new LeaderKey

@@ -1,9 +1,9 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 

@@ -8,7 +8,7 @@ namespace KvStore.Api.Tests;
 
 public sealed class JwtTokensTests
 {
-    private static readonly AuthRevision Current = new(7);
+    private static readonly AuthRevision _current = new(7);
     private readonly FakeTimeProvider _time = new();
 
     [Theory]
@@ -28,17 +28,17 @@ public sealed class JwtTokensTests
         using var verifying = publicKey is null
             ? null
             : new JwtTokens(JwtKey.Load(method, publicKey, null), _time, TimeSpan.FromMinutes(5));
-        var token = signing.Sign("älice", Current)!;
+        var token = signing.Sign("älice", _current)!;
         foreach (var tokens in new[] { signing, verifying }.OfType<JwtTokens>())
         {
             tokens.TryIdentify(token, new AuthRevision(99), out var caller).Should().BeTrue();
-            caller.Should().Be(new Caller("älice", Current));
-            tokens.TryIdentify(token[..^4] + "AAAA", Current, out _).Should().BeFalse();
+            caller.Should().Be(new Caller("älice", _current));
+            tokens.TryIdentify(token[..^4] + "AAAA", _current, out _).Should().BeFalse();
         }
 
-        (verifying?.Sign("a", Current)).Should().BeNull();
+        (verifying?.Sign("a", _current)).Should().BeNull();
         _time.Advance(TimeSpan.FromMinutes(5));
-        signing.TryIdentify(token, Current, out _).Should().BeFalse();
+        signing.TryIdentify(token, _current, out _).Should().BeFalse();
     }
 
     // #15676: a correctly signed token with missing or invalid claims is refused without an exception.
@@ -63,7 +63,7 @@ public sealed class JwtTokensTests
     public void SignedNonsense_IsNoToken(string claims)
     {
         using var tokens = Symmetric(out var secret);
-        tokens.TryIdentify(Token("""{"alg":"HS256"}""", claims, secret), Current, out _).Should().BeFalse();
+        tokens.TryIdentify(Token("""{"alg":"HS256"}""", claims, secret), _current, out _).Should().BeFalse();
     }
 
     [Theory]
@@ -78,7 +78,7 @@ public sealed class JwtTokensTests
     public void Nonsense_IsNoToken(string token)
     {
         using var tokens = Symmetric(out _);
-        tokens.TryIdentify(token, Current, out _).Should().BeFalse();
+        tokens.TryIdentify(token, _current, out _).Should().BeFalse();
     }
 
     /// <summary>
@@ -86,15 +86,15 @@ public sealed class JwtTokensTests
     /// public key as an HS256 secret.
     /// </summary>
     [Fact]
-    public void MethodOfTheToken_IsNotObeyed()
+    public void Algorithm_NamedByTheToken_IsNotTrusted()
     {
         var (publicKey, privateKey) = KeysOf("RS256");
         using var tokens = new JwtTokens(JwtKey.Load("RS256", publicKey, privateKey), _time, TimeSpan.FromMinutes(5));
         const string claims = """{"username":"root","revision":7}""";
-        tokens.TryIdentify(Token("""{"alg":"HS256"}""", claims, publicKey!), Current, out _).Should().BeFalse();
-        tokens.TryIdentify(Token("""{"alg":"RS256"}""", claims, publicKey!), Current, out _).Should().BeFalse();
-        tokens.TryIdentify(Token("""{"alg":"none"}""", claims, publicKey!), Current, out _).Should().BeFalse();
-        tokens.TryIdentify(Token("""{}""", claims, publicKey!), Current, out _).Should().BeFalse();
+        tokens.TryIdentify(Token("""{"alg":"HS256"}""", claims, publicKey!), _current, out _).Should().BeFalse();
+        tokens.TryIdentify(Token("""{"alg":"RS256"}""", claims, publicKey!), _current, out _).Should().BeFalse();
+        tokens.TryIdentify(Token("""{"alg":"none"}""", claims, publicKey!), _current, out _).Should().BeFalse();
+        tokens.TryIdentify(Token("""{}""", claims, publicKey!), _current, out _).Should().BeFalse();
     }
 
     [Fact]

@@ -1,7 +1,7 @@
-using KvStore.Testing;
 using KvStore.Platform;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 

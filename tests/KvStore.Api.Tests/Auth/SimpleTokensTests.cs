@@ -4,7 +4,7 @@ namespace KvStore.Api.Tests;
 
 public sealed class SimpleTokensTests
 {
-    private static readonly AuthRevision Current = new(7);
+    private static readonly AuthRevision _current = new(7);
     private readonly FakeTimeProvider _time = new();
 
     [Fact]
@@ -15,13 +15,13 @@ public sealed class SimpleTokensTests
         for (var i = 0; i < 3; i++)
         {
             _time.Advance(TimeSpan.FromSeconds(299));
-            tokens.TryIdentify("t.1", Current, out var caller).Should().BeTrue();
-            caller.Should().Be(new Caller("a", Current));
+            tokens.TryIdentify("t.1", _current, out var caller).Should().BeTrue();
+            caller.Should().Be(new Caller("a", _current));
         }
 
         // AdjustTime fires no timer, so the token must be refused even before a sweep has removed it.
         _time.AdjustTime(_time.GetUtcNow().AddSeconds(301));
-        tokens.TryIdentify("t.1", Current, out _).Should().BeFalse();
+        tokens.TryIdentify("t.1", _current, out _).Should().BeFalse();
     }
 
     [Fact]
@@ -32,8 +32,8 @@ public sealed class SimpleTokensTests
         tokens.Assign("a", "t.2");
         tokens.Assign("b", "t.3");
         tokens.RevokeUser("a");
-        tokens.TryIdentify("t.1", Current, out _).Should().BeFalse();
-        tokens.TryIdentify("t.3", Current, out _).Should().BeTrue();
+        tokens.TryIdentify("t.1", _current, out _).Should().BeFalse();
+        tokens.TryIdentify("t.3", _current, out _).Should().BeTrue();
         tokens.Count.Should().Be(1);
         tokens.RevokeAll();
         tokens.Count.Should().Be(0);
@@ -41,19 +41,19 @@ public sealed class SimpleTokensTests
 
     // #22338: the token table is bounded, and evicts the least recently used tokens.
     [Fact]
-    public void Assign_BeyondTheLimit_ForgetsTheLongestUnused()
+    public void Assign_BeyondTheLimit_EvictsTheLeastRecentlyUsed()
     {
         using var tokens = new SimpleTokens(_time, TimeSpan.FromSeconds(300), countMax: 16);
         for (var i = 0; i < 1000; i++)
         {
             tokens.Assign("a", $"t.{i}");
             _time.Advance(TimeSpan.FromMilliseconds(1));
-            tokens.TryIdentify("t.0", Current, out _).Should().BeTrue();
+            tokens.TryIdentify("t.0", _current, out _).Should().BeTrue();
             tokens.Count.Should().BeLessThanOrEqualTo(16, $"{tokens.Count} tokens");
         }
 
-        tokens.TryIdentify("t.999", Current, out _).Should().BeTrue();
-        tokens.TryIdentify("t.1", Current, out _).Should().BeFalse();
+        tokens.TryIdentify("t.999", _current, out _).Should().BeTrue();
+        tokens.TryIdentify("t.1", _current, out _).Should().BeFalse();
     }
 
     [Theory]
@@ -70,6 +70,6 @@ public sealed class SimpleTokensTests
         tokens.TryGetIndex(token, out var index).Should().Be(expected is not null);
         if (expected is not null)
             index.Value.Should().Be(expected);
-        tokens.TryIdentify(token, Current, out _).Should().BeFalse();
+        tokens.TryIdentify(token, _current, out _).Should().BeFalse();
     }
 }

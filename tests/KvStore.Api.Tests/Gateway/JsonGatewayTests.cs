@@ -65,9 +65,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     [Fact]
     public async Task Watch_TellsEachEventAtOnce_AndEndsWithItsClient()
     {
-        var watch = _host.Services.Table.Counters.Single(counters =>
-            counters.Method.Path == GrpcPaths.Watch
-        );
+        var watch = _host.Services.Table.Counters.Single(counters => counters.Method.Path == GrpcPaths.Watch);
         using var request = new HttpRequestMessage(HttpMethod.Post, new Uri("/v3/watch", UriKind.Relative))
         {
             Content = new StringContent("""{"create_request":{"key":"YQ=="}}"""),
@@ -170,7 +168,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         var prng = new Prng(5);
         var paths = GatewayRoutes
             .All.Where(route =>
-                !route.Value.IsServerStreaming && !route.Value.IsClientStreaming && IsDone(route.Value.FullName)
+                !route.Value.IsServerStreaming && !route.Value.IsClientStreaming && NeverBlocks(route.Value.FullName)
             )
             .Select(route => route.Key)
             .Order(StringComparer.Ordinal)
@@ -225,7 +223,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     }
 
     // Lock and Campaign correctly wait for the current holder, even when the request is garbage.
-    private static bool IsDone(string method) =>
+    private static bool NeverBlocks(string method) =>
         method is not ("v3lockpb.Lock.Lock" or "v3electionpb.Election.Campaign");
 
     private async Task<(HttpStatusCode Status, string Body)> PostAsync(string path, string body)

@@ -118,7 +118,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task FrozenReader_GivesWay_ToACallThatWaitsForTheSweep(bool isBeyond)
+    public async Task FrozenReader_IsEvicted_ForACallThatWaitsForTheSweep(bool isBeyond)
     {
         var listed = await WriteAllAsync('b');
         using var frozen = await PausedCall.BeginAsync(_host, "KV/Range", _list);
@@ -134,7 +134,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
 
     /// <summary>A sorted response is built in memory, and the budget holds only one such response.</summary>
     [Fact]
-    public async Task FrozenReader_OfASortedList_GivesWayToAnother()
+    public async Task FrozenReader_OfASortedList_IsEvictedForAnotherList()
     {
         var sorted = new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend };
         using var frozen = await PausedCall.BeginAsync(_host, "KV/Range", sorted);

@@ -1,8 +1,8 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Election;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 

@@ -1,9 +1,9 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Lock;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -121,7 +121,7 @@ public sealed class LockServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Lock_DeadlinePasses_GivesItsPlaceUpAndSaysSo()
+    public async Task Lock_DeadlinePasses_LeavesTheQueueAndFails()
     {
         using var events = await KeyEvents.OfAsync(_host, "door/");
         await GrantAsync(1);

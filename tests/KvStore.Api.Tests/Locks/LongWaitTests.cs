@@ -1,10 +1,10 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Election;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Lock;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 

@@ -11,7 +11,6 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class AbandonedCallTests
 {
-
     private readonly ApiOptions _options = new() { Time = TimeProvider.System, TimeoutSlack = TimeSpan.FromHours(1) };
 
     [Theory]
@@ -32,7 +31,7 @@ public sealed class AbandonedCallTests
 
         await LeaveAsync(host, method, request, () => host.Member.HeldReplies == 1);
 
-        await Until.TrueAsync(() => calls.Count == 0, Timeouts.Short);
+        await Until.TrueAsync(() => calls.Count == 0, Timeouts.Shorter);
     }
 
     [Fact]
@@ -45,12 +44,12 @@ public sealed class AbandonedCallTests
         host.Member.Merging = () =>
         {
             begun.SetResult();
-            merged.Wait(2 * Timeouts.Short);
+            merged.Wait(2 * Timeouts.Shorter);
         };
 
         await LeaveAsync(host, "Maintenance/Defragment", [], () => begun.Task.IsCompleted);
 
-        await Until.TrueAsync(() => calls.Count == 0, Timeouts.Short);
+        await Until.TrueAsync(() => calls.Count == 0, Timeouts.Shorter);
         merged.Set();
     }
 
@@ -64,18 +63,18 @@ public sealed class AbandonedCallTests
         host.Member.Merging = () =>
         {
             Interlocked.Increment(ref merges);
-            merged.Wait(Timeouts.Short);
+            merged.Wait(Timeouts.Shorter);
         };
         Task DefragmentAsync(int _) =>
             host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest());
         var first = DefragmentAsync(0);
-        await Until.TrueAsync(() => Volatile.Read(ref merges) == 1, Timeouts.Short);
+        await Until.TrueAsync(() => Volatile.Read(ref merges) == 1, Timeouts.Shorter);
         var later = Enumerable.Range(1, 20).Select(DefragmentAsync).ToArray();
-        await Until.TrueAsync(() => calls.Count == 21, Timeouts.Short);
+        await Until.TrueAsync(() => calls.Count == 21, Timeouts.Shorter);
 
         merged.Set();
 
-        await Task.WhenAll([first, .. later]).WaitAsync(Timeouts.Short);
+        await Task.WhenAll([first, .. later]).WaitAsync(Timeouts.Shorter);
         merges.Should().BeInRange(2, 10, "a call that is counted may not have asked for its merge yet");
     }
 
@@ -102,7 +101,7 @@ public sealed class AbandonedCallTests
     {
         using var leaving = new CancellationTokenSource();
         var call = host.Channel.UnaryAsync(ApiHost.Path(method), request, options: null, leaving.Token);
-        await Until.TrueAsync(hasBegun, Timeouts.Short);
+        await Until.TrueAsync(hasBegun, Timeouts.Shorter);
         await leaving.CancelAsync();
         await Awaiting(() => call).Should().ThrowAsync<GrpcException>().WithMessage("context canceled");
     }

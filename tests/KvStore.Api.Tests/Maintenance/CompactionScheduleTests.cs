@@ -5,7 +5,7 @@ namespace KvStore.Api.Tests;
 /// <summary>Automatic compaction runs at the same times, and to the same revisions, as in etcd.</summary>
 public sealed class CompactionScheduleTests
 {
-    private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// The store gains one revision a minute. Every ten minutes, it is compacted to the revision of ten or eleven
@@ -14,8 +14,8 @@ public sealed class CompactionScheduleTests
     [Fact]
     public void ByTime_ShortPeriod_CompactsOncePerPeriod()
     {
-        var schedule = CompactionSchedule.ByTime(10 * Minute, TimeSpan.Zero);
-        schedule.Interval.Should().Be(Minute);
+        var schedule = CompactionSchedule.ByTime(10 * _minute, TimeSpan.Zero);
+        schedule.Interval.Should().Be(_minute);
         Run(schedule, turns: 45, leads: _ => true).Should().Equal((10, 100), (20, 109), (30, 119), (40, 129));
     }
 
@@ -24,7 +24,7 @@ public sealed class CompactionScheduleTests
     public void ByTime_LongPeriod_CompactsEveryHour()
     {
         var schedule = CompactionSchedule.ByTime(TimeSpan.FromHours(5), TimeSpan.Zero);
-        schedule.Interval.Should().Be(6 * Minute);
+        schedule.Interval.Should().Be(6 * _minute);
         Run(schedule, turns: 75, leads: _ => true).Should().Equal((50, 100), (60, 109), (70, 119));
     }
 
@@ -32,16 +32,16 @@ public sealed class CompactionScheduleTests
     /// A new leader uses the revisions it recorded as a follower. It compacts at once, and not to the latest revision.
     /// </summary>
     [Fact]
-    public void ByTime_NewLeader_UsesItsNotes()
+    public void ByTime_NewLeader_UsesTheRevisionsItRecorded()
     {
-        var schedule = CompactionSchedule.ByTime(10 * Minute, TimeSpan.Zero);
+        var schedule = CompactionSchedule.ByTime(10 * _minute, TimeSpan.Zero);
         Run(schedule, turns: 40, leads: turn => turn >= 25).Should().Equal((25, 114), (35, 124));
     }
 
     [Fact]
     public void ByTime_NothingWritten_CompactsOnce()
     {
-        var schedule = CompactionSchedule.ByTime(10 * Minute, TimeSpan.Zero);
+        var schedule = CompactionSchedule.ByTime(10 * _minute, TimeSpan.Zero);
         Run(schedule, turns: 45, leads: _ => true, revisionOf: _ => 100).Should().Equal((10, 100));
     }
 
@@ -49,7 +49,7 @@ public sealed class CompactionScheduleTests
     public void ByRevision_KeepsTheLast()
     {
         var schedule = CompactionSchedule.ByRevision(103);
-        schedule.Interval.Should().Be(5 * Minute);
+        schedule.Interval.Should().Be(5 * _minute);
         Run(schedule, turns: 6, leads: turn => turn != 3).Should().Equal((4, 1), (5, 2), (6, 3));
         schedule.Due(TimeSpan.FromHours(9), new Revision(106), isLeader: true).Should().BeNull();
     }

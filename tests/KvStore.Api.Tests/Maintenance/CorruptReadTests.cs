@@ -1,8 +1,8 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -12,10 +12,10 @@ public sealed class CorruptReadTests : IAsyncLifetime
     private const string Corrupt = "DataLoss: etcdserver: corrupt cluster";
     private const ulong Self = 0xA;
 
-    private static readonly RangeRequest Range = new() { Key = ByteString.CopyFromUtf8("k") };
-    private static readonly WatchRequest Watch = new()
+    private static readonly RangeRequest _range = new() { Key = ByteString.CopyFromUtf8("k") };
+    private static readonly WatchRequest _watch = new()
     {
-        CreateRequest = new WatchCreateRequest { Key = Range.Key, StartRevision = 1 },
+        CreateRequest = new WatchCreateRequest { Key = _range.Key, StartRevision = 1 },
     };
 
     private ApiHost _host = null!;
@@ -36,13 +36,13 @@ public sealed class CorruptReadTests : IAsyncLifetime
         await AlarmAsync(AlarmRequest.Types.AlarmAction.Activate, named);
         (string Method, IMessage Request)[] reads =
         [
-            ("KV/Range", Range),
-            ("KV/Range", new RangeRequest(Range) { Serializable = true }),
-            ("KV/RangeStream", Range),
-            ("KV/Txn", new TxnRequest { Success = { new RequestOp { RequestRange = Range } } }),
+            ("KV/Range", _range),
+            ("KV/Range", new RangeRequest(_range) { Serializable = true }),
+            ("KV/RangeStream", _range),
+            ("KV/Txn", new TxnRequest { Success = { new RequestOp { RequestRange = _range } } }),
             ("Lease/LeaseLeases", new LeaseLeasesRequest()),
             ("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = 1, Keys = true }),
-            (GrpcPaths.ElectionLeader, new Protocol.Election.LeaderRequest { Name = Range.Key }),
+            (GrpcPaths.ElectionLeader, new Protocol.Election.LeaderRequest { Name = _range.Key }),
         ];
         foreach (var (method, request) in reads)
             (await _host.RefusalAsync(method, request)).Should().EndWith("etcdserver: corrupt cluster", method);
@@ -55,7 +55,7 @@ public sealed class CorruptReadTests : IAsyncLifetime
             .ContainSingle();
         (await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest())).HashRevision.Should().Be(2);
         await AlarmAsync(AlarmRequest.Types.AlarmAction.Deactivate, named);
-        (await _host.CallAsync<RangeResponse>("KV/Range", Range)).Kvs.Should().ContainSingle();
+        (await _host.CallAsync<RangeResponse>("KV/Range", _range)).Kvs.Should().ContainSingle();
     }
 
     [Fact]
@@ -63,7 +63,7 @@ public sealed class CorruptReadTests : IAsyncLifetime
     {
         await AlarmAsync(AlarmRequest.Types.AlarmAction.Activate, 0);
         await AlarmAsync(AlarmRequest.Types.AlarmAction.Activate, 0xB);
-        (await _host.CallAsync<RangeResponse>("KV/Range", Range)).Kvs.Should().ContainSingle();
+        (await _host.CallAsync<RangeResponse>("KV/Range", _range)).Kvs.Should().ContainSingle();
     }
 
     [Fact]
@@ -83,7 +83,7 @@ public sealed class CorruptReadTests : IAsyncLifetime
         (await watch.MoveNextAsync(default)).Should().BeTrue();
 
         await AlarmAsync(AlarmRequest.Types.AlarmAction.Activate, Self);
-        await watch.WriteAsync(Watch);
+        await watch.WriteAsync(_watch);
         (await EndAsync(watch)).Should().Be(Corrupt);
     }
 

@@ -12,8 +12,8 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class CorruptionCheckTests : IAsyncLifetime
 {
-    private static readonly MemberId Other = new(0xB);
-    private static readonly MemberId Third = new(0xC);
+    private static readonly MemberId _other = new(0xB);
+    private static readonly MemberId _third = new(0xC);
     private readonly List<MemberId> _told = [];
     private ApiHost _host = null!;
     private CorruptionCheck _check = null!;
@@ -25,7 +25,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         var self = _host.Member.Status.Members.Single();
         _host.Member.Status = _host.Member.Status with
         {
-            Members = [self, self with { Id = Other }, self with { Id = Third }],
+            Members = [self, self with { Id = _other }, self with { Id = _third }],
         };
         await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest());
@@ -62,9 +62,9 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         Answer(other: _own.Hash, third: _own.Hash + 1);
         await _check.CheckAsync(atCompaction: false, default);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().Equal(Third);
+        _told.Should().Equal(_third);
         var alarms = await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", new AlarmRequest());
-        alarms.Alarms.Should().Equal(new AlarmMember { MemberID = Third.Value, Alarm = AlarmType.Corrupt });
+        alarms.Alarms.Should().Equal(new AlarmMember { MemberID = _third.Value, Alarm = AlarmType.Corrupt });
         // Writes are now refused, and a healthy member still serves reads.
         (await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "w")))
             .Should()
@@ -112,11 +112,11 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         var answer = _host.Peers.Answer;
         var asked = 0;
         _host.Peers.Answer = (to, method, request) =>
-            to == Third && ++asked == 1
+            to == _third && ++asked == 1
                 ? throw new GrpcException(StatusCode.OutOfRange, "a future revision")
                 : answer!(to, method, request);
         await _check.CheckAsync(atCompaction: false, default);
-        _told.Should().Equal(Other);
+        _told.Should().Equal(_other);
     }
 
     /// <summary>
@@ -195,9 +195,9 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         await _check.CheckAsync(atCompaction: true, default);
         _check.HasNewCompaction().Should().BeTrue();
         _host.Peers.Answer = (to, _, _) =>
-            new HashKVResponse(_own) { Hash = to == Third ? _own.Hash + 1 : _own.Hash }.ToByteArray();
+            new HashKVResponse(_own) { Hash = to == _third ? _own.Hash + 1 : _own.Hash }.ToByteArray();
         await _check.CheckAsync(atCompaction: true, default);
-        _told.Should().Equal(MemberId.None, Third);
+        _told.Should().Equal(MemberId.None, _third);
         _check.HasNewCompaction().Should().BeFalse();
     }
 
@@ -207,7 +207,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         var status = _host.Member.Status;
         _host.Member.Status = status with
         {
-            Members = [.. status.Members.Select(static member => member with { IsLearner = member.Id == Third })],
+            Members = [.. status.Members.Select(static member => member with { IsLearner = member.Id == _third })],
         };
         await _host.CallAsync<CompactionResponse>(
             "KV/Compact",
@@ -222,7 +222,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _host.Peers.Answer = (to, method, _) =>
             method switch
             {
-                "hashkv" => new HashKVResponse(_own) { Hash = to == Third ? _own.Hash + 1 : _own.Hash }.ToByteArray(),
+                "hashkv" => new HashKVResponse(_own) { Hash = to == _third ? _own.Hash + 1 : _own.Hash }.ToByteArray(),
                 NonVoterGuard.DiffersMethod when ++told > 1 => [],
                 _ => throw new GrpcException(StatusCode.Unavailable, "away"),
             };
@@ -241,7 +241,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         Answer(other: null, third: _own.Hash + 1);
         (await _check.CheckSelfAsync(default))
             .Should()
-            .Be(new Difference(_host.Member.Status.Self, Third, "keys", Record: null));
+            .Be(new Difference(_host.Member.Status.Self, _third, "keys", Record: null));
     }
 
     [Fact]
@@ -302,11 +302,11 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _host.Peers.Answer = (to, method, request) =>
         {
             (method, HashKVRequest.Parser.ParseFrom(request.Span).Revision).Should().Be(("hashkv", _own.HashRevision));
-            var hash = (to == Other ? other : third) ?? throw new GrpcException(StatusCode.Unavailable, "away");
+            var hash = (to == _other ? other : third) ?? throw new GrpcException(StatusCode.Unavailable, "away");
             return new HashKVResponse
             {
                 Hash = hash,
-                CompactRevision = to == Third ? compacted : -1,
+                CompactRevision = to == _third ? compacted : -1,
                 HashRevision = _own.HashRevision,
             }.ToByteArray();
         };

@@ -1,13 +1,12 @@
-using KvStore.Testing;
 using KvStore.Platform;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
 /// <summary>Defragment frees the space before it answers, and blocks no other call.</summary>
 public sealed class DefragmentTests : IAsyncLifetime
 {
-
     private readonly ApiOptions _options = new()
     {
         Time = TimeProvider.System,
@@ -34,15 +33,15 @@ public sealed class DefragmentTests : IAsyncLifetime
         {
             Interlocked.Increment(ref merges).Should().Be(1);
             begun.TrySetResult();
-            merged.Wait(Timeouts.Short);
+            merged.Wait(Timeouts.Shorter);
             Interlocked.Decrement(ref merges);
         };
         Task[] calls = [DefragmentAsync(), DefragmentAsync(), DefragmentAsync()];
-        await begun.Task.WaitAsync(Timeouts.Short);
+        await begun.Task.WaitAsync(Timeouts.Shorter);
         await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         calls.Should().NotContain(call => call.IsCompleted);
         merged.Set();
-        await Task.WhenAll(calls).WaitAsync(Timeouts.Short);
+        await Task.WhenAll(calls).WaitAsync(Timeouts.Shorter);
     }
 
     [Theory]
@@ -63,7 +62,7 @@ public sealed class DefragmentTests : IAsyncLifetime
     public async Task UnexpectedFailure_OfTheMerge_EndsOnlyItsCall()
     {
         _host.Member.Merging = static () => throw new InvalidOperationException();
-        (await _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest(), timeout: Timeouts.Short))
+        (await _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest(), timeout: Timeouts.Shorter))
             .Should()
             .Be("Internal: kvstore: defragmenting this member failed");
         _host.Member.Merging = static () => { };
@@ -78,12 +77,12 @@ public sealed class DefragmentTests : IAsyncLifetime
         _host.Member.Merging = () =>
         {
             begun.TrySetResult();
-            merged.Wait(Timeouts.Short);
+            merged.Wait(Timeouts.Shorter);
         };
         var refusal = _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest());
-        await begun.Task.WaitAsync(Timeouts.Short);
+        await begun.Task.WaitAsync(Timeouts.Shorter);
         _calls.EndProlonged();
-        (await refusal.WaitAsync(Timeouts.Short)).Should().Be("Unavailable: etcdserver: server stopped");
+        (await refusal.WaitAsync(Timeouts.Shorter)).Should().Be("Unavailable: etcdserver: server stopped");
         merged.Set();
     }
 

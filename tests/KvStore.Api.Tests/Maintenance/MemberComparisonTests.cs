@@ -18,7 +18,7 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class MemberComparisonTests : IAsyncLifetime
 {
-    private static readonly MemberId[] Ids = [new(0xA), new(0xB), new(0xC)];
+    private static readonly MemberId[] _ids = [new(0xA), new(0xB), new(0xC)];
     private readonly List<(MemberId Member, string Table, string? Record)> _found = [];
     private readonly List<string> _aligned = [];
     private readonly List<string> _methods = [];
@@ -29,12 +29,12 @@ public sealed class MemberComparisonTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _hosts = await Task.WhenAll(Ids.Select(static _ => ApiHost.StartAsync()));
-        foreach (var (host, id) in _hosts.Zip(Ids))
+        _hosts = await Task.WhenAll(_ids.Select(static _ => ApiHost.StartAsync()));
+        foreach (var (host, id) in _hosts.Zip(_ids))
             host.Member.Status = host.Member.Status with
             {
                 Self = id,
-                Members = [.. Ids.Select(static member => new StateMachine.Member { Id = member })],
+                Members = [.. _ids.Select(static member => new StateMachine.Member { Id = member })],
             };
         Leader.Peers.Features = PeerFeatures.All;
         Leader.Peers.AnswerRequest = async (to, method, request) =>
@@ -42,7 +42,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
             _methods.Add(method);
             return to == _away
                 ? throw new GrpcException(StatusCode.Unavailable, "away")
-                : await _hosts[Array.IndexOf(Ids, to)].Services.PeerCalls.AnswerAsync(method, request);
+                : await _hosts[Array.IndexOf(_ids, to)].Services.PeerCalls.AnswerAsync(method, request);
         };
         Leader.Services.Corruption.OnCorrupt = (member, difference) =>
             _found.Add((member, difference.Table, difference.Record));
@@ -79,9 +79,9 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     {
         Leader.Member.Status = Leader.Member.Status with
         {
-            Members = [.. Ids.Select(static id => new StateMachine.Member { Id = id, IsLearner = id == Ids[2] })],
+            Members = [.. _ids.Select(static id => new StateMachine.Member { Id = id, IsLearner = id == _ids[2] })],
         };
-        _away = isVoterAway ? Ids[1] : default;
+        _away = isVoterAway ? _ids[1] : default;
         Each(static (member, i) => AddUsers(member, (i == 2 ? "mallory" : "alice", "same")));
         await CheckAsync();
         Leader.Member.Applied.Alarms.Should().BeEmpty();
@@ -104,7 +104,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     public async Task Passwords_WhileAMemberIsAway_StayAndRaiseNothing()
     {
         Each(static (member, i) => AddUsers(member, ("alice", $"salt{i}")));
-        _away = Ids[2];
+        _away = _ids[2];
         await CheckAsync();
         _found.Should().BeEmpty();
         Hashes("alice").Should().Equal("salt0", "salt1", "salt2");
@@ -170,7 +170,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     public async Task RevisionsOfAuthentication_ThatCannotBeAligned_AreADifference()
     {
         Each(RepeatChange);
-        _away = Ids[2];
+        _away = _ids[2];
         Leader.Member.Followers = [_hosts[1].Member];
 
         var verdict = await Leader.Services.Comparison.CompareStateAsync(
@@ -262,8 +262,8 @@ public sealed class MemberComparisonTests : IAsyncLifetime
             }
         );
         await CheckAsync();
-        _found.Should().Equal((Ids[2], table, record));
-        Leader.Member.Applied.IsNamedCorrupt(Ids[2]).Should().BeTrue();
+        _found.Should().Equal((_ids[2], table, record));
+        Leader.Member.Applied.IsNamedCorrupt(_ids[2]).Should().BeTrue();
     }
 
     [Fact]
@@ -357,7 +357,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         // While the followers lag, the common entry is the one before the difference.
         AddUsers(Leader.Member, ("carol", "same"));
         (await CompareDigestsAsync()).Should().Equal("b 0", "c 1");
-        _away = Ids[2];
+        _away = _ids[2];
         (await CompareDigestsAsync()).Should().Equal("b 0", "c 1");
         Leader.Member.Applied.Alarms.Should().BeEmpty();
 
@@ -367,7 +367,7 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         // A restart of the digest forgets the difference, although the users still differ.
         Each(static (member, _) => RestartDigest(member));
         (await CompareDigestsAsync()).Should().Equal("b 0", "c 0");
-        changes.Should().Equal((Ids[2], true), (Ids[2], false));
+        changes.Should().Equal((_ids[2], true), (_ids[2], false));
     }
 
     [Fact]

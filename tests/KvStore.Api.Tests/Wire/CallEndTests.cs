@@ -50,7 +50,7 @@ public sealed class CallEndTests : IAsyncLifetime
     [InlineData("_-8=", 0)]
     [InlineData("AA EC", 2)]
     [InlineData("AAEC,AAEC", 4)]
-    public async Task BinaryHeader_ThatIsNoBase64_EndsTheCall(string value, int? fault)
+    public async Task BinaryHeader_WithInvalidBase64_EndsTheCall(string value, int? fault)
     {
         var answer = await _caller.CallAsync(
             "KV/Range",

@@ -8,7 +8,7 @@ namespace KvStore.Api.Tests;
 /// <summary>Clients may compress their requests with gzip, as with etcd.</summary>
 public sealed class CompressedCallTests : IAsyncLifetime
 {
-    private static readonly (string, string) Gzip = ("grpc-encoding", "gzip");
+    private static readonly (string, string) _gzip = ("grpc-encoding", "gzip");
 
     private ApiHost _host = null!;
     private PlainCaller _caller = null!;
@@ -32,10 +32,10 @@ public sealed class CompressedCallTests : IAsyncLifetime
     public async Task Put_Compressed_StoresWhatWasMeant(int length)
     {
         var put = KvServiceTests.Put("k", new string('v', length));
-        var answer = await _caller.SendAsync("KV/Put", Compressed(put.ToByteArray()), Gzip);
+        var answer = await _caller.SendAsync("KV/Put", Compressed(put.ToByteArray()), _gzip);
         answer.Read<PutResponse>().Header.Revision.Should().Be(2);
         // A message may be uncompressed even though the call's header names gzip.
-        var range = await _caller.CallAsync("KV/Range", new RangeRequest { Key = put.Key }, Gzip);
+        var range = await _caller.CallAsync("KV/Range", new RangeRequest { Key = put.Key }, _gzip);
         range.Read<RangeResponse>().Kvs.Single().Value.Should().Equal(put.Value);
     }
 
@@ -45,7 +45,7 @@ public sealed class CompressedCallTests : IAsyncLifetime
     [Fact]
     public async Task Message_ThatGrowsTooLarge_IsRefused()
     {
-        var answer = await _caller.SendAsync("KV/Put", Compressed(new byte[3_000_000]), Gzip);
+        var answer = await _caller.SendAsync("KV/Put", Compressed(new byte[3_000_000]), _gzip);
         (answer.Status, answer.Message)
             .Should()
             .Be(("8", "grpc: received message after decompression larger than max 2097152"));
@@ -65,7 +65,7 @@ public sealed class CompressedCallTests : IAsyncLifetime
                 .Append("this is no gzip, whatever it says"u8.ToArray())
         )
         {
-            var answer = await _caller.SendAsync("KV/Put", Flagged(damaged), Gzip);
+            var answer = await _caller.SendAsync("KV/Put", Flagged(damaged), _gzip);
             answer.Status.Should().Be("13");
             answer.Message.Should().StartWith("grpc: failed to decompress the message: ");
         }

@@ -37,15 +37,15 @@ internal sealed class PlainCaller(int port) : IDisposable
         return new PlainAnswer(
             (int)response.StatusCode,
             messages,
-            Ending(response, "grpc-status"),
-            Ending(response, "grpc-message")
+            Trailer(response, "grpc-status"),
+            Trailer(response, "grpc-message")
         );
     }
 
     public void Dispose() => _http.Dispose();
 
     // A response without messages carries its trailers in its headers (gRPC's Trailers-Only form).
-    private static string? Ending(HttpResponseMessage response, string name) =>
+    private static string? Trailer(HttpResponseMessage response, string name) =>
         response.TrailingHeaders.TryGetValues(name, out var values) || response.Headers.TryGetValues(name, out values)
             ? string.Join(',', values)
             : null;

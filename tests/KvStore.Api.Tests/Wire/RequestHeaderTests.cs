@@ -9,7 +9,7 @@ namespace KvStore.Api.Tests;
 /// </summary>
 public sealed class RequestHeaderTests : IAsyncLifetime
 {
-    private static readonly byte[] Range = new RangeRequest { Key = ByteString.CopyFromUtf8("a") }.ToByteArray();
+    private static readonly byte[] _range = new RangeRequest { Key = ByteString.CopyFromUtf8("a") }.ToByteArray();
 
     private ApiHost _host = null!;
     private Http2Wire _wire = null!;
@@ -62,7 +62,7 @@ public sealed class RequestHeaderTests : IAsyncLifetime
         ];
         await _wire.SendAsync([
             .. Http2Wire.Headers(stream, block),
-            .. Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, stream, Http2Wire.Message(Range)),
+            .. Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, stream, Http2Wire.Message(_range)),
         ]);
         var hasMessage = false;
         while (await _wire.ReadAsync() is { } frame)

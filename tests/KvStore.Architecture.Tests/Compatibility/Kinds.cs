@@ -17,7 +17,7 @@ internal static class Kinds
 {
     private const string Seen = "compared with etcd's";
 
-    private static readonly FileDescriptor[] Protos =
+    private static readonly FileDescriptor[] _protos =
     [
         RpcReflection.Descriptor,
         ElectionReflection.Descriptor,
@@ -54,7 +54,7 @@ internal static class Kinds
     public static string PathOf(MethodDescriptor method) => $"/{method.Service.FullName}/{method.Name}";
 
     public static IEnumerable<MethodDescriptor> Methods() =>
-        Protos.SelectMany(file => file.Services).SelectMany(service => service.Methods);
+        _protos.SelectMany(file => file.Services).SelectMany(service => service.Methods);
 
     private static Kind Rules(string title, string about, string table, string column = "Rule") =>
         new(title, about, [column, "etcd"], RowTable.Read(table).Rows());

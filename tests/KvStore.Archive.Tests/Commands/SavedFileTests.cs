@@ -13,7 +13,7 @@ namespace KvStore.Archive.Tests;
 [Trait("Tier", "e2e")]
 public sealed class SavedFileTests : IAsyncDisposable
 {
-    private static readonly Dictionary<string, Func<string, byte[]>> Editors = new()
+    private static readonly Dictionary<string, Func<string, byte[]>> _editors = new()
     {
         ["UTF-8 with a mark"] = static text => Marked(Encoding.UTF8, text),
         ["UTF-16"] = static text => Marked(Encoding.Unicode, text.ReplaceLineEndings("\r\n")),
@@ -23,7 +23,7 @@ public sealed class SavedFileTests : IAsyncDisposable
         ["CR"] = static text => Encoding.UTF8.GetBytes(text.ReplaceLineEndings("\r")),
     };
 
-    private static readonly Dictionary<string, Func<byte[], byte[]>> Packers = new()
+    private static readonly Dictionary<string, Func<byte[], byte[]>> _packers = new()
     {
         ["is compressed with gzip"] = static bytes =>
             Written(to =>
@@ -66,7 +66,7 @@ public sealed class SavedFileTests : IAsyncDisposable
         var nextId = ArchiveKeys.Parse(next).CurrentId;
         ArchiveKeys Read(byte[] bytes) => ArchiveKeys.Parse(ArchiveKeyFile.Read(Save(bytes)));
 
-        foreach (var (editor, save) in Editors)
+        foreach (var (editor, save) in _editors)
         {
             Read(save(old)).CurrentId.Should().Be(oldId, editor);
             var rotated = Read([.. Encoding.ASCII.GetBytes(next), .. save(old)]);
@@ -74,7 +74,7 @@ public sealed class SavedFileTests : IAsyncDisposable
         }
 
         Read(Encoding.Latin1.GetBytes(old)).CurrentId.Should().Be(oldId);
-        foreach (var (cause, pack) in Packers)
+        foreach (var (cause, pack) in _packers)
             Invoking(() => Read(pack(Encoding.UTF8.GetBytes(old))))
                 .Should()
                 .Throw<FormatException>()
@@ -96,21 +96,21 @@ public sealed class SavedFileTests : IAsyncDisposable
         await _ctl.SucceedAsync("cluster", "create", "a=127.0.0.1", "--dir", folder);
         var text = await File.ReadAllTextAsync(Path.Combine(folder, "a.member"));
 
-        foreach (var (editor, save) in Editors)
+        foreach (var (editor, save) in _editors)
             MemberFile.Read(Save(save(text))).ToText().Should().Be(text, editor);
         var mailed = string.Join(
             "\r\n",
             text.Replace("  ", "\u00A0 ", StringComparison.Ordinal).Chunk(76).Select(static line => new string(line))
         );
         MemberFile.Read(Save(Encoding.UTF8.GetBytes(mailed))).ToText().Should().Be(text);
-        foreach (var (cause, pack) in Packers)
+        foreach (var (cause, pack) in _packers)
             Invoking(() => MemberFile.Read(Save(pack(Encoding.UTF8.GetBytes(text)))))
                 .Should()
                 .Throw<IOException>()
                 .WithMessage($"*saved {cause}; *");
 
         foreach (var file in Directory.GetFiles(folder))
-            await File.WriteAllBytesAsync(file, Editors["UTF-16"](await File.ReadAllTextAsync(file)));
+            await File.WriteAllBytesAsync(file, _editors["UTF-16"](await File.ReadAllTextAsync(file)));
         (await _ctl.SucceedAsync("cert", "renew", "a", "--dir", folder)).Should().Contain("a.member");
     }
 
@@ -129,7 +129,7 @@ public sealed class SavedFileTests : IAsyncDisposable
         );
         var bytes = await File.ReadAllBytesAsync(original);
         var text = Encoding.Latin1.GetString(bytes);
-        var forms = Packers.ToDictionary(static packer => packer.Key, packer => packer.Value(bytes));
+        var forms = _packers.ToDictionary(static packer => packer.Key, packer => packer.Value(bytes));
         forms["begins with a byte-order mark"] = [.. Encoding.UTF8.Preamble, .. bytes];
         forms["was saved as text in UTF-16"] = Marked(Encoding.Unicode, text);
         forms["is encoded in base64"] = Encoding.ASCII.GetBytes(

@@ -4,7 +4,7 @@ namespace KvStore.Archive.Tests;
 
 public sealed class TypedTimeTests
 {
-    private static readonly DateTime Now = new(2026, 3, 1, 12, 0, 0, DateTimeKind.Utc);
+    private static readonly DateTime _now = new(2026, 3, 1, 12, 0, 0, DateTimeKind.Utc);
 
     [Theory]
     [InlineData("2026-03-01T10:01:30Z", "03-01T10:01:30.000000")]
@@ -24,7 +24,10 @@ public sealed class TypedTimeTests
     [InlineData("1 day 2 hours ago", "02-28T10:00:00.000000")]
     [InlineData("now", "03-01T12:00:00.000000")]
     public void Time_IsRead(string text, string expected) =>
-        ArchiveTimes.Text(TypedTime.Parse(text, Now, static () => Now.AddHours(-20))).Should().Be($"2026-{expected}Z");
+        ArchiveTimes
+            .Text(TypedTime.Parse(text, _now, static () => _now.AddHours(-20)))
+            .Should()
+            .Be($"2026-{expected}Z");
 
     [Theory]
     [InlineData("2026-03-01 11:01:30 +0100 CET")]
@@ -49,7 +52,7 @@ public sealed class TypedTimeTests
     [InlineData("1772359290")]
     public void TimeThatAProgramHasPrinted_IsRead(string text) =>
         TypedTime
-            .Parse(text, Now, static () => Now.AddDays(-7))
+            .Parse(text, _now, static () => _now.AddDays(-7))
             .Should()
             .Be(new DateTime(2026, 3, 1, 10, 1, 30, DateTimeKind.Utc));
 
@@ -57,10 +60,10 @@ public sealed class TypedTimeTests
     public void TimeWithoutAYear_IsTheLastOne_UnlessTheArchiveHasTwo()
     {
         TypedTime
-            .Parse("Dec 31 23:00 UTC", Now, static () => Now.AddDays(-90))
+            .Parse("Dec 31 23:00 UTC", _now, static () => _now.AddDays(-90))
             .Should()
             .Be(new DateTime(2025, 12, 31, 23, 0, 0, DateTimeKind.Utc));
-        Invoking(() => TypedTime.Parse("Dec 31 23:00 UTC", Now, static () => Now.AddYears(-2)))
+        Invoking(() => TypedTime.Parse("Dec 31 23:00 UTC", _now, static () => _now.AddYears(-2)))
             .Should()
             .Throw<FormatException>()
             .WithMessage("it is ambiguous without a year*");
@@ -98,7 +101,7 @@ public sealed class TypedTimeTests
     [InlineData("10m", "write it like*")]
     [InlineData("", "write it like*")]
     public void AmbiguousOrInvalidTime_IsRefused(string text, string message) =>
-        Invoking(() => TypedTime.Parse(text, Now, static () => Now.AddDays(-7)))
+        Invoking(() => TypedTime.Parse(text, _now, static () => _now.AddDays(-7)))
             .Should()
             .Throw<FormatException>()
             .WithMessage(message);

@@ -15,7 +15,7 @@ public sealed class KubernetesDecodingTests
     /// The fields that the API server adds when it reads an object. A row has the object's kind (null for all kinds),
     /// patterns for the field in JSON and in YAML, and the YAML that replaces the field.
     /// </summary>
-    private static readonly (string? Kind, string Json, string Yaml, string YamlWithout)[] AddedOnReading =
+    private static readonly (string? Kind, string Json, string Yaml, string YamlWithout)[] _addedOnReading =
     [
         // The API server adds metadata.resourceVersion to every object.
         (null, @"(?m)^ {8}""resourceVersion"": ""\d+"",\n", @"(?m)^  resourceVersion: ""\d+""\n", ""),
@@ -32,7 +32,7 @@ public sealed class KubernetesDecodingTests
         ("PersistentVolumeClaim", @"\n {8}""phase"": ""Pending""\n {4}", @"\n  phase: Pending", " {}"),
     ];
 
-    private static readonly string Files = Path.Combine(Checkout.Root, "tests/KvStore.Archive.Tests/Decoding");
+    private static readonly string _files = Path.Combine(Checkout.Root, "tests/KvStore.Archive.Tests/Decoding");
 
     [Fact]
     public async Task ObjectsOfARealApiServer_AreWhatKubectlPrints()
@@ -125,7 +125,9 @@ public sealed class KubernetesDecodingTests
             isJson ? "json" : "simple",
             .. flags,
         ]);
-        foreach (var added in AddedOnReading.Where(added => added.Kind is null || added.Kind == (string?)value["kind"]))
+        foreach (
+            var added in _addedOnReading.Where(added => added.Kind is null || added.Kind == (string?)value["kind"])
+        )
             theirs = isJson
                 ? Regex.Replace(theirs, added.Json, "")
                 : Regex.Replace(theirs, added.Yaml, added.YamlWithout);
@@ -153,11 +155,11 @@ public sealed class KubernetesDecodingTests
                 "--feature-gates=CBORServingAndStorage=true",
                 "--runtime-config=resource.k8s.io/v1beta2=true"
             );
-            await kubernetes.SucceedAsync($"apply --validate=false -f {Files}/objects.yaml");
+            await kubernetes.SucceedAsync($"apply --validate=false -f {_files}/objects.yaml");
             await kubernetes.SucceedAsync("wait --for=condition=Established --timeout=100s crd/widgets.shop.example");
-            await kubernetes.SucceedAsync($"apply --validate=false -f {Files}/widget.yaml");
+            await kubernetes.SucceedAsync($"apply --validate=false -f {_files}/widget.yaml");
             await kubernetes.SucceedAsync(
-                $"-n shop patch pod shop --subresource=status --patch-file={Files}/pod-status.yaml"
+                $"-n shop patch pod shop --subresource=status --patch-file={_files}/pod-status.yaml"
             );
             return kubernetes;
         }

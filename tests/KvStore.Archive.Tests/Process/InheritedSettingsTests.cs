@@ -11,7 +11,7 @@ namespace KvStore.Archive.Tests;
 [Trait("Tier", "e2e")]
 public sealed class InheritedSettingsTests
 {
-    private static readonly string[] Variables =
+    private static readonly string[] _variables =
     [
         "AWS_ENDPOINT_URL_S3",
         "AWS_EC2_METADATA_SERVICE_ENDPOINT",
@@ -45,7 +45,7 @@ public sealed class InheritedSettingsTests
             use_fips_endpoint = true
             """
         );
-        var variables = Variables.ToDictionary(static name => name, _ => address);
+        var variables = _variables.ToDictionary(static name => name, _ => address);
         variables["HOME"] = home.Path;
         variables["AWS_EC2_METADATA_DISABLED"] = "false";
         variables["AWS_CONFIG_FILE"] = home.Combine(".aws/config");

@@ -9,7 +9,14 @@ namespace KvStore.Archive.Tests;
 [Trait("Tier", "soak")]
 public sealed class KubernetesRevertTests
 {
-    private static readonly string[] Kinds = ["configmaps", "secrets", "serviceaccounts", "deployments", "replicasets"];
+    private static readonly string[] _kinds =
+    [
+        "configmaps",
+        "secrets",
+        "serviceaccounts",
+        "deployments",
+        "replicasets",
+    ];
 
     [Fact]
     public async Task DeletedNamespace_IsReverted_AndWatchersSeeItsObjectsReturn()
@@ -41,11 +48,11 @@ public sealed class KubernetesRevertTests
         }
 
         var listing =
-            $"-n shop get {string.Join(',', Kinds)} --no-headers -o custom-columns=K:.kind,N:.metadata.name,U:.metadata.uid,D:.data";
+            $"-n shop get {string.Join(',', _kinds)} --no-headers -o custom-columns=K:.kind,N:.metadata.name,U:.metadata.uid,D:.data";
         string? before = null;
         await Until.TrueAsync("the controllers have added theirs", async () =>
             (before = await kubernetes.AttemptAsync(listing))!.Split('\n', StringSplitOptions.RemoveEmptyEntries).Length
-            == Kinds.Length
+            == _kinds.Length
         );
         using var watcher = kubernetes.Kubectl(
             "get configmaps -A --field-selector=metadata.namespace=shop --watch --output-watch-events --no-headers"
@@ -68,7 +75,7 @@ public sealed class KubernetesRevertTests
             time,
             "--prefix",
             "/registry/namespaces/shop",
-            .. Kinds.SelectMany(static kind => new[] { "--prefix", $"/registry/{kind}/shop/" }),
+            .. _kinds.SelectMany(static kind => new[] { "--prefix", $"/registry/{kind}/shop/" }),
         ]);
 
         (await kubernetes.AttemptAsync(listing)).Should().Be(before);

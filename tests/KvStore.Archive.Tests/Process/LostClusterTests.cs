@@ -19,8 +19,8 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
     private const int PutsPerSecond = 2000;
     private const int Writers = 100;
 
-    private static readonly TimeSpan Promise = TimeSpan.FromSeconds(1);
-    private static readonly int Rounds = int.Parse(
+    private static readonly TimeSpan _promise = TimeSpan.FromSeconds(1);
+    private static readonly int _rounds = int.Parse(
         Environment.GetEnvironmentVariable("KVSTORE_ARCHIVE_ROUNDS") ?? "1",
         CultureInfo.InvariantCulture
     );
@@ -31,7 +31,7 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
     public async Task AllMembersAndDisksAreLost_TheArchiveHasAllButTheLastSecond(string kind)
     {
         var rate = double.MaxValue;
-        for (var round = 0; round < Rounds; round++)
+        for (var round = 0; round < _rounds; round++)
         {
             using var folder = new TestFolder();
             await File.WriteAllTextAsync(folder.Combine("key"), new string('5', 64));
@@ -92,7 +92,7 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
             var hash = await client.Maintenance.HashKvAsync(new HashKVRequest());
             var hashed = Stopwatch.GetTimestamp();
             await Until.TrueAsync("the hashed revision is promised", () =>
-                Task.FromResult(Stopwatch.GetElapsedTime(hashed) > Promise)
+                Task.FromResult(Stopwatch.GetElapsedTime(hashed) > _promise)
             );
             var killedAt = Stopwatch.GetTimestamp();
             await Task.WhenAll(members.Select(static member => member.KillAsync()));
@@ -170,7 +170,7 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
             .Append(lost.KilledAt);
         var loss = Stopwatch.GetElapsedTime(missing.Min(), lost.KilledAt);
         output.WriteLine($"{lost.Rate:F0} puts a second; lost the last {loss.TotalMilliseconds:F0} ms");
-        loss.Should().BeLessThanOrEqualTo(Promise);
+        loss.Should().BeLessThanOrEqualTo(_promise);
         (await client.Maintenance.HashKvAsync(new HashKVRequest { Revision = lost.Hash.HashRevision }))
             .Hash.Should()
             .Be(lost.Hash.Hash);

@@ -25,7 +25,7 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
     private const int PutsPerSecond = 40;
     private const int Moments = 20;
 
-    private static readonly int Seconds = int.Parse(
+    private static readonly int _seconds = int.Parse(
         Environment.GetEnvironmentVariable("KVSTORE_OUTAGE_SECONDS") ?? "6",
         CultureInfo.InvariantCulture
     );
@@ -66,18 +66,18 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
         // A file in the place of the directory makes every use of the store fail.
         Directory.Move(_folder.Combine("share"), _folder.Combine("away"));
         await File.WriteAllTextAsync(_folder.Combine("share"), "");
-        await WriteAsync(client, Seconds / 3);
+        await WriteAsync(client, _seconds / 3);
         var (leader, status) = await LeaderAsync();
         output.WriteLine($"after a third of the outage: {status.Archive}");
-        status.Archive.QueueBytes.Should().BeGreaterThan(Seconds / 6 * PutsPerSecond * ValueBytes);
+        status.Archive.QueueBytes.Should().BeGreaterThan(_seconds / 6 * PutsPerSecond * ValueBytes);
         status.Archive.QueueSecondsLeft.Should().BePositive();
         await leader.KillAsync();
-        await WriteAsync(client, Seconds / 6);
+        await WriteAsync(client, _seconds / 6);
         await StartAsync(leader);
-        await WriteAsync(client, Seconds / 6);
+        await WriteAsync(client, _seconds / 6);
         await Task.WhenAll(_members.Select(static member => member.KillAsync()));
         await StartAsync(_members);
-        await WriteAsync(client, Seconds / 3);
+        await WriteAsync(client, _seconds / 3);
         File.Delete(_folder.Combine("share"));
         Directory.Move(_folder.Combine("away"), _folder.Combine("share"));
         var back = Stopwatch.StartNew();

@@ -20,7 +20,7 @@ public sealed class RandomMomentsTests
 {
     private const int Moments = 100;
 
-    private static readonly string[] Commands =
+    private static readonly string[] _commands =
     [
         "put {key} {number}",
         "put {key} {number}",
@@ -93,7 +93,7 @@ public sealed class RandomMomentsTests
     {
         var key = $"key{prng.Below(20)}";
         var lease = 1 + prng.Below(4);
-        var command = Commands[prng.Below(Commands.Length)];
+        var command = _commands[prng.Below(_commands.Length)];
         switch (command)
         {
             case "txn":

@@ -8,7 +8,7 @@ namespace KvStore.Archive.Tests;
 /// </summary>
 internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
 {
-    private static readonly string Programs = Path.Combine(Checkout.Root, ".cache/kubernetes/bin");
+    private static readonly string _programs = Path.Combine(Checkout.Root, ".cache/kubernetes/bin");
 
     private ChildProcess? _api;
 
@@ -47,7 +47,7 @@ internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
     }
 
     public ChildProcess Start(string program, params string[] words) =>
-        ChildProcess.Start(Path.Combine(Programs, program), words, folder: member.Folder.Path);
+        ChildProcess.Start(Path.Combine(_programs, program), words, folder: member.Folder.Path);
 
     public ChildProcess Kubectl(string words) =>
         Start("kubectl", ["--kubeconfig=kubeconfig", "--cache-dir=cache", .. words.Split(' ')]);

@@ -18,7 +18,7 @@ public sealed class ArchiveUpkeepTests
         archive.Restore(new ArchiveMoment.AtRevision(states[0].Revision)).Should().Be(states[0].State);
     }
 
-    private static readonly ArchiveOptions TenSeconds = ArchivedCluster.Hurried with
+    private static readonly ArchiveOptions _tenSeconds = ArchivedCluster.Hurried with
     {
         Retention = TimeSpan.FromSeconds(10),
     };
@@ -58,7 +58,7 @@ public sealed class ArchiveUpkeepTests
     [Fact]
     public void Retention_RemovesOldObjects_AndKeepsEveryMomentWithinIt()
     {
-        var archive = new ArchivedCluster(1, TenSeconds).UntilArchived();
+        var archive = new ArchivedCluster(1, _tenSeconds).UntilArchived();
         var first = archive.Store.Names("/bases/").Concat(archive.Store.Names("/parts/")).ToList();
         var states = archive.Write(60);
         archive.UntilArchived();
@@ -69,7 +69,7 @@ public sealed class ArchiveUpkeepTests
         archive.Store.Names("/merged/").Should().HaveCountLessThan(16);
         foreach (
             var (_, time, state) in states.Where(moment =>
-                moment.Time >= archive.Time - TenSeconds.Retention - TenSeconds.RestoreGrace
+                moment.Time >= archive.Time - _tenSeconds.Retention - _tenSeconds.RestoreGrace
             )
         )
             archive.Restore(new ArchiveMoment.AtTime(time)).Should().Be(state);
@@ -86,7 +86,7 @@ public sealed class ArchiveUpkeepTests
     [Fact]
     public void Retention_DoesNotRelyOnADamagedBase()
     {
-        var archive = new ArchivedCluster(1, TenSeconds);
+        var archive = new ArchivedCluster(1, _tenSeconds);
         archive.Put();
         var oldest = archive.UntilArchived().Store.Names("/bases/").Single();
         var parts = archive.Store.Names("/parts/");
@@ -108,7 +108,7 @@ public sealed class ArchiveUpkeepTests
     [Fact]
     public void DamagedBaseOfAnIdleCluster_IsReplacedOnce()
     {
-        var archive = new ArchivedCluster(1, TenSeconds);
+        var archive = new ArchivedCluster(1, _tenSeconds);
         archive.Write(1);
         archive.Cluster.Until(() => archive.Store.Names("/bases/").Count == 2, "a second base");
         archive.Store.Names("/parts/").ForEach(part => archive.Store.Objects[part][150] ^= 1);
@@ -182,7 +182,7 @@ public sealed class ArchiveUpkeepTests
     [Fact]
     public void ClockThatIsAMonthAheadForAMoment_DeletesNoBase_AndIsShownAfterwards()
     {
-        var options = TenSeconds with
+        var options = _tenSeconds with
         {
             Retention = TimeSpan.FromDays(7),
             BaseInterval = TimeSpan.FromSeconds(3),
@@ -208,7 +208,7 @@ public sealed class ArchiveUpkeepTests
     {
         var archive = new ArchivedCluster(
             1,
-            TenSeconds with
+            _tenSeconds with
             {
                 Retention = TimeSpan.FromDays(7),
                 BaseInterval = TimeSpan.FromSeconds(3),
@@ -230,7 +230,7 @@ public sealed class ArchiveUpkeepTests
     {
         var archive = new ArchivedCluster(
             1,
-            TenSeconds with
+            _tenSeconds with
             {
                 Retention = TimeSpan.FromSeconds(30),
                 BaseInterval = TimeSpan.FromSeconds(5),
@@ -263,7 +263,7 @@ public sealed class ArchiveUpkeepTests
     [Fact]
     public void FilesOfOthers_AreNeverDeleted()
     {
-        var archive = new ArchivedCluster(1, TenSeconds).UntilArchived();
+        var archive = new ArchivedCluster(1, _tenSeconds).UntilArchived();
         var names = "changes/1 changes/notes parts/0-0 merged/1-2-3 bases/old"
             .Split(' ')
             .Select(name => $"{ArchiveNames.Folder(ArchivedCluster.DefaultHistory)}/{name}")

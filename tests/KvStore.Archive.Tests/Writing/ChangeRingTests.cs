@@ -7,7 +7,7 @@ public sealed class ChangeRingTests
     /// <summary>The producer and the consumer run on real threads, and the ring is full most of the time.</summary>
     [Fact]
     [Trait("Tier", "e2e")]
-    public async Task TakerBesideTheAdder_GetsEachAddedChangeWhole()
+    public async Task ConcurrentConsumer_GetsEachAddedChangeWhole()
     {
         const int Changes = 20_000;
         var ring = new ChangeRing(1000);

@@ -121,7 +121,7 @@ public sealed class FullStoreTests
     public void CallsOfAGroup_RunAtOnce()
     {
         using var all = new Barrier(3);
-        using var store = new ParallelStore(new MeetingStore(all));
+        using var store = new ParallelStore(new BarrierStore(all));
 
         store.ReadAll(["a", "bb", "ccc"]).Select(static content => content!.Length).Should().Equal(1, 2, 3);
         Invoking(() => store.DeleteAll(["a", "bb", "ccc"])).Should().Throw<StorageException>();
@@ -130,7 +130,7 @@ public sealed class FullStoreTests
     /// <summary>
     /// A store whose calls block until all calls of the batch have begun, which proves that they run in parallel.
     /// </summary>
-    private sealed class MeetingStore(Barrier all) : IArchiveStore
+    private sealed class BarrierStore(Barrier all) : IArchiveStore
     {
         public byte[]? Read(string name) =>
             all.SignalAndWait(TimeSpan.FromMinutes(1)) ? new byte[name.Length] : throw new TimeoutException();

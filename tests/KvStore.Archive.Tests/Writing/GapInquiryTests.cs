@@ -3,13 +3,13 @@ namespace KvStore.Archive.Tests;
 /// <summary>AR-9. Each test begins with changes that wait in three files on each of three members.</summary>
 public sealed class GapInquiryTests
 {
-    private static readonly ArchiveOptions Options = ArchivedCluster.Usual with
+    private static readonly ArchiveOptions _options = ArchivedCluster.Usual with
     {
         CheckInterval = TimeSpan.FromSeconds(1),
         GapTimeout = TimeSpan.FromSeconds(20),
     };
 
-    private readonly ArchivedCluster _archive = new ArchivedCluster(3, Options).UntilArchived();
+    private readonly ArchivedCluster _archive = new ArchivedCluster(3, _options).UntilArchived();
     private readonly TestMember _leader;
     private readonly TestMember _holder;
     private readonly TestMember _third;

@@ -10,13 +10,13 @@ public sealed class InheritedQueueTests
 {
     private const ulong NewHistory = 0xB2;
 
-    private static readonly ArchiveOptions Options = ArchivedCluster.Usual with
+    private static readonly ArchiveOptions _options = ArchivedCluster.Usual with
     {
         CheckInterval = TimeSpan.FromSeconds(1),
         GapTimeout = TimeSpan.FromSeconds(3),
     };
 
-    private readonly ArchivedCluster _archive = new ArchivedCluster(3, Options).UntilArchived();
+    private readonly ArchivedCluster _archive = new ArchivedCluster(3, _options).UntilArchived();
     private readonly List<(Revision Revision, DateTime Time, string State)> _states;
     private readonly TestMember _leader;
 

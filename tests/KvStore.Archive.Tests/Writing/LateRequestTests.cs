@@ -92,7 +92,7 @@ public sealed class LateRequestTests
     /// An earlier release counts the segments' grace period from the first merged object that contained them.
     /// </summary>
     [Fact]
-    public void Segments_AreTakenBackOnlyOnce()
+    public void Segments_AreWithdrawnOnlyOnce()
     {
         var archive = new ArchivedCluster(1).UntilArchived();
         archive.Fill(40);

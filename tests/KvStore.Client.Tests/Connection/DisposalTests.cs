@@ -62,7 +62,7 @@ public sealed class DisposalTests
         client.Dispose();
 
         await AssertDisposedAsync(waits);
-        (await session.Ended.WaitAsync(Timeouts.Medium)).Should().Be(SessionEnd.NotRenewed);
+        (await session.Ended.WaitAsync(Timeouts.Usual)).Should().Be(SessionEnd.NotRenewed);
         await Until.TrueAsync(() => held.Lost.IsCancellationRequested);
     }
 
@@ -93,7 +93,7 @@ public sealed class DisposalTests
             }
         );
         Task[] calls = [client.Kv.GetAsync("first"), client.Kv.GetAsync("second")];
-        await asked.Task.WaitAsync(Timeouts.Medium);
+        await asked.Task.WaitAsync(Timeouts.Usual);
 
         client.Dispose();
         disposed.SetResult();
@@ -122,7 +122,7 @@ public sealed class DisposalTests
     private static async Task AssertDisposedAsync(Task[] tasks)
     {
         foreach (var (index, task) in tasks.Index())
-            await Awaiting(() => task.WaitAsync(Timeouts.Medium))
+            await Awaiting(() => task.WaitAsync(Timeouts.Usual))
                 .Should()
                 .ThrowExactlyAsync<ObjectDisposedException>($"task {index} must end");
     }

@@ -30,7 +30,7 @@ public sealed class FailoverTests
                 new KvClientOptions
                 {
                     Endpoints = [.. cluster.Select(member => member.Endpoint)],
-                    CallTimeout = Timeouts.Medium,
+                    CallTimeout = Timeouts.Usual,
                 }
             );
             await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(20), Limits.Patient());
@@ -44,7 +44,7 @@ public sealed class FailoverTests
             var writing = Task.WhenAll(
                 Enumerable.Range(0, Writers).Select(writer => WriteAsync(client, writer, begun, killed.Task))
             );
-            await Task.Run(() => begun.Wait(Timeouts.Medium));
+            await Task.Run(() => begun.Wait(Timeouts.Usual));
             await leader.KillAsync();
             killed.SetResult();
             var outcomes = (await writing)

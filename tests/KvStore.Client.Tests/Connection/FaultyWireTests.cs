@@ -1,5 +1,5 @@
-using KvStore.Testing;
 using KvStore.Grpc;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -16,7 +16,7 @@ public sealed class FaultyWireTests(Members members)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
         using var whole = new KvClient(
-            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Usual }
         );
         var client = whole.WithPrefix($"test-{Guid.NewGuid():N}/");
         var before = (await client.Kv.PutAsync("counted", "0")).Revision;
@@ -39,7 +39,7 @@ public sealed class FaultyWireTests(Members members)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
         using var whole = new KvClient(
-            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Usual }
         );
         var client = whole.WithPrefix($"test-{Guid.NewGuid():N}/");
         await client.Kv.PutAsync("key", "value");
@@ -57,7 +57,7 @@ public sealed class FaultyWireTests(Members members)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
         using var whole = new KvClient(
-            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Usual }
         );
         var client = whole.WithPrefix($"test-{Guid.NewGuid():N}/");
         await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(60));
@@ -79,7 +79,7 @@ public sealed class FaultyWireTests(Members members)
             new KvClientOptions
             {
                 Endpoints = [wire.Endpoint],
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
                 KeepAliveTime = TimeSpan.FromSeconds(1),
                 KeepAliveTimeout = TimeSpan.FromSeconds(1),
             }

@@ -21,7 +21,7 @@ public sealed class LateAuthTests
         server.Start();
         await server.UntilReadyAsync();
         await EveryKindOfCallLogsInAsync(
-            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Timeouts.Usual }
         );
     }
 
@@ -72,7 +72,7 @@ public sealed class LateAuthTests
                     CertificateFile = File("client.crt"),
                     KeyFile = File("client.key"),
                 },
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
             }
         );
     }

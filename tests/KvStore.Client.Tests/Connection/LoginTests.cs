@@ -54,7 +54,7 @@ public sealed class LoginTests : IAsyncLifetime
 
         foreach (var call in calls)
         {
-            var failed = await Awaiting(() => call.WaitAsync(Timeouts.Medium)).Should().ThrowAsync<GrpcException>();
+            var failed = await Awaiting(() => call.WaitAsync(Timeouts.Usual)).Should().ThrowAsync<GrpcException>();
             (failed.Which.Code, failed.Which.IsOfLogIn).Should().Be((StatusCode.DeadlineExceeded, true));
         }
 
@@ -206,7 +206,7 @@ public sealed class LoginTests : IAsyncLifetime
         var call = client.Kv.GetAsync("key");
         await asked.Task;
         _time.Advance(client.Options.CallTimeout!.Value);
-        await Awaiting(() => call.WaitAsync(Timeouts.Medium))
+        await Awaiting(() => call.WaitAsync(Timeouts.Usual))
             .Should()
             .ThrowExactlyAsync<GrpcException>()
             .WithMessage("*PasswordProvider*CallTimeout*");

@@ -165,7 +165,7 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
             foreach (var call in calls)
             {
                 var failed = (
-                    await Awaiting(() => call().WaitAsync(Timeouts.Medium))
+                    await Awaiting(() => call().WaitAsync(Timeouts.Usual))
                         .Should()
                         .ThrowExactlyAsync<KvConfigurationException>()
                 ).Which;

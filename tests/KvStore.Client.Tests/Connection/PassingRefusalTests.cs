@@ -1,6 +1,6 @@
-using KvStore.Testing;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -14,11 +14,11 @@ public sealed class PassingRefusalTests
     private const string TooFast =
         "kvstore: rate limit exceeded for prefix \"a/\": the limit is 4 writes per second on each member; write more slowly or raise the limit";
 
-    private static readonly GrpcStatus Overtaken = new(
+    private static readonly GrpcStatus _overtaken = new(
         StatusCode.InvalidArgument,
         "etcdserver: revision of auth store is old"
     );
-    private static readonly GrpcStatus Learner = new(
+    private static readonly GrpcStatus _learner = new(
         StatusCode.FailedPrecondition,
         "etcdserver: rpc not supported for learner"
     );
@@ -38,7 +38,7 @@ public sealed class PassingRefusalTests
                 .Unary(ScriptedMember.Authenticate, (_, _) => new AuthenticateResponse { Token = "token" })
                 .Unary(ScriptedMember.Put, (_, _) =>
                     ++puts < 5
-                        ? throw ScriptedMember.Refusal(Overtaken)
+                        ? throw ScriptedMember.Refusal(_overtaken)
                         : new PutResponse { Header = new ResponseHeader { Revision = 7 } }
                 )
         );
@@ -48,7 +48,7 @@ public sealed class PassingRefusalTests
                 Endpoints = [member.Endpoint],
                 User = user,
                 Password = user,
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
                 ResumePause = TimeSpan.FromMilliseconds(1),
             }
         );
@@ -106,14 +106,14 @@ public sealed class PassingRefusalTests
         await using var member = await ScriptedMember.StartAsync(service => service.Unary(ScriptedMember.Put, (_, _) =>
             {
                 puts++;
-                throw ScriptedMember.Refusal(Overtaken);
+                throw ScriptedMember.Refusal(_overtaken);
             }));
         using var client = new KvClient(
             new KvClientOptions
             {
                 Endpoints = [member.Endpoint],
                 Token = "given",
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
             }
         );
         await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>();
@@ -125,17 +125,17 @@ public sealed class PassingRefusalTests
     {
         await using var learner = await ScriptedMember.StartAsync(service =>
             service
-                .Unary(ScriptedMember.Put, (_, _) => throw ScriptedMember.Refusal(Learner))
-                .Unary(ScriptedMember.Grant, (_, _) => throw ScriptedMember.Refusal(Learner))
-                .Duplex(ScriptedMember.Watch, (_, _, _) => throw ScriptedMember.Refusal(Learner))
-                .Duplex(ScriptedMember.KeepAlive, (_, _, _) => throw ScriptedMember.Refusal(Learner))
+                .Unary(ScriptedMember.Put, (_, _) => throw ScriptedMember.Refusal(_learner))
+                .Unary(ScriptedMember.Grant, (_, _) => throw ScriptedMember.Refusal(_learner))
+                .Duplex(ScriptedMember.Watch, (_, _, _) => throw ScriptedMember.Refusal(_learner))
+                .Duplex(ScriptedMember.KeepAlive, (_, _, _) => throw ScriptedMember.Refusal(_learner))
         );
         using var folder = new KvStore.Testing.TestFolder();
         using var voter = Members.Make(Members.Ours, folder.Combine("data"));
         voter.Start();
         await voter.UntilReadyAsync();
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = [learner.Endpoint, voter.Endpoint], CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = [learner.Endpoint, voter.Endpoint], CallTimeout = Timeouts.Usual }
         );
         var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
         for (var i = 0; i < 4; i++)
@@ -155,19 +155,19 @@ public sealed class PassingRefusalTests
         await using var learner = await ScriptedMember.StartAsync(service => service.Unary(ScriptedMember.Put, (_, _) =>
             {
                 Interlocked.Increment(ref puts);
-                throw ScriptedMember.Refusal(Learner);
+                throw ScriptedMember.Refusal(_learner);
             }));
         using var client = new KvClient(
             new KvClientOptions
             {
                 Endpoints = [.. Enumerable.Repeat(learner.Endpoint, endpoints)],
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
                 ResumePause = TimeSpan.FromMilliseconds(1),
             }
         );
         var refused = (
             await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>()
         ).Which;
-        (refused.Message, puts).Should().Be((Learner.Message, expected));
+        (refused.Message, puts).Should().Be((_learner.Message, expected));
     }
 }

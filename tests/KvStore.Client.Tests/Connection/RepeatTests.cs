@@ -1,13 +1,13 @@
-using KvStore.Testing;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
 /// <summary>Tests which calls the client retries, against a scripted member that counts the attempts.</summary>
 public sealed class RepeatTests
 {
-    private static readonly GrpcStatus LeaderChanged = new(StatusCode.Unavailable, "etcdserver: leader changed");
+    private static readonly GrpcStatus _leaderChanged = new(StatusCode.Unavailable, "etcdserver: leader changed");
 
     [Fact]
     public async Task Write_AnsweredUnavailable_IsNotSentAgain()
@@ -35,7 +35,7 @@ public sealed class RepeatTests
         await using var member = await ScriptedMember.StartAsync(service =>
             service.Unary(ScriptedMember.Range, (_, _) =>
                 ++ranges < 4
-                    ? throw ScriptedMember.Refusal(LeaderChanged)
+                    ? throw ScriptedMember.Refusal(_leaderChanged)
                     : new RangeResponse { Header = new ResponseHeader { Revision = 7 } }
             )
         );
@@ -51,7 +51,7 @@ public sealed class RepeatTests
         await using var member = await ScriptedMember.StartAsync(service =>
             service.Unary(ScriptedMember.Txn, (_, _) =>
                 ++transactions % 2 == 1
-                    ? throw ScriptedMember.Refusal(LeaderChanged)
+                    ? throw ScriptedMember.Refusal(_leaderChanged)
                     : new TxnResponse { Header = new ResponseHeader { Revision = 7 } }
             )
         );
@@ -191,7 +191,7 @@ public sealed class RepeatTests
     }
 
     private static KvClient Connect(params string[] endpoints) =>
-        new(new KvClientOptions { Endpoints = endpoints, CallTimeout = Timeouts.Medium });
+        new(new KvClientOptions { Endpoints = endpoints, CallTimeout = Timeouts.Usual });
 
     private static KvClient ConnectAs(string user, string endpoint) =>
         new(
@@ -200,7 +200,7 @@ public sealed class RepeatTests
                 Endpoints = [endpoint],
                 User = user,
                 Password = "secret",
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
             }
         );
 }

@@ -26,7 +26,7 @@ public sealed class SecurityTests
         var options = new KvClientOptions
         {
             Endpoints = [server.Endpoint],
-            CallTimeout = Timeouts.Medium,
+            CallTimeout = Timeouts.Usual,
             User = "user",
             Password = "secret",
         };
@@ -80,7 +80,7 @@ public sealed class SecurityTests
         var options = new KvClientOptions
         {
             Endpoints = [server.Endpoint],
-            CallTimeout = Timeouts.Medium,
+            CallTimeout = Timeouts.Usual,
             User = "root",
             Password = "root",
         };
@@ -145,7 +145,7 @@ public sealed class SecurityTests
             new KvClientOptions
             {
                 Endpoints = [server.Endpoint],
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
                 User = "root",
                 Password = "root",
             }
@@ -156,7 +156,7 @@ public sealed class SecurityTests
             new KvClientOptions
             {
                 Endpoints = [server.Endpoint],
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
                 User = "user",
                 Password = "secret",
             }
@@ -220,7 +220,7 @@ public sealed class SecurityTests
             {
                 Endpoints = ["https://" + server.Endpoint],
                 Tls = tls,
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
             }
         );
         await using var watch = await client.Watch.StartAsync("key", cancellationToken: Limits.Patient());
@@ -237,7 +237,7 @@ public sealed class SecurityTests
             {
                 Endpoints = ["https://" + server.Endpoint],
                 Tls = tls with { CertificateFile = null, KeyFile = null },
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
             }
         );
         await Awaiting(() => nameless.Kv.PutAsync("key", "value"))

@@ -1,7 +1,7 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -92,7 +92,7 @@ public sealed class WriteOutcomeTests
             {
                 Endpoints = [member.Endpoint],
                 SilenceTimeout = null,
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
             }
         );
         var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
@@ -126,6 +126,6 @@ public sealed class WriteOutcomeTests
             .Should()
             .ThrowExactlyAsync<GrpcException>();
         failed.Which.Code.Should().Be(StatusCode.Unavailable);
-        granted.Should().AllBeEquivalentTo(await revoked.Task.WaitAsync(Timeouts.Medium));
+        granted.Should().AllBeEquivalentTo(await revoked.Task.WaitAsync(Timeouts.Usual));
     }
 }

@@ -40,7 +40,7 @@ public sealed class ElectionTests(Members members)
         campaigning.IsCompleted.Should().BeFalse();
 
         await first.DisposeAsync();
-        await using var second = await campaigning.WaitAsync(Timeouts.Medium);
+        await using var second = await campaigning.WaitAsync(Timeouts.Usual);
         (await NextAsync()).Should().Be("two");
         second.Fence.Should().BeGreaterThan(first.Fence);
         await Awaiting(() => first.ProclaimAsync("too late", Limits.Patient()))
@@ -73,7 +73,7 @@ public sealed class ElectionTests(Members members)
         campaigning.IsCompleted.Should().BeFalse();
 
         await client.Election.ResignAsync(new ResignRequest { Leader = byMember.Leader });
-        await using var ours = await campaigning.WaitAsync(Timeouts.Medium);
+        await using var ours = await campaigning.WaitAsync(Timeouts.Usual);
         var leader = await client.Election.LeaderAsync(new LeaderRequest { Name = ByteString.CopyFromUtf8("post") });
         (leader.Kv.Key.ToStringUtf8(), leader.Kv.Value.ToStringUtf8()).Should().Be((ours.Key.ToString(), "ours"));
         ours.Key.ToString().Should().Be($"post/{session.Lease.Value:x}");

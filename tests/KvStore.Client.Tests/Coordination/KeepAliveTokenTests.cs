@@ -14,7 +14,7 @@ public sealed class KeepAliveTokenTests
     private int _tokens;
 
     /// <summary>The number of the oldest token that the member still accepts. Tokens are numbered from 1.</summary>
-    private volatile int _taken = 1;
+    private volatile int _oldestValidToken = 1;
 
     /// <summary>The time to live of the lease, in seconds.</summary>
     private int _seconds = 1;
@@ -28,7 +28,7 @@ public sealed class KeepAliveTokenTests
         await using var member = await StartAsync();
         using var client = Client(member);
         (await client.Lease.KeepAliveOnceAsync(Lease, Limits.Patient())).TTL.Should().Be(1);
-        _taken = 2;
+        _oldestValidToken = 2;
         (await client.Lease.KeepAliveOnceAsync(Lease, Limits.Patient())).TTL.Should().Be(1);
         _tokens.Should().Be(2);
     }
@@ -44,7 +44,7 @@ public sealed class KeepAliveTokenTests
             renewal.TTL.Should().Be(1);
             if (++renewals == 3)
                 break;
-            _taken++;
+            _oldestValidToken++;
         }
 
         _tokens.Should().Be(3);
@@ -55,7 +55,7 @@ public sealed class KeepAliveTokenTests
     {
         await using var member = await StartAsync();
         using var client = Client(member);
-        _taken = int.MaxValue;
+        _oldestValidToken = int.MaxValue;
         var refused = (
             await Awaiting(() => client.Lease.KeepAliveOnceAsync(Lease, Limits.Patient()))
                 .Should()
@@ -72,7 +72,7 @@ public sealed class KeepAliveTokenTests
         // The lease is renewed after two seconds, which leaves a busy machine four seconds of slack.
         _seconds = 6;
         await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(_seconds), Limits.Patient());
-        _taken = 2;
+        _oldestValidToken = 2;
         await Task.WhenAny(_renewedAnew.Task, session.Ended).WaitAsync(Limits.Patient());
         await session.DisposeAsync();
         (await session.Ended, _tokens).Should().Be((SessionEnd.Closed, 2));
@@ -104,7 +104,7 @@ public sealed class KeepAliveTokenTests
                     );
                     while (await requests.MoveNext(CancellationToken.None))
                     {
-                        if (token < _taken)
+                        if (token < _oldestValidToken)
                             throw ScriptedMember.Refusal(
                                 new GrpcStatus(StatusCode.Unauthenticated, "etcdserver: invalid auth token")
                             );

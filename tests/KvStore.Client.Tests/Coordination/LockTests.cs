@@ -87,7 +87,7 @@ public sealed class LockTests(Members members)
 
     [Theory]
     [MemberData(nameof(Both))]
-    public async Task Lock_WhoseSessionIsLost_IsAnothers(string which)
+    public async Task Lock_WhoseSessionIsLost_GoesToTheNextWaiter(string which)
     {
         using var scratch = new Scratch(members, which);
         // The sessions to be lost have short TTLs, because a session notices a revoked lease only at its next renewal,
@@ -101,11 +101,11 @@ public sealed class LockTests(Members members)
         await Until.TrueAsync(async () => await scratch.Client.Kv.CountAsync(KeyRange.Prefix("door/")) == 3);
 
         await scratch.Client.Lease.RevokeAsync(third.Lease);
-        await Awaiting(() => lostWhileWaiting.WaitAsync(Timeouts.Medium))
+        await Awaiting(() => lostWhileWaiting.WaitAsync(Timeouts.Usual))
             .Should()
             .ThrowExactlyAsync<PlaceLostException>();
         await scratch.Client.Lease.RevokeAsync(first.Lease);
-        await using var next = await waiting.WaitAsync(Timeouts.Medium);
+        await using var next = await waiting.WaitAsync(Timeouts.Usual);
         (await scratch.Client.Kv.Transaction().If(held.IsHeld).CommitAsync()).Succeeded.Should().BeFalse();
         (await scratch.Client.Kv.Transaction().If(next.IsHeld).CommitAsync()).Succeeded.Should().BeTrue();
         await Until.TrueAsync(() => held.Lost.IsCancellationRequested);
@@ -127,7 +127,7 @@ public sealed class LockTests(Members members)
         await scratch.Client.Lease.RevokeAsync(session.Lease);
         waiting.IsCompleted.Should().BeFalse();
         await first.DisposeAsync();
-        await Awaiting(() => waiting.WaitAsync(Timeouts.Medium)).Should().ThrowExactlyAsync<PlaceLostException>();
+        await Awaiting(() => waiting.WaitAsync(Timeouts.Usual)).Should().ThrowExactlyAsync<PlaceLostException>();
         session.Lost.IsCancellationRequested.Should().BeFalse();
     }
 }

@@ -61,7 +61,7 @@ public sealed class LongSessionTests(Members members)
                 ResumePause = time,
             }
         );
-        await client.Kv.PutAsync("long", "1").WaitAsync(Timeouts.Medium);
+        await client.Kv.PutAsync("long", "1").WaitAsync(Timeouts.Usual);
         var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
         (await client.Lease.KeepAliveOnceAsync(lease.Value)).TTL.Should().Be(60);
     }

@@ -73,7 +73,7 @@ public sealed class LostTests(Members members)
         using var server = Members.Make(which, folder.Combine("data"), "--bcrypt-cost=4");
         server.Start();
         await server.UntilReadyAsync();
-        var options = new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Timeouts.Medium };
+        var options = new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Timeouts.Usual };
         using var root = new KvClient(options with { User = "root", Password = "root" });
         await Users.EnableAsync(root);
         var password = "secret";

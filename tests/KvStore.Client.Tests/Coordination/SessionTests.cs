@@ -56,7 +56,7 @@ public sealed class SessionTests(Members members)
         // The session renews after four seconds, which leaves the server eight seconds to report the lease as gone.
         await using var session = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(12));
         await scratch.Client.Lease.RevokeAsync(session.Lease);
-        (await session.Ended.WaitAsync(Timeouts.Medium)).Should().Be(SessionEnd.LeaseGone);
+        (await session.Ended.WaitAsync(Timeouts.Usual)).Should().Be(SessionEnd.LeaseGone);
         session.Lost.IsCancellationRequested.Should().BeTrue();
     }
 
@@ -66,7 +66,7 @@ public sealed class SessionTests(Members members)
         var client = members.Connect(Members.Ours);
         await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(600));
         client.Dispose();
-        (await session.Ended.WaitAsync(Timeouts.Medium)).Should().Be(SessionEnd.NotRenewed);
+        (await session.Ended.WaitAsync(Timeouts.Usual)).Should().Be(SessionEnd.NotRenewed);
     }
 
     [Fact]
@@ -76,7 +76,7 @@ public sealed class SessionTests(Members members)
         var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(600));
         var disposed = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         session.Lost.Register(() =>
-            disposed.SetResult(Task.Run(async () => await session.DisposeAsync()).Wait(Timeouts.Medium))
+            disposed.SetResult(Task.Run(async () => await session.DisposeAsync()).Wait(Timeouts.Usual))
         );
         client.Dispose();
         (await disposed.Task).Should().BeTrue();

@@ -16,7 +16,7 @@ public sealed class SessionWithoutServerTests
         using var client = new KvClient(server.Endpoint);
         await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(1));
         await server.KillAsync();
-        (await session.Ended.WaitAsync(Timeouts.Medium)).Should().Be(SessionEnd.NotRenewed);
+        (await session.Ended.WaitAsync(Timeouts.Usual)).Should().Be(SessionEnd.NotRenewed);
     }
 
     /// <summary>A stopped process keeps its connections and says nothing: the session must notice by itself.</summary>
@@ -30,7 +30,7 @@ public sealed class SessionWithoutServerTests
         using var client = new KvClient(server.Endpoint);
         await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(1));
         server.Process.Signal(ChildProcess.SignalStop);
-        (await session.Ended.WaitAsync(Timeouts.Medium)).Should().Be(SessionEnd.NotRenewed);
+        (await session.Ended.WaitAsync(Timeouts.Usual)).Should().Be(SessionEnd.NotRenewed);
         server.Process.Signal(ChildProcess.SignalContinue);
     }
 }

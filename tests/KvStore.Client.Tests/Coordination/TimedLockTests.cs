@@ -7,8 +7,8 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class TimedLockTests(Members members)
 {
-    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
-    private static readonly KeyRange Queue = KeyRange.Prefix("lock/");
+    private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
+    private static readonly KeyRange _queue = KeyRange.Prefix("lock/");
 
     public static TheoryData<string> Both => Members.Both;
 
@@ -22,7 +22,7 @@ public sealed class TimedLockTests(Members members)
             var timeout in new[] { TimeSpan.Zero, TimeSpan.FromTicks(1), Timeout.InfiniteTimeSpan, TimeSpan.MaxValue }
         )
         {
-            var held = await client.TryLockAsync("lock", timeout, Hour);
+            var held = await client.TryLockAsync("lock", timeout, _hour);
             (await client.Kv.Transaction().If(held!.IsHeld).CommitAsync()).Succeeded.Should().BeTrue();
             var entry = await client.Kv.GetAsync(held.Key);
             entry!.CreateRevision.Should().Be(held.Fence);
@@ -39,14 +39,14 @@ public sealed class TimedLockTests(Members members)
     {
         using var scratch = new Scratch(members, which);
         var client = scratch.Client;
-        await using var holder = await client.LockAsync("lock", Hour);
-        await using var entries = await client.Watch.StartAsync(Queue, new WatchOptions { IgnoresDeletes = true });
+        await using var holder = await client.LockAsync("lock", _hour);
+        await using var entries = await client.Watch.StartAsync(_queue, new WatchOptions { IgnoresDeletes = true });
 
         (await client.TryLockAsync("lock")).Should().BeNull();
-        (await client.TryLockAsync("lock", TimeSpan.FromMilliseconds(300), Hour)).Should().BeNull();
+        (await client.TryLockAsync("lock", TimeSpan.FromMilliseconds(300), _hour)).Should().BeNull();
 
         var lease = (await entries.ReadAsync(Limits.Patient())).Events[0].Entry.Lease;
-        await Until.TrueAsync(async () => await client.Kv.CountAsync(Queue) == 1);
+        await Until.TrueAsync(async () => await client.Kv.CountAsync(_queue) == 1);
         (await client.Lease.TimeToLiveAsync(lease)).Should().BeNull();
     }
 
@@ -56,14 +56,14 @@ public sealed class TimedLockTests(Members members)
     {
         using var scratch = new Scratch(members, which);
         var client = scratch.Client;
-        var holder = await client.LockAsync("lock", Hour);
+        var holder = await client.LockAsync("lock", _hour);
         using var cancellation = new CancellationTokenSource();
-        var patient = client.TryLockAsync("lock", Hour, Hour);
-        var cancelled = client.TryLockAsync("lock", Hour, Hour, cancellation.Token);
+        var patient = client.TryLockAsync("lock", _hour, _hour);
+        var cancelled = client.TryLockAsync("lock", _hour, _hour, cancellation.Token);
         // Each call enters the lock's queue twice: first for an attempt without waiting, and then to wait.
         await client
             .Watch.WatchAsync(
-                Queue,
+                _queue,
                 new WatchOptions { From = holder.Fence.Next, IgnoresDeletes = true },
                 Limits.Patient()
             )
@@ -76,7 +76,7 @@ public sealed class TimedLockTests(Members members)
             .Be(cancellation.Token);
         patient.IsCompleted.Should().BeFalse();
         await holder.DisposeAsync();
-        await using var held = await patient.WaitAsync(Timeouts.Medium);
+        await using var held = await patient.WaitAsync(Timeouts.Usual);
         held!.Fence.Value.Should().BeGreaterThan(holder.Fence.Value);
     }
 }

@@ -99,7 +99,7 @@ public sealed class ClientExamples(Members members)
         using var scratch = new Scratch(members, which);
         var client = scratch.Client;
         await client.Kv.PutAsync("user/1", "Ada");
-        using var stopping = new CancellationTokenSource(Timeouts.Medium);
+        using var stopping = new CancellationTokenSource(Timeouts.Usual);
         var users = new Dictionary<KvBytes, string>();
 
         async Task FollowUsersAsync(CancellationToken cancellationToken)

@@ -18,7 +18,7 @@ namespace KvStore.Client.Tests;
 /// </summary>
 public sealed class ConfigurationFailureTests
 {
-    private static readonly GrpcStatus NoLeader = new(StatusCode.Unavailable, "etcdserver: no leader");
+    private static readonly GrpcStatus _noLeader = new(StatusCode.Unavailable, "etcdserver: no leader");
 
     [Theory]
     [InlineData(false)]
@@ -84,11 +84,11 @@ public sealed class ConfigurationFailureTests
                                 Created = true,
                             }
                         );
-                    throw ScriptedMember.Refusal(NoLeader);
+                    throw ScriptedMember.Refusal(_noLeader);
                 })
         );
         using var root = Build(member.Endpoint, new SkippedPauses(), failed => failure.TrySetResult((failed, streams)));
-        var reported = await failure.Task.WaitAsync(Timeouts.Medium);
+        var reported = await failure.Task.WaitAsync(Timeouts.Usual);
         reported.Streams.Should().BeGreaterThan(50);
         reported.Failure.Message.Should().EndWith($"({member.Endpoint}: etcdserver: no leader)");
     }
@@ -193,7 +193,7 @@ public sealed class ConfigurationFailureTests
                     }
 
                     if (reads == 1)
-                        throw ScriptedMember.Refusal(NoLeader);
+                        throw ScriptedMember.Refusal(_noLeader);
                     await requests.MoveNext(call.CancellationToken);
                 })
         );
@@ -228,7 +228,7 @@ public sealed class ConfigurationFailureTests
                 state: null
             );
         await client.Kv.PutAsync("app/Name", "first");
-        await reloaded.Task.WaitAsync(Timeouts.Medium);
+        await reloaded.Task.WaitAsync(Timeouts.Usual);
         await client.Kv.PutAsync("app/Name", "second");
         await UntilNameAsync(root, "second");
     }
@@ -250,7 +250,7 @@ public sealed class ConfigurationFailureTests
                 state: null
             );
         await client.Kv.PutAsync("app/Name", "first");
-        await Awaiting(() => disposed.Task).Should().CompleteWithinAsync(Timeouts.Medium);
+        await Awaiting(() => disposed.Task).Should().CompleteWithinAsync(Timeouts.Usual);
     }
 
     private static ConfigurationRoot Build(string endpoint, TimeProvider time, Action<Exception>? onFailure) =>
@@ -266,7 +266,7 @@ public sealed class ConfigurationFailureTests
                             CallTimeout = null,
                         },
                         Prefix = "app/",
-                        LoadTimeout = Timeouts.Medium,
+                        LoadTimeout = Timeouts.Usual,
                         RetryPause = TimeSpan.FromMilliseconds(50),
                         OnFailure = onFailure,
                     }

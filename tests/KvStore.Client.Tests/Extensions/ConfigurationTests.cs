@@ -106,7 +106,7 @@ public sealed class ConfigurationTests(Members members)
         await server.UntilReadyAsync();
         await reloads.NextAsync();
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Timeouts.Usual }
         );
         await client.Kv.PutAsync("app/Name", "first");
         await reloads.NextAsync();
@@ -144,7 +144,7 @@ public sealed class ConfigurationTests(Members members)
         public Reloads(IConfigurationRoot root) =>
             _registration = ChangeToken.OnChange(root.GetReloadToken, () => _count.Release());
 
-        public async Task NextAsync() => (await _count.WaitAsync(Timeouts.Medium)).Should().BeTrue();
+        public async Task NextAsync() => (await _count.WaitAsync(Timeouts.Usual)).Should().BeTrue();
 
         public void Dispose()
         {

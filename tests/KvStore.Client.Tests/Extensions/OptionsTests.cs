@@ -57,7 +57,7 @@ public sealed class OptionsTests(Members members)
             {
                 Endpoints = [endpoint],
                 LoggerFactory = log,
-                ConnectTimeout = Timeouts.Medium,
+                ConnectTimeout = Timeouts.Usual,
             }
         );
         // A first call shows the client that the connection is refused, so the short LoadTimeout is enough on any

@@ -59,7 +59,7 @@ public sealed class ServicesTests(Members members)
             .AddKvClient(_ => new KvClientOptions
             {
                 Endpoints = [members[Members.Ours].Endpoint],
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
             })
             .AddKeyedKvClient(
                 "gone",
@@ -70,7 +70,7 @@ public sealed class ServicesTests(Members members)
                 }
             )
             .AddHealthChecks()
-            .AddKvStore(timeout: Timeouts.Medium)
+            .AddKvStore(timeout: Timeouts.Usual)
             .AddKvStore("gone", HealthStatus.Degraded, clientKey: "gone")
             .Services.BuildServiceProvider();
         var report = await services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Limits.Patient());

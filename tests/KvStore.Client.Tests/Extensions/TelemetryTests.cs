@@ -14,7 +14,7 @@ namespace KvStore.Client.Tests;
 /// </summary>
 public sealed class TelemetryTests : IDisposable
 {
-    private static readonly GrpcStatus LeaderChanged = new(StatusCode.Unavailable, "etcdserver: leader changed");
+    private static readonly GrpcStatus _leaderChanged = new(StatusCode.Unavailable, "etcdserver: leader changed");
 
     private readonly KeptLog _log = new();
     private readonly MeterListener _meters = new();
@@ -30,7 +30,7 @@ public sealed class TelemetryTests : IDisposable
             service.Unary(ScriptedMember.Range, (_, call) =>
             {
                 parents.Enqueue(call.RequestHeaders.GetValue("traceparent"));
-                return parents.Count == 1 ? throw ScriptedMember.Refusal(LeaderChanged) : new RangeResponse();
+                return parents.Count == 1 ? throw ScriptedMember.Refusal(_leaderChanged) : new RangeResponse();
             })
         );
         await using var services = Services(member);
@@ -107,7 +107,7 @@ public sealed class TelemetryTests : IDisposable
                             Header = new ResponseHeader { Revision = 4 },
                         }
                     );
-                    throw ScriptedMember.Refusal(LeaderChanged);
+                    throw ScriptedMember.Refusal(_leaderChanged);
                 })
         );
         await using var services = Services(member);
@@ -157,7 +157,7 @@ public sealed class TelemetryTests : IDisposable
             new KvClientOptions
             {
                 Endpoints = [member.Endpoint],
-                ConnectTimeout = Timeouts.Medium,
+                ConnectTimeout = Timeouts.Usual,
                 Time = new FakeTimeWithRealTimers(),
             }
         );

@@ -40,7 +40,7 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
 
     public async Task WriteAsync()
     {
-        using var impatience = Impatience();
+        using var impatience = RandomTimeout();
         var key = $"{Data}{name}/{_keys++}";
         var token = impatience.Token;
         var kind = _random.Next(6);
@@ -73,7 +73,7 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
 
     public async Task LeaseAsync()
     {
-        using var impatience = Impatience();
+        using var impatience = RandomTimeout();
         var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(10), impatience.Token);
         try
         {
@@ -95,7 +95,7 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
     /// </summary>
     public async Task LockAsync(Session session)
     {
-        using var impatience = Impatience();
+        using var impatience = RandomTimeout();
         await using var held = _random.Next(4) switch
         {
             0 => await session.TryLockAsync(Queues + "lock", impatience.Token),
@@ -108,7 +108,7 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
 
     public async Task LeadAsync(Session session)
     {
-        using var impatience = Impatience();
+        using var impatience = RandomTimeout();
         var first = $"{name}/{_keys++}";
         var second = $"{name}/{_keys++}";
         await using var leadership = await session.CampaignAsync(Queues + "election", first, impatience.Token);
@@ -179,5 +179,5 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
     /// Cancels a fifth of the steps while their first request is in flight. The other steps get a timeout that outlasts
     /// any fault.
     /// </summary>
-    private CancellationTokenSource Impatience() => new(_random.Next(5) == 0 ? _random.Next(1, 6) : 5_000);
+    private CancellationTokenSource RandomTimeout() => new(_random.Next(5) == 0 ? _random.Next(1, 6) : 5_000);
 }

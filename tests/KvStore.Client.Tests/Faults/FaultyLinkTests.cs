@@ -13,7 +13,7 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class FaultyLinkTests(ITestOutputHelper output)
 {
-    private static readonly LinkFault[] Faults =
+    private static readonly LinkFault[] _faults =
     [
         LinkFault.DropsRequests,
         LinkFault.DropsAnswers,
@@ -21,7 +21,7 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
         LinkFault.Resets,
         LinkFault.Delays,
     ];
-    private static readonly string[] MustHappen =
+    private static readonly string[] _mustHappen =
     [
         "Done",
         "NotDone",
@@ -52,7 +52,7 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
             third = new(cluster.Members[2].ClientPort);
         FaultyLink[] links = [first, second, third];
         using var direct = new KvClient(
-            new KvClientOptions { Endpoints = cluster.Endpoints, CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = cluster.Endpoints, CallTimeout = Timeouts.Usual }
         );
         using var client = new KvClient(
             new KvClientOptions
@@ -85,13 +85,13 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
         )
             .Should()
             .NotBeNull();
-        await followed.WaitAsync(Timeouts.Medium);
+        await followed.WaitAsync(Timeouts.Usual);
         await using var all = await direct.Watch.StartAsync(
             KeyRange.Prefix(FaultCaller.Data),
             new WatchOptions { From = new Revision(1) }
         );
         var history = new WatchRecord(new Revision(1));
-        await FollowAsync(all, history).WaitAsync(Timeouts.Medium);
+        await FollowAsync(all, history).WaitAsync(Timeouts.Usual);
         output.WriteLine(_model.ToString());
         _model.Check(history.Events);
 
@@ -133,7 +133,7 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
             random.Shuffle(links);
             var faulty = links[..(random.Next(4) == 0 ? random.Next(2, 4) : 1)];
             Array.ForEach(faulty, link =>
-                link.Set(Faults[link == faulty[0] ? round % Faults.Length : random.Next(Faults.Length)])
+                link.Set(_faults[link == faulty[0] ? round % _faults.Length : random.Next(_faults.Length)])
             );
             for (var ticks = random.Next(1, 6); ticks > 0; ticks--)
                 await pace.WaitForNextTickAsync();
@@ -143,13 +143,13 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
         }
 
         await stop.CancelAsync();
-        await Task.WhenAll(callers).WaitAsync(Timeouts.Medium);
-        MustHappen.Should().OnlyContain(what => _model[what] > 0, _model.ToString());
+        await Task.WhenAll(callers).WaitAsync(Timeouts.Usual);
+        _mustHappen.Should().OnlyContain(what => _model[what] > 0, _model.ToString());
 
         bool IsOver(int round) =>
-            round >= 2 * Faults.Length
+            round >= 2 * _faults.Length
             && clock.Elapsed >= duration
-            && (Array.TrueForAll(MustHappen, what => _model[what] > 0) || clock.Elapsed > duration + Timeouts.Medium);
+            && (Array.TrueForAll(_mustHappen, what => _model[what] > 0) || clock.Elapsed > duration + Timeouts.Usual);
     }
 
     private static int? Number(string variable) =>

@@ -30,7 +30,7 @@ public sealed class FrozenMemberTests(ITestOutputHelper output)
         var clock = Stopwatch.StartNew();
         var reads = Enumerable.Range(0, 12).Select(_ => client.Kv.GetAsync("key")).ToList();
         await Task.WhenAll([.. held.Select(static each => each.DisposeAsync().AsTask()), .. reads, .. waiting])
-            .WaitAsync(Timeouts.Medium);
+            .WaitAsync(Timeouts.Usual);
 
         output.WriteLine($"went on after {clock.Elapsed}");
         clock.Elapsed.Should().BeLessThan(TimeSpan.FromSeconds(5));

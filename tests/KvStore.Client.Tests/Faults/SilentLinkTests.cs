@@ -11,7 +11,7 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class SilentLinkTests(Members members)
 {
-    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
 
     public static TheoryData<string> Both => Members.Both;
 
@@ -58,7 +58,7 @@ public sealed class SilentLinkTests(Members members)
             }
         );
         using var direct = members.Connect(Members.Ours);
-        var lease = await direct.Lease.GrantAsync(Hour);
+        var lease = await direct.Lease.GrantAsync(_hour);
         // The client logs in only before its first call, so the connection is made by a stream without a token.
         using var opening = client.Sender.Duplex<WatchRequest, WatchResponse>(
             GrpcPaths.Watch,
@@ -74,11 +74,11 @@ public sealed class SilentLinkTests(Members members)
         {
             "snapshot" => client.Maintenance.SnapshotAsync().FirstAsync().AsTask(),
             "renewal" => client.Lease.KeepAliveAsync(lease.Value).FirstAsync().AsTask(),
-            "session" => client.OpenSessionAsync(Hour),
+            "session" => client.OpenSessionAsync(_hour),
             _ => (Task)client.Kv.GetAsync("key"),
         };
 
-        await calling.WaitAsync(Timeouts.Medium);
+        await calling.WaitAsync(Timeouts.Usual);
 
         link.Connections.Should().BeGreaterThan(1);
     }
@@ -103,7 +103,7 @@ public sealed class SilentLinkTests(Members members)
         var writing = client.Kv.PutAsync($"test-{Guid.NewGuid():N}", "1");
         await Until.TrueAsync(() => link.Connections >= before + 2);
         link.Set(LinkFault.None);
-        await Awaiting(() => writing.WaitAsync(Timeouts.Medium)).Should().NotThrowAsync();
+        await Awaiting(() => writing.WaitAsync(Timeouts.Usual)).Should().NotThrowAsync();
     }
 
     [Theory]
@@ -121,16 +121,16 @@ public sealed class SilentLinkTests(Members members)
             }
         );
         var client = whole.WithPrefix(scratch.Prefix);
-        await using var session = await client.OpenSessionAsync(Hour);
+        await using var session = await client.OpenSessionAsync(_hour);
         IAsyncDisposable[] held =
         [
             await session.LockAsync("shared"),
             await session.CampaignAsync("election", "me"),
-            await client.LockAsync("own", Hour),
+            await client.LockAsync("own", _hour),
         ];
 
         link.Set(LinkFault.Resets);
-        await Task.WhenAll(held.Select(static each => each.DisposeAsync().AsTask())).WaitAsync(Timeouts.Medium);
+        await Task.WhenAll(held.Select(static each => each.DisposeAsync().AsTask())).WaitAsync(Timeouts.Usual);
         log.Lines.Count(static line => line.Contains("is not released yet", StringComparison.Ordinal)).Should().Be(3);
         link.Set(LinkFault.None);
 
@@ -145,7 +145,7 @@ public sealed class SilentLinkTests(Members members)
         using var scratch = new Scratch(members, which);
         await using var link = new FaultyLink(members[which].ClientPort);
         using var whole = new KvClient(Options(link));
-        await using var session = await whole.WithPrefix(scratch.Prefix).OpenSessionAsync(Hour);
+        await using var session = await whole.WithPrefix(scratch.Prefix).OpenSessionAsync(_hour);
         await using var changes = await scratch.Client.Watch.StartAsync(KeyRange.All);
         var held = await WithLateFirstAttemptAsync(link, () => session.LockAsync("door"));
         await held.DisposeAsync();
@@ -167,7 +167,7 @@ public sealed class SilentLinkTests(Members members)
         using var scratch = new Scratch(members, Members.Ours);
         await using var link = new FaultyLink(members[Members.Ours].ClientPort);
         using var whole = new KvClient(Options(link));
-        await using var session = await whole.WithPrefix(scratch.Prefix).OpenSessionAsync(Hour);
+        await using var session = await whole.WithPrefix(scratch.Prefix).OpenSessionAsync(_hour);
         var first = await session.LockAsync("door");
         var leadership = await session.CampaignAsync("election", "0");
         await WithLateFirstAttemptAsync(link, async () =>
@@ -194,7 +194,7 @@ public sealed class SilentLinkTests(Members members)
     private static async Task<T> WithLateFirstAttemptAsync<T>(FaultyLink link, Func<Task<T>> call)
     {
         link.FreezeOpenConnections();
-        return await call().WaitAsync(Timeouts.Medium);
+        return await call().WaitAsync(Timeouts.Usual);
     }
 
     private static KvClientOptions Options(FaultyLink link) =>

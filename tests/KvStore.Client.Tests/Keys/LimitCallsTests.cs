@@ -8,7 +8,7 @@ namespace KvStore.Client.Tests;
 
 public sealed class LimitCallsTests
 {
-    private static readonly Method<LimitSetRequest, LimitSetResponse> Set = new(
+    private static readonly Method<LimitSetRequest, LimitSetResponse> _set = new(
         MethodType.Unary,
         "kvstore.limits.Limits",
         "LimitSet",
@@ -22,7 +22,7 @@ public sealed class LimitCallsTests
     public async Task ByteRate_AtAReleaseThatIgnoresIt_IsAnError(long keys, string effect)
     {
         await using var member = await ScriptedMember.StartAsync(static service =>
-            service.Unary(Set, static (request, _) => request.Keys > 0
+            service.Unary(_set, static (request, _) => request.Keys > 0
                     ? new LimitSetResponse
                     {
                         Header = new(),

@@ -87,7 +87,7 @@ public sealed class PrefixedClientTests(Members members)
         await Until.TrueAsync(async () => await scratch.Client.Kv.CountAsync(KeyRange.Prefix("door/")) == 2);
         byMember.IsCompleted.Should().BeFalse();
         await held.DisposeAsync();
-        var answer = await byMember.WaitAsync(Timeouts.Medium);
+        var answer = await byMember.WaitAsync(Timeouts.Usual);
         answer.Key.ToStringUtf8().Should().Be($"door/{lease.Value:x}");
         await scratch.Client.Lock.UnlockAsync(new Protocol.Lock.UnlockRequest { Key = answer.Key });
         (await scratch.Client.Kv.CountAsync(KeyRange.Prefix("door/"))).Should().Be(0);

@@ -9,7 +9,7 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class UpdateAndExpiryTests(Members members)
 {
-    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
 
     public static TheoryData<string> Both => Members.Both;
 
@@ -31,11 +31,11 @@ public sealed class UpdateAndExpiryTests(Members members)
     public async Task Update_OfAKeyWithATimeToLive_KeepsIt(string which)
     {
         using var scratch = new Scratch(members, which);
-        await scratch.Client.PutAsync("count", "1", Hour);
+        await scratch.Client.PutAsync("count", "1", _hour);
         var written = await scratch.Client.Kv.UpdateAsync("count", Increment);
 
         (await scratch.Client.Kv.GetAsync("count")).Should().Be(written);
-        (await scratch.Client.Lease.TimeToLiveAsync(written.Lease)).Should().BeCloseTo(Hour, TimeSpan.FromMinutes(10));
+        (await scratch.Client.Lease.TimeToLiveAsync(written.Lease)).Should().BeCloseTo(_hour, TimeSpan.FromMinutes(10));
     }
 
     [Theory]
@@ -45,7 +45,7 @@ public sealed class UpdateAndExpiryTests(Members members)
         using var scratch = new Scratch(members, which);
         await using var wire = new FaultyWire(new Uri("http://" + members[which].Endpoint).Port);
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Timeouts.Usual }
         );
         var changes = 0;
         var update = client.Kv.UpdateAsync(scratch.Prefix + "count", current =>

@@ -5,6 +5,5 @@ namespace KvStore.Client.Tests;
 /// <summary>The timeouts of tests that wait for an expected event.</summary>
 internal static class Limits
 {
-
-    public static CancellationToken Patient() => new CancellationTokenSource(Timeouts.Medium).Token;
+    public static CancellationToken Patient() => new CancellationTokenSource(Timeouts.Usual).Token;
 }

@@ -28,7 +28,7 @@ public sealed class Members : IAsyncLifetime
 
     /// <summary>A client of the whole key space.</summary>
     public KvClient Connect(string which) =>
-        new(new KvClientOptions { Endpoints = [_running[which].Endpoint], CallTimeout = Timeouts.Medium });
+        new(new KvClientOptions { Endpoints = [_running[which].Endpoint], CallTimeout = Timeouts.Usual });
 
     public async ValueTask InitializeAsync()
     {

@@ -60,7 +60,7 @@ public sealed class TlsMembers : IAsyncLifetime
                 {
                     Endpoints = ["https://" + member.Endpoint],
                     Tls = Accepted,
-                    CallTimeout = Timeouts.Medium,
+                    CallTimeout = Timeouts.Usual,
                 }
             );
             await client.Kv.GetAsync("key");

@@ -64,7 +64,7 @@ public sealed class LocalCopyFailureTests
             });
 
         await using var copy = await client.OpenLocalCopyAsync("");
-        await again.Task.WaitAsync(Timeouts.Medium);
+        await again.Task.WaitAsync(Timeouts.Usual);
         starts.Should().Equal(3, 10);
         copy.Current.Entries.Keys.Should().Equal("new");
     }

@@ -25,7 +25,7 @@ public sealed class ReplacedStoreTests
             new KvClientOptions
             {
                 Endpoints = [member.Endpoint],
-                CallTimeout = Timeouts.Medium,
+                CallTimeout = Timeouts.Usual,
                 LoggerFactory = log,
             }
         );
@@ -56,7 +56,7 @@ public sealed class ReplacedStoreTests
             .Should()
             .Be((true, "kvstore: the store was restored or emptied: its revision went back from 6 to 1"));
         await log.UntilAsync($"Warning: Ending the watches: {ended.Message}");
-        (await session.Ended.WaitAsync(Timeouts.Medium)).Should().Be(SessionEnd.LeaseGone);
+        (await session.Ended.WaitAsync(Timeouts.Usual)).Should().Be(SessionEnd.LeaseGone);
         await Awaiting(() => client.Watch.WatchAsync("late", outdated, Limits.Patient()).FirstAsync().AsTask())
             .Should()
             .ThrowExactlyAsync<CompactedException>();

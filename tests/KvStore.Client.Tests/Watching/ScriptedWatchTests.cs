@@ -13,7 +13,7 @@ namespace KvStore.Client.Tests;
 /// </summary>
 public sealed class ScriptedWatchTests
 {
-    private static readonly GrpcStatus Stopped = new(StatusCode.Unavailable, "etcdserver: server stopped");
+    private static readonly GrpcStatus _stopped = new(StatusCode.Unavailable, "etcdserver: server stopped");
 
     /// <summary>
     /// The first stream breaks between the fragments of revision 6. The second stream sends all fragments.
@@ -30,7 +30,7 @@ public sealed class ScriptedWatchTests
                 {
                     await responses.WriteAsync(Events(isFragment: false, 5));
                     await responses.WriteAsync(Events(isFragment: true, 6));
-                    throw ScriptedMember.Refusal(Stopped);
+                    throw ScriptedMember.Refusal(_stopped);
                 }
 
                 await responses.WriteAsync(Events(isFragment: true, 6));
@@ -108,7 +108,7 @@ public sealed class ScriptedWatchTests
                         }
                     );
                 if (streams == 1)
-                    throw ScriptedMember.Refusal(Stopped);
+                    throw ScriptedMember.Refusal(_stopped);
                 await Forever(call);
             })
         );

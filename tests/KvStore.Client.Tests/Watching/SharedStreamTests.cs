@@ -31,7 +31,7 @@ public sealed class SharedStreamTests(Members members)
         member.Start();
         await member.UntilReadyAsync();
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = Timeouts.Usual }
         );
         var watches = await StartAsync(client, count, "key");
 
@@ -40,7 +40,7 @@ public sealed class SharedStreamTests(Members members)
         var put = await client.Kv.PutAsync("key", "1");
 
         var batches = await Task.WhenAll(watches.Select(static watch => watch.ReadAsync().AsTask()))
-            .WaitAsync(Timeouts.Medium);
+            .WaitAsync(Timeouts.Usual);
         batches.Count(batch => batch.Revision == put.Revision).Should().Be(count);
     }
 
@@ -248,5 +248,5 @@ public sealed class SharedStreamTests(Members members)
     /// <summary>Starts watches that need no disposal, because disposing the client ends them.</summary>
     private static Task<KeyWatch[]> StartAsync(KvClient client, int count, string key, WatchOptions? options = null) =>
         Task.WhenAll(Enumerable.Range(0, count).Select(_ => client.Watch.StartAsync(key, options)))
-            .WaitAsync(Timeouts.Medium);
+            .WaitAsync(Timeouts.Usual);
 }

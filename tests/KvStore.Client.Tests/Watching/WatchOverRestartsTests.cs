@@ -1,5 +1,5 @@
-using KvStore.Testing;
 using KvStore.Primitives;
+using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
@@ -45,7 +45,7 @@ public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
     {
         var server = own[which];
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Timeouts.Medium }
+            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Timeouts.Usual }
         );
         await using var watch = await client.Watch.StartAsync(KeyRange.All, cancellationToken: Limits.Patient());
         var written = new List<Revision>();

@@ -14,12 +14,12 @@ public sealed class WatchTests(Members members)
     {
         using var scratch = new Scratch(members, Members.Ours);
         var from = new WatchOptions { From = (await scratch.Client.Kv.PutAsync("key", "1")).Revision };
-        using var ending = new CancellationTokenSource(Timeouts.Medium);
+        using var ending = new CancellationTokenSource(Timeouts.Usual);
         await using var batches = scratch.Client.Watch.WatchAsync("key", from, ending.Token).GetAsyncEnumerator();
         (await batches.MoveNextAsync(), batches.Current.Revision).Should().Be((true, from.From));
         var waiting = batches.MoveNextAsync().AsTask();
         await ending.CancelAsync();
-        await Awaiting(() => waiting.WaitAsync(Timeouts.Medium)).Should().ThrowAsync<OperationCanceledException>();
+        await Awaiting(() => waiting.WaitAsync(Timeouts.Usual)).Should().ThrowAsync<OperationCanceledException>();
 
         await scratch.Client.Kv.CompactAsync((await scratch.Client.Kv.PutAsync("key", "2")).Revision);
         await Awaiting(() => scratch.Client.Watch.WatchAsync("key", from, Limits.Patient()).FirstAsync().AsTask())

@@ -34,9 +34,7 @@ public sealed class TokenTests
         await client.Auth.EnableAsync(new AuthEnableRequest());
         using var channel = new GrpcChannel(server.Endpoint);
         var request = new AuthenticateRequest { Name = "root", Password = "secret" };
-        var token = (
-            await channel.UnaryAsync(GrpcPaths.Authenticate, request, AuthenticateResponse.Parser)
-        ).Token;
+        var token = (await channel.UnaryAsync(GrpcPaths.Authenticate, request, AuthenticateResponse.Parser)).Token;
 
         (await RunAsync(server, "--auth-jwt-token", token)).Should().Be((0, "OK\n", ""));
         (await RunAsync(server, "--auth-jwt-token", "wrong"))

@@ -8,7 +8,7 @@ public sealed class VariablesTests
     /// <summary>
     /// This command contacts no server: its empty endpoint list makes it fail after it has read the environment.
     /// </summary>
-    private static readonly string[] AnyCommand = ["get", "a", "--endpoints", ""];
+    private static readonly string[] _anyCommand = ["get", "a", "--endpoints", ""];
 
     [Fact]
     public async Task UnknownVariables_AreWarnedOf_EachWithALine()
@@ -25,7 +25,7 @@ public sealed class VariablesTests
                 ["OTHER"] = "x",
             },
         };
-        (await run.RunAsync(AnyCommand)).Should().Be(2);
+        (await run.RunAsync(_anyCommand)).Should().Be(2);
         var lines = run.Errors.Split('\n');
         Warned(lines[0]).Should().Be("ETCDCTL_NOPE=1\"");
         Warned(lines[1]).Should().Be("KVCTL_NOPE=2");
@@ -54,7 +54,7 @@ public sealed class VariablesTests
                 ["KVCTL_PASSWORD"] = "secret",
             },
         };
-        await run.RunAsync([.. AnyCommand, "--debug"]);
+        await run.RunAsync([.. _anyCommand, "--debug"]);
         var lines = run.Errors.Split('\n');
         lines.Should().Contain("KVCTL_DIAL_TIMEOUT=8s");
         lines.Should().Contain("KVCTL_WRITE_OUT=simple");

@@ -4,11 +4,11 @@ namespace KvStore.Ctl.Tests;
 
 public sealed class PerfVerdictTests
 {
-    private static readonly Dictionary<string, long> NoErrors = [];
+    private static readonly Dictionary<string, long> _noErrors = [];
 
     [Fact]
     public void Run_ThatMeetsEveryDemand_Passes() =>
-        Judge(Found(135.5, 0.5, 0.1, NoErrors))
+        Judge(Found(135.5, 0.5, 0.1, _noErrors))
             .Should()
             .Be(
                 (
@@ -37,7 +37,7 @@ public sealed class PerfVerdictTests
         "PASS: Throughput is 151 writes/s|PASS: Slowest request took 0.100000s|Stddev too high: 0.110000s|FAIL"
     )]
     public void Run_ThatMissesOneDemand_Fails(double perSecond, double slowest, double deviation, string expected) =>
-        Judge(Found(perSecond, slowest, deviation, NoErrors)).Should().Be((false, expected));
+        Judge(Found(perSecond, slowest, deviation, _noErrors)).Should().Be((false, expected));
 
     [Fact]
     public void Run_WithErrors_FailsAndNamesThem() =>
@@ -52,7 +52,7 @@ public sealed class PerfVerdictTests
 
     [Fact]
     public void Run_WithoutAPut_Fails() =>
-        Judge(Found(0, 0, 0, NoErrors) with { Latency = LatencySummary.Empty }).Passed.Should().BeFalse();
+        Judge(Found(0, 0, 0, _noErrors) with { Latency = LatencySummary.Empty }).Passed.Should().BeFalse();
 
     [Theory]
     [InlineData("s", "small", 150, 50, 10_000, 50)]

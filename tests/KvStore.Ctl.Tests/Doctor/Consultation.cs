@@ -16,7 +16,6 @@ internal sealed record Consultation(int ExitCode, string Output)
         Machine = "LeaderChangesOften,DiskLow",
         Open = "NoTls,NoAuthentication";
 
-
     private JsonElement Json => JsonElement.Parse(Output);
 
     public string Status => Json.GetProperty("status").GetString()!;
@@ -54,7 +53,7 @@ internal sealed record Consultation(int ExitCode, string Output)
         var commands = Regex.Matches(AdviceOf(name), $"`kvctl ((?:{beginning})[^`]*)`");
         var output = "";
         commands.Should().NotBeEmpty(AdviceOf(name));
-        using var limit = new CancellationTokenSource(Timeouts.Long);
+        using var limit = new CancellationTokenSource(Timeouts.Longer);
         foreach (Match command in commands)
         {
             string[] words =
@@ -124,7 +123,7 @@ internal sealed record Consultation(int ExitCode, string Output)
         params string[] words
     )
     {
-        using var limit = new CancellationTokenSource(Timeouts.Long);
+        using var limit = new CancellationTokenSource(Timeouts.Longer);
         var last = await Until.ResultAsync(
             () => AtAsync(endpoints, ignored, words),
             found => found.Names.SequenceEqual(names) || limit.IsCancellationRequested,

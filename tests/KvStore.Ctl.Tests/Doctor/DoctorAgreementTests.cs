@@ -200,7 +200,7 @@ public sealed class DoctorAgreementTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task SoundCluster_BehindATunnel_IsNotCritical_FromAnyMember(bool isEtcd)
+    public async Task HealthyCluster_BehindATunnel_IsNotCritical_FromAnyMember(bool isEtcd)
     {
         using var silent = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
         silent.Start();

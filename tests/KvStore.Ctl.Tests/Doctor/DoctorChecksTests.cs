@@ -21,7 +21,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     private const string Mvcc = "etcd_debugging_mvcc_";
     private const double Day = 86400;
 
-    private static readonly DateTimeOffset Now = DateTimeOffset.FromUnixTimeSeconds(2_000_000_000);
+    private static readonly DateTimeOffset _now = DateTimeOffset.FromUnixTimeSeconds(2_000_000_000);
 
     private string _page = "";
 
@@ -128,7 +128,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
                         (Mvcc + "current_revision", revision),
                         (Mvcc + "compact_revision", compacted),
                         (Mvcc + "keys_total", 100),
-                        (Mvcc + "db_compaction_last", compacted > 0 ? Now.ToUnixTimeSeconds() - (daysSince * Day) : 0)
+                        (Mvcc + "db_compaction_last", compacted > 0 ? _now.ToUnixTimeSeconds() - (daysSince * Day) : 0)
                     ),
                 }
             )
@@ -251,7 +251,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
         var reading = Sound(1) with
         {
             HasUsers = hasUsers,
-            Tls = new SeenHandshake(Now.AddYears(1), requiresCertificate),
+            Tls = new SeenHandshake(_now.AddYears(1), requiresCertificate),
         };
         var listed = new Member
         {
@@ -260,7 +260,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             ClientURLs = { client },
             PeerURLs = { peer },
         };
-        Names(Doctor.Judge(new ExaminedCluster(Now, [new(listed, reading)], []), ignored: [])).Should().Be(expected);
+        Names(Doctor.Judge(new ExaminedCluster(_now, [new(listed, reading)], []), ignored: [])).Should().Be(expected);
     }
 
     [Theory]
@@ -414,7 +414,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
         ];
         Doctor
             .Judge(
-                new ExaminedCluster(Now, members, [])
+                new ExaminedCluster(_now, members, [])
                 {
                     Compared = [.. members.Select(static member => member.Reading!)],
                 },
@@ -534,7 +534,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     private static (string, double) Started(double secondsAgo) =>
-        ("process_start_time_seconds", Now.ToUnixTimeSeconds() - secondsAgo);
+        ("process_start_time_seconds", _now.ToUnixTimeSeconds() - secondsAgo);
 
     private static string Names(Diagnosis diagnosis) =>
         string.Join(", ", diagnosis.Findings.Select(static finding => $"{finding.Severity} {finding.Name}"));
@@ -543,7 +543,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
         diagnosis.Findings.First(finding => finding.Name == name).Advice;
 
     private static Diagnosis JudgeListed(params ExaminedMember[] members) =>
-        Doctor.Judge(new ExaminedCluster(Now, members, []), ignored: []);
+        Doctor.Judge(new ExaminedCluster(_now, members, []), ignored: []);
 
     private ExaminedMember Listed(ulong id, bool isUp) =>
         new(
@@ -561,7 +561,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     private Diagnosis Judge(MemberReading first) =>
         Doctor.Judge(
             new ExaminedCluster(
-                Now,
+                _now,
                 [
                     .. new[] { first, Sound(2), Sound(3) }.Select(static reading => new ExaminedMember(
                         new Member { ID = reading.Id!.Value, Name = $"m{reading.Id}" },

@@ -10,13 +10,13 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class DoctorManualTests
 {
-    private static readonly string Checks = string.Concat(
+    private static readonly string _checks = string.Concat(
         Directory
             .GetFiles(Path.Combine(Checkout.Root, "src/Apps/KvStore.Ctl/Commands/Doctor/Checks"))
             .Select(File.ReadAllText)
     );
 
-    private static readonly List<(string Name, string Severity)> Rows =
+    private static readonly List<(string Name, string Severity)> _rows =
     [
         .. Regex
             .Matches(Read("docs/reference/findings.md"), @"(?m)^\| `(\w+)` \| (\w+)")
@@ -63,7 +63,7 @@ public sealed class DoctorManualTests
     public void Commands_OfTheAdvice_Exist()
     {
         var commands = Regex
-            .Matches(Checks, "`kvctl ([^`]+)`")
+            .Matches(_checks, "`kvctl ([^`]+)`")
             .Select(static command => command.Groups[1].Value.Split(' '))
             .ToList();
         commands
@@ -82,13 +82,13 @@ public sealed class DoctorManualTests
     {
         var help = (await ChildProcess.RunAsync(Checkout.Server, ["--help"])).Output;
         Regex
-            .Matches(Checks, @"Set\(\s*""--([a-z-]+)")
+            .Matches(_checks, @"Set\(\s*""--([a-z-]+)")
             .Select(static setting => setting.Groups[1].Value)
             .Should()
             .NotBeEmpty()
             .And.OnlyContain(flag => help.Contains($"  --{flag} "));
         Regex
-            .Matches(Regex.Replace(Checks, "`kvctl [^`]+`|(?m)///.*", ""), "--[a-z-]+")
+            .Matches(Regex.Replace(_checks, "`kvctl [^`]+`|(?m)///.*", ""), "--[a-z-]+")
             .Select(static flag => flag.Value)
             .Except(GlobalFlags.All.Select(static flag => flag.Name))
             .Should()
@@ -99,17 +99,17 @@ public sealed class DoctorManualTests
     [Fact]
     public void Manual_ListsEveryFinding_WithTheSeverityOfItsAlert()
     {
-        Rows.Select(static row => row.Name).Should().Equal(Ailment.All.Select(static ailment => ailment.Name));
+        _rows.Select(static row => row.Name).Should().Equal(Ailment.All.Select(static ailment => ailment.Name));
         Regex
-            .Matches(Checks, @"Ailment\.(\w+)")
+            .Matches(_checks, @"Ailment\.(\w+)")
             .Select(static use => PublishedName(use.Groups[1].Value))
             .Distinct()
             .Should()
-            .BeEquivalentTo(Rows.Select(static row => row.Name));
+            .BeEquivalentTo(_rows.Select(static row => row.Name));
         var alerts = Regex
             .Matches(Read("deploy/monitoring/alerts.yml"), @"(?s)alert: (\w+).*?severity: (\w+)")
             .Select(static alert => (alert.Groups[1].Value, alert.Groups[2].Value));
-        Rows.Should().Contain(alerts.Where(static alert => Rows.Exists(row => row.Name == alert.Item1)));
+        _rows.Should().Contain(alerts.Where(static alert => _rows.Exists(row => row.Name == alert.Item1)));
     }
 
     [Theory]

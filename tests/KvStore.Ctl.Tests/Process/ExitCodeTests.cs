@@ -6,7 +6,6 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
 {
-
     [Theory]
     [InlineData(0, "", "put", "a", "b")]
     [InlineData(1, "Error: etcdserver: key is not provided\n", "put", "", "b")]
@@ -89,17 +88,17 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         SpinWait
             .SpinUntil(
                 () => child.Errors == "watch was canceled (etcdserver: mvcc: required revision has been compacted)\n",
-                Timeouts.Short
+                Timeouts.Shorter
             )
             .Should()
             .BeTrue(child.Errors);
         await child.Input.WriteLineAsync("watch w --rev 3");
         SpinWait
-            .SpinUntil(() => child.Output.EndsWith("PUT\nw\n2\n", StringComparison.Ordinal), Timeouts.Short)
+            .SpinUntil(() => child.Output.EndsWith("PUT\nw\n2\n", StringComparison.Ordinal), Timeouts.Shorter)
             .Should()
             .BeTrue(child.Output);
         child.Signal(ChildProcess.SignalTerminate);
-        await child.WaitForExitAsync(Timeouts.Short);
+        await child.WaitForExitAsync(Timeouts.Shorter);
     }
 
     /// <summary>Like a plain watch, an interactive watch exits with code 1 when its child program fails.</summary>
@@ -108,7 +107,7 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     {
         using var child = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "-i"]);
         await child.Input.WriteLineAsync("watch wi -- false");
-        var exit = child.WaitForExitAsync(Timeouts.Short);
+        var exit = child.WaitForExitAsync(Timeouts.Shorter);
         while (!exit.IsCompleted)
             (await RunAsync("put", "wi", "1")).Should().Be(0);
         await exit;

@@ -6,7 +6,6 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class LargeOutputTests(OneMember member) : IClassFixture<OneMember>
 {
-
     /// <summary>
     /// /proc/PID/io counts a process's write calls. Written a kilobyte at a time, these values would need 4,000 calls.
     /// </summary>
@@ -22,7 +21,10 @@ public sealed class LargeOutputTests(OneMember member) : IClassFixture<OneMember
             Checkout.Ctl,
             [.. CtlWords.At(member.Endpoint), "watch", "large", "--rev", "1"]
         );
-        SpinWait.SpinUntil(() => child.Output.Length >= expected.Length, Timeouts.Short).Should().BeTrue(child.Errors);
+        SpinWait
+            .SpinUntil(() => child.Output.Length >= expected.Length, Timeouts.Shorter)
+            .Should()
+            .BeTrue(child.Errors);
 
         (child.Output == expected).Should().BeTrue();
         var writes = File.ReadLines($"/proc/{child.Id}/io")

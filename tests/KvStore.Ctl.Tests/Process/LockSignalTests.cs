@@ -11,7 +11,7 @@ public sealed class LockSignalTests(OneMember member)
 {
     private const int HangUp = 1;
 
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(1);
 
     private readonly string _name = Guid.NewGuid().ToString("N");
 
@@ -27,7 +27,7 @@ public sealed class LockSignalTests(OneMember member)
         using var holder = StartInBackground(member.Endpoint, command, _name, argument);
         await holder.UntilPrintedAsync(_name + "/");
         holder.Signal(signal);
-        await holder.WaitForExitAsync(Limit);
+        await holder.WaitForExitAsync(_limit);
         (holder.ExitCode, holder.Errors, await IsHeldAsync()).Should().Be((code, "", false));
     }
 
@@ -49,7 +49,7 @@ public sealed class LockSignalTests(OneMember member)
         holder.Signal(ChildProcess.SignalInterrupt);
         (await IsHeldAsync()).Should().BeTrue();
         await File.WriteAllTextAsync(folder.Combine("done"), "");
-        await holder.WaitForExitAsync(Limit);
+        await holder.WaitForExitAsync(_limit);
         (holder.ExitCode, await IsHeldAsync()).Should().Be((7, false));
     }
 
@@ -107,7 +107,7 @@ public sealed class LockSignalTests(OneMember member)
         await holder.UntilPrintedAsync(_name + "/");
         await own.Server.KillAsync();
         holder.Signal(ChildProcess.SignalTerminate);
-        await holder.WaitForExitAsync(Limit);
+        await holder.WaitForExitAsync(_limit);
         // The code is 143 if kvctl sent its last call before it noticed that the connection was closed.
         holder.ExitCode.Should().BeOneOf(1, 143);
     }

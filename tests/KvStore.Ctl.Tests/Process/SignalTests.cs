@@ -12,7 +12,7 @@ public sealed class SignalTests(OneMember member)
 {
     private const string Interrupt = "\u0003";
 
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _limit = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// The test reads bash's job status line, which would say "Exit 130" if kvctl had merely exited with that code.
@@ -25,7 +25,7 @@ public sealed class SignalTests(OneMember member)
         using var shell = ChildProcess.Start("bash", ["-c", $"set -m; {await WatchAsync()} & echo $!; wait"]);
         await shell.UntilPrintedAsync("PUT\n");
         ChildProcess.Signal(int.Parse(Regex.Match(shell.Output, "^[0-9]+$", RegexOptions.Multiline).Value), signal);
-        await shell.WaitForExitAsync(Limit);
+        await shell.WaitForExitAsync(_limit);
         shell.Errors.Should().StartWith($"[1]+  {end} ");
     }
 
@@ -41,7 +41,7 @@ public sealed class SignalTests(OneMember member)
         );
         await reader.UntilPrintedAsync("compares:");
         reader.Signal(ChildProcess.SignalTerminate);
-        await reader.WaitForExitAsync(Limit);
+        await reader.WaitForExitAsync(_limit);
         reader.ExitCode.Should().Be(143);
     }
 
@@ -51,7 +51,7 @@ public sealed class SignalTests(OneMember member)
         var shell = await ChildProcess.RunAsync(
             "bash",
             ["-c", $"set -m; {await WatchAsync()} > >(head -1) & wait"],
-            limit: Limit
+            limit: _limit
         );
         shell.Errors.Should().StartWith("[1]+  Broken pipe ");
     }
@@ -73,7 +73,7 @@ public sealed class SignalTests(OneMember member)
         await terminal.UntilPrintedAsync("PUT\n");
         await terminal.Input.WriteAsync(Interrupt);
         await terminal.Input.FlushAsync();
-        await terminal.WaitForExitAsync(Limit);
+        await terminal.WaitForExitAsync(_limit);
         terminal.Output.Should().NotContain("goes on");
         terminal.ExitCode.Should().Be(130);
     }

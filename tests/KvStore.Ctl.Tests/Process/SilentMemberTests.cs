@@ -10,13 +10,13 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class SilentMemberTests(OneMember member)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(1);
 
     [Fact]
     public async Task LockAndElect_KeepTheirPlaces_AndWatchGoesOn()
     {
         var name = Guid.NewGuid().ToString("N");
-        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = Limit });
+        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = _limit });
         await using var link = new FaultyLink(member.Server.ClientPort);
         ChildProcess Start(params string[] words) =>
             ChildProcess.Start(Checkout.Ctl, ["--endpoints", link.Endpoint, "--keepalive-time=0", .. words]);
@@ -35,7 +35,7 @@ public sealed class SilentMemberTests(OneMember member)
             .Order()
             .ToListAsync()
             .AsTask()
-            .WaitAsync(Limit);
+            .WaitAsync(_limit);
         await watching.UntilPrintedAsync("before");
 
         link.FreezeOpenConnections();

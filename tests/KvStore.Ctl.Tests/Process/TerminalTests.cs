@@ -16,7 +16,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     /// </summary>
     private const string Wiped = "\u001b\\[K";
 
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// Runs a light load for two seconds, once on a pseudo-terminal and once with its output in pipes.
@@ -40,7 +40,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
             "50",
         ];
         using var terminal = Start(words);
-        await terminal.WaitForExitAsync(Limit);
+        await terminal.WaitForExitAsync(_limit);
         terminal.ExitCode.Should().Be(0);
         terminal.Output.Should().MatchRegex($"{Wiped}[0-9,]+ done, [0-9,]+/s");
         var pipes = await ChildProcess.RunAsync(Checkout.Ctl, words);
@@ -66,7 +66,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
             );
             await UntilShownAsync(terminal, $"{Wiped}waiting for the member");
             member.Server.Process.Signal(ChildProcess.SignalContinue);
-            await terminal.WaitForExitAsync(Limit);
+            await terminal.WaitForExitAsync(_limit);
             terminal.ExitCode.Should().Be(0);
             terminal.Output.Should().Contain("Snapshot saved at " + folder.Combine("saved.db"));
         }
@@ -131,7 +131,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         // locked, or the command might find it in use.
         await using (File.Open(pipe, FileMode.Open, FileAccess.Write, FileShare.ReadWrite)) { }
 
-        await terminal.WaitForExitAsync(Limit);
+        await terminal.WaitForExitAsync(_limit);
         terminal.ExitCode.Should().Be(1);
         terminal.Output.Should().Contain($"Error: read {pipe}: not a regular file");
         Directory.Exists(made).Should().BeFalse();
@@ -144,7 +144,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     public async Task UnknownCommand_IsToldAsPlainText()
     {
         using var terminal = Start("gte");
-        await terminal.WaitForExitAsync(Limit);
+        await terminal.WaitForExitAsync(_limit);
         terminal.Output.Should().Contain("Did you mean this?\n\tget\n");
         terminal.Output.Should().NotContain("\u001b");
     }
@@ -163,12 +163,12 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     {
         await terminal.Input.WriteAsync(Interrupt);
         await terminal.Input.FlushAsync();
-        await terminal.WaitForExitAsync(Limit);
+        await terminal.WaitForExitAsync(_limit);
     }
 
     private static async Task UntilShownAsync(ChildProcess terminal, string pattern)
     {
-        await Until.TrueAsync(IsShown, Limit, interval: TimeSpan.FromMilliseconds(20));
+        await Until.TrueAsync(IsShown, _limit, interval: TimeSpan.FromMilliseconds(20));
 
         bool IsShown()
         {

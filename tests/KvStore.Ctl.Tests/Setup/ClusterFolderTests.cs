@@ -9,7 +9,7 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ClusterFolderTests : IDisposable
 {
-    private static readonly string[] Three =
+    private static readonly string[] _three =
     [
         "cluster",
         "create",
@@ -23,7 +23,7 @@ public sealed class ClusterFolderTests : IDisposable
     [Fact]
     public async Task Create_WritesPrivateFiles_WithTheSettingsOfTheExample_Once()
     {
-        await _machine.ChangesOnceAsync(In(Three));
+        await _machine.ChangesOnceAsync(In(_three));
         (await _machine.ShellAsync("stat -c %a cluster cluster/* | uniq; ls -A cluster | xargs"))
             .Should()
             .Be(
@@ -49,9 +49,9 @@ public sealed class ClusterFolderTests : IDisposable
             .And.EndWith("OK\n");
         Certificate("client").MatchesHostname("localhost").Should().BeFalse("it would open the peer port");
 
-        (await _machine.RefusedAsync(In(Three[..^1]))).Should().Contain("cluster with other members");
+        (await _machine.RefusedAsync(In(_three[..^1]))).Should().Contain("cluster with other members");
         File.Delete(PathOf("member2.member"));
-        (await _machine.InFolderAsync(Three)).Should().StartWith("changed: member2.member in ");
+        (await _machine.InFolderAsync(_three)).Should().StartWith("changed: member2.member in ");
     }
 
     [Fact]
@@ -60,7 +60,7 @@ public sealed class ClusterFolderTests : IDisposable
         await _machine.ShellAsync(
             "mkdir cluster; printf '%s\\n' ETCD_QUOTA_BACKEND_BYTE=8GiB etcd_log_level=debug ETC_LOG_FORMAT=json AWS_REGION=x ETCD_WAL_DIR=/proc/only/there > cluster/settings.env"
         );
-        var result = await _machine.AttemptAsync(In(Three));
+        var result = await _machine.AttemptAsync(In(_three));
         result.Output.Should().StartWith("changed: ").And.EndWith("run \"kvctl member install NAME.member\" there\n");
         result
             .Errors.Replace(PathOf("settings.env"), "FILE", StringComparison.Ordinal)
@@ -72,9 +72,9 @@ public sealed class ClusterFolderTests : IDisposable
         await _machine.ShellAsync(
             "printf '%s\\n' ETCD_AUTO_COMPACTION_MODE=periodc ETCD_AUTO_COMPACTION_RETENTION=1h > cluster/settings.env"
         );
-        (await _machine.AttemptAsync(In(Three))).Errors.Should().Contain("periodc");
+        (await _machine.AttemptAsync(In(_three))).Errors.Should().Contain("periodc");
         await _machine.ShellAsync("echo ETCD_QUOTA_BACKEND_BYTES=much > cluster/settings.env");
-        (await _machine.AttemptAsync(In(Three)))
+        (await _machine.AttemptAsync(In(_three)))
             .Errors.Should()
             .Contain("invalid value \"much\" for ETCD_QUOTA_BACKEND_BYTES");
     }
@@ -168,7 +168,7 @@ public sealed class ClusterFolderTests : IDisposable
     [Fact]
     public async Task Offline_ChangesTheMembers_WhoseNewFilesNeverFoundACluster()
     {
-        await _machine.InFolderAsync(Three);
+        await _machine.InFolderAsync(_three);
         await _machine.ChangesOnceAsync(In("cluster", "remove", "member3", "--offline"));
         (await _machine.RefusedAsync(In("cluster", "add", "member4=10.0.0.1", "--offline")))
             .Should()
@@ -191,7 +191,7 @@ public sealed class ClusterFolderTests : IDisposable
     [InlineData("member3", "10.0.0.4")]
     public async Task Offline_ReplacesAMember_ButNoneWithAMistypedName(string name, string address)
     {
-        await _machine.InFolderAsync(Three);
+        await _machine.InFolderAsync(_three);
         string[] Replace(string old) => In("cluster", "add", $"{name}={address}", "--offline", "--replace", old);
 
         (await _machine.RefusedAsync(Replace("membr3"))).Should().Contain("membr3 is not a member");
@@ -224,7 +224,7 @@ public sealed class ClusterFolderTests : IDisposable
     [Fact]
     public async Task Offline_GivesSettings_ToAMemberThatHasNone_AndReplacesItself()
     {
-        await _machine.InFolderAsync(Three);
+        await _machine.InFolderAsync(_three);
         var path = Path.Combine(_machine.Cluster, "cluster.json");
         var record = JsonNode.Parse(await File.ReadAllTextAsync(path))!;
         record["members"]![2]!["settings"] = new JsonObject();
@@ -266,7 +266,7 @@ public sealed class ClusterFolderTests : IDisposable
     [Fact]
     public async Task NewCa_TakesItsStepsInOrder_AndTheScriptStillSigns()
     {
-        await _machine.InFolderAsync(Three);
+        await _machine.InFolderAsync(_three);
         var old = Certificate("ca");
         (await _machine.RefusedAsync(In("cert", "new-ca", "switch"))).Should().Contain("there is no new CA");
         await _machine.ChangesOnceAsync(In("cert", "new-ca", "trust"));
@@ -284,7 +284,7 @@ public sealed class ClusterFolderTests : IDisposable
     [Fact]
     public async Task OtherCa_InTheFolder_KeepsItsKeys_AndStaysTrusted()
     {
-        await _machine.InFolderAsync(Three);
+        await _machine.InFolderAsync(_three);
         await _machine.RunAsync("cluster", "create", "a=h", "--dir", _machine.PathOf("other"));
         await _machine.ShellAsync(
             "for x in crt key; do cp other/ca.$x cluster/apps-ca.$x; cp other/client.$x cluster/app.$x; done; cat other/ca.crt >> cluster/ca.crt"
@@ -305,13 +305,13 @@ public sealed class ClusterFolderTests : IDisposable
             .And.Contain(Certificate("apps-ca").Thumbprint)
             .And.NotContain(old.Thumbprint);
         File.Copy(PathOf("app.key"), PathOf("client.key"), overwrite: true);
-        (await _machine.RefusedAsync(In(Three))).Should().Contain("client.key is not the RSA or ECDSA key");
+        (await _machine.RefusedAsync(In(_three))).Should().Contain("client.key is not the RSA or ECDSA key");
     }
 
     [Fact]
     public async Task NewCa_AfterTheKeyIsLost_ReplacesTheOldCa()
     {
-        await _machine.InFolderAsync(Three);
+        await _machine.InFolderAsync(_three);
         File.Delete(PathOf("ca.key"));
         foreach (var step in new[] { "trust", "switch", "finish" })
             await _machine.InFolderAsync("cert", "new-ca", step);
@@ -331,7 +331,7 @@ public sealed class ClusterFolderTests : IDisposable
     [Fact]
     public async Task Command_WhileAnotherChangesTheFolder_IsRefused()
     {
-        await _machine.InFolderAsync(Three);
+        await _machine.InFolderAsync(_three);
         using var held = DirectoryLock.Take(_machine.Cluster);
         (await _machine.RefusedAsync(In("cert", "renew"))).Should().Contain("another command is changing");
     }

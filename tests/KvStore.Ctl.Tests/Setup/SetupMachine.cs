@@ -11,7 +11,7 @@ namespace KvStore.Ctl.Tests;
 /// </summary>
 internal sealed class SetupMachine : IDisposable
 {
-    private static readonly string ServerFolder = Path.GetDirectoryName(Checkout.Server)!;
+    private static readonly string _serverFolder = Path.GetDirectoryName(Checkout.Server)!;
 
     private readonly TestFolder _folder = new();
     private readonly Dictionary<string, int> _ports = new(StringComparer.Ordinal);
@@ -54,7 +54,7 @@ internal sealed class SetupMachine : IDisposable
     public async Task<ProcessResult> AttemptAsync(params string[] words)
     {
         var run = new CtlRun { Time = Time };
-        run.Variables["PATH"] = ServerFolder;
+        run.Variables["PATH"] = _serverFolder;
         return new ProcessResult(await run.RunAsync(words), run.Output, run.Errors);
     }
 
@@ -151,7 +151,7 @@ internal sealed class SetupMachine : IDisposable
                         Checkout.Ctl,
                         .. words,
                     ],
-                    environment: new Dictionary<string, string> { ["PATH"] = ServerFolder },
+                    environment: new Dictionary<string, string> { ["PATH"] = _serverFolder },
                     limit: TimeSpan.FromMinutes(3)
                 );
                 if (result.ExitCode == 0)

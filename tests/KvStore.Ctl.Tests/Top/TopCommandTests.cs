@@ -6,7 +6,7 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class TopCommandTests(OneMember member)
 {
-    private static readonly string[] Patient = ["--command-timeout=1m", "--dial-timeout=1m"];
+    private static readonly string[] _patient = ["--command-timeout=1m", "--dial-timeout=1m"];
 
     /// <summary>
     /// Some Helm charts make each member advertise a load-balanced service in addition to its own URL.
@@ -91,7 +91,7 @@ public sealed class TopCommandTests(OneMember member)
         // The first member may not have applied the second one's URL yet.
         await Until.TrueAsync(async () =>
         {
-            await (run = new CtlRun()).RunAsync(["--endpoints", secure, .. Patient, .. top]);
+            await (run = new CtlRun()).RunAsync(["--endpoints", secure, .. _patient, .. top]);
             return JsonNode.Parse(run.Output)!["members"]!.AsArray().Count == 2;
         });
 
@@ -180,7 +180,7 @@ public sealed class TopCommandTests(OneMember member)
         await etcd.UntilReadyAsync();
         var run = new CtlRun();
 
-        (await run.RunAsync(["--endpoints", etcd.Endpoint, .. Patient, "top"])).Should().Be(4);
+        (await run.RunAsync(["--endpoints", etcd.Endpoint, .. _patient, "top"])).Should().Be(4);
 
         run.Errors.Should()
             .Be("Error: the server does not support top: it is etcd, a gRPC proxy or an older KvStore\n");
@@ -201,7 +201,7 @@ public sealed class TopCommandTests(OneMember member)
             before=$(stty -g)
             TERM=xterm env --default-signal {Checkout.Ctl} --endpoints {member.Endpoint} {string.Join(
                 ' ',
-                Patient
+                _patient
             )} top --interval=1h
             code=$?
             [ "$(stty -g)" = "$before" ] && echo "unchanged after $code"
@@ -253,7 +253,7 @@ public sealed class TopCommandTests(OneMember member)
     private static async Task<string> RunAsync(string endpoint, params string[] words)
     {
         var run = new CtlRun();
-        (await run.RunAsync(["--endpoints", endpoint, .. Patient, .. words])).Should().Be(0, run.Errors);
+        (await run.RunAsync(["--endpoints", endpoint, .. _patient, .. words])).Should().Be(0, run.Errors);
         return run.Output;
     }
 }

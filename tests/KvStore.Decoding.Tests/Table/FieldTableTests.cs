@@ -8,16 +8,16 @@ namespace KvStore.Decoding.Tests;
 /// </summary>
 public sealed class FieldTableTests
 {
-    private static readonly string? Packages = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_SOURCES");
+    private static readonly string? _packages = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_SOURCES");
 
-    private static string Sources => Path.Combine(Packages!, "usr/share/gocode/src");
+    private static string Sources => Path.Combine(_packages!, "usr/share/gocode/src");
 
     [Fact]
     public void Table_IsMadeFromKubernetesDefinitions()
     {
-        Assert.SkipWhen(Packages is null, "run ./build.sh kubernetes-table");
+        Assert.SkipWhen(_packages is null, "run ./build.sh kubernetes-table");
         var table = new TableMaker(Sources).Make(
-            string.Join(", ", File.ReadAllLines(Path.Combine(Packages!, "versions")))
+            string.Join(", ", File.ReadAllLines(Path.Combine(_packages!, "versions")))
         );
         if (Environment.GetEnvironmentVariable("KVSTORE_REWRITE") == "1")
             File.WriteAllText(TableFile(), table);
@@ -28,7 +28,7 @@ public sealed class FieldTableTests
     [Fact]
     public void KubernetesOwnSamples_GiveTheirJsonAndYaml()
     {
-        Assert.SkipWhen(Packages is null, "run ./build.sh kubernetes-table");
+        Assert.SkipWhen(_packages is null, "run ./build.sh kubernetes-table");
         var samples = new[] { "k8s.io/api", "k8s.io/apiextensions-apiserver/pkg/apis" }
             .SelectMany(static root => Directory.EnumerateFiles(Path.Combine(Sources, root, "testdata/HEAD"), "*.pb"))
             .Where(static file =>

@@ -23,7 +23,7 @@ internal sealed class TableMaker(string sources)
     /// The messages that have a custom JSON encoding, each with the name by which <c>ProtobufObject</c> knows that
     /// encoding.
     /// </summary>
-    private static readonly Dictionary<string, string> OwnForms = new()
+    private static readonly Dictionary<string, string> _ownForms = new()
     {
         ["Time"] = "time",
         ["MicroTime"] = "microtime",
@@ -126,7 +126,7 @@ internal sealed class TableMaker(string sources)
         }
 
         var (home, name) = type.Split('.') is [var alias, var foreign] ? (user.Imports[alias], foreign) : (path, type);
-        if (OwnForms.TryGetValue(name, out var form))
+        if (_ownForms.TryGetValue(name, out var form))
             return form;
         if (Package(home).Types[name] is { Other.Length: > 0 } named)
             return TypeOf(home, named, named.Other);

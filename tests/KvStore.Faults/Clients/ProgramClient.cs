@@ -18,7 +18,7 @@ namespace KvStore.Faults;
 internal abstract class ProgramClient : RealClient
 {
     /// <summary>The child program needs a timeout for every call. No watch of the workload lasts this long.</summary>
-    private static readonly TimeSpan WatchTimeout = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _watchTimeout = TimeSpan.FromHours(1);
 
     private readonly Process _process;
     private readonly ConcurrentDictionary<long, OpenCall> _open = [];
@@ -48,7 +48,8 @@ internal abstract class ProgramClient : RealClient
         WatchCreateRequest request,
         Action<WatchResponse> onResponse,
         CancellationToken stop
-    ) => SendAsync("Watch", new WatchRequest { CreateRequest = request }.ToByteArray(), WatchTimeout, onResponse, stop);
+    ) =>
+        SendAsync("Watch", new WatchRequest { CreateRequest = request }.ToByteArray(), _watchTimeout, onResponse, stop);
 
     public override void Dispose()
     {

@@ -58,7 +58,7 @@ internal sealed class FaultInjector(
     /// <summary>
     /// Waits for a fault's random duration: from less than an election timeout to more than a lease's TTL.
     /// </summary>
-    private static Task<bool> LastAsync(Prng chance) => Waits.PassAsync(chance.Milliseconds(500, 5000));
+    private static Task<bool> WaitFaultDurationAsync(Prng chance) => Waits.PassAsync(chance.Milliseconds(500, 5000));
 
     private static async Task KillAsync(IReadOnlyList<ServerProgram> servers, Prng chance)
     {
@@ -89,7 +89,7 @@ internal sealed class FaultInjector(
         var frozen = chance.Chance(1, 2) ? [victim] : OthersThan(victim);
         history.Note($"  frozen: {string.Join(", ", frozen)}");
         frozen.ForEach(static member => member.Server.Freeze());
-        await LastAsync(chance);
+        await WaitFaultDurationAsync(chance);
         frozen.ForEach(static member => member.Server.Thaw());
     }
 
@@ -109,7 +109,7 @@ internal sealed class FaultInjector(
             await CutAsync(victim.Machine, machine);
         }
 
-        await LastAsync(chance);
+        await WaitFaultDurationAsync(chance);
     }
 
     /// <summary>
@@ -125,7 +125,7 @@ internal sealed class FaultInjector(
                 _ => FilterAsync(victim.Machine, "tcp dport 2380 drop"),
             }
         );
-        await LastAsync(chance);
+        await WaitFaultDurationAsync(chance);
     }
 
     private async Task FilterPeersAsync(string rule, Prng chance)
@@ -149,7 +149,7 @@ internal sealed class FaultInjector(
         history.Note($"  the links to the machines: {string.Join(", ", chosen)}");
         foreach (var (link, fault) in network.Links.Zip(chosen))
             link.Set(fault);
-        await LastAsync(chance);
+        await WaitFaultDurationAsync(chance);
         foreach (var (link, fault) in network.Links.Zip(chosen))
         {
             // A connection that has lost bytes would stay silent until its client's keep-alive gives up.

@@ -41,6 +41,6 @@ internal sealed class ServerProgram(int machine, string log, IReadOnlyList<strin
     private Task EndAsync(int signal)
     {
         _process!.Signal(signal);
-        return _process.WaitForExitAsync(Timeouts.Recovery);
+        return _process.WaitForExitAsync(Timeouts.Longest);
     }
 }

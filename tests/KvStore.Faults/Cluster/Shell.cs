@@ -10,7 +10,7 @@ internal static class Shell
         var result = await ChildProcess.RunAsync(
             "sh",
             ["-ec", $"PATH=$PATH:/usr/sbin\n{commands}"],
-            limit: Timeouts.Recovery
+            limit: Timeouts.Longest
         );
         if (result.ExitCode != 0)
             throw new InvalidOperationException($"{commands}\n{result}");

@@ -1,6 +1,6 @@
-using KvStore.Testing;
 using System.Net;
 using KvStore.Grpc.Client;
+using KvStore.Testing;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
@@ -49,7 +49,7 @@ public sealed class RefusedRequestTests : IAsyncLifetime
     [Fact]
     public async Task Unary_Refused_IsSentAgainAsItWas()
     {
-        var answer = await _channel.UnaryAsync("/test/Unary", new byte[] { 1, 2 }).WaitAsync(Timeouts.Brief);
+        var answer = await _channel.UnaryAsync("/test/Unary", new byte[] { 1, 2 }).WaitAsync(Timeouts.Shortest);
         answer.ToArray().Should().Equal(1, 2);
         AssertSeen([0, 0, 0, 0, 2, 1, 2], [0, 0, 0, 0, 2, 1, 2]);
     }
@@ -58,11 +58,11 @@ public sealed class RefusedRequestTests : IAsyncLifetime
     public async Task Stream_RefusedAfterItsOnlyRequest_IsSentAgainAsItWas()
     {
         using var call = _channel.OpenStream("/test/Stream");
-        await call.WriteAsync(new byte[] { 1, 2 }).WaitAsync(Timeouts.Brief);
+        await call.WriteAsync(new byte[] { 1, 2 }).WaitAsync(Timeouts.Shortest);
         await call.CompleteAsync();
-        (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().BeTrue();
+        (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().BeTrue();
         call.Current.ToArray().Should().Equal(1, 2);
-        (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().BeFalse();
+        (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().BeFalse();
     }
 
     /// <summary>Requests written during the retry are sent after the earlier requests.</summary>
@@ -71,15 +71,15 @@ public sealed class RefusedRequestTests : IAsyncLifetime
     {
         using var call = _channel.OpenStream("/test/Stream");
         for (var i = (byte)1; i <= 50; i++)
-            await call.WriteAsync(new[] { i }).WaitAsync(Timeouts.Brief);
+            await call.WriteAsync(new[] { i }).WaitAsync(Timeouts.Shortest);
         await call.CompleteAsync();
         for (var i = (byte)1; i <= 50; i++)
         {
-            (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().BeTrue();
+            (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().BeTrue();
             call.Current.ToArray().Should().Equal(i);
         }
 
-        (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().BeFalse();
+        (await call.MoveNextAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().BeFalse();
     }
 
     /// <summary>Refuses the first request after its first bytes, and echoes the next request.</summary>

@@ -1,8 +1,8 @@
-using KvStore.Testing;
 using System.Net;
 using System.Net.Sockets;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
+using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
@@ -46,15 +46,15 @@ public sealed class SilentEndpointTests : IDisposable
         {
             var answer = await channel
                 .UnaryAsync(TestMethods.Echo.Path, new[] { i }, new CallOptions { Repeat = rule })
-                .WaitAsync(Timeouts.Brief);
+                .WaitAsync(Timeouts.Shortest);
             answer.ToArray().Should().Equal(i);
         }
 
         for (var i = 0; i < 3; i++)
         {
             using var stream = channel.OpenStream(TestMethods.Chat.Path, new CallOptions { Repeat = rule });
-            await stream.WriteAsync("x"u8.ToArray()).WaitAsync(Timeouts.Brief);
-            (await stream.MoveNextAsync().AsTask().WaitAsync(Timeouts.Brief)).Should().BeTrue();
+            await stream.WriteAsync("x"u8.ToArray()).WaitAsync(Timeouts.Shortest);
+            (await stream.MoveNextAsync().AsTask().WaitAsync(Timeouts.Shortest)).Should().BeTrue();
         }
     }
 
@@ -74,11 +74,13 @@ public sealed class SilentEndpointTests : IDisposable
             }
         );
         var call = channel.UnaryAsync(TestMethods.Echo.Path, default);
-        using var accepted = await _silent.AcceptSocketAsync().WaitAsync(Timeouts.Brief);
-        await accepted.ReceiveAsync(new byte[1]).WaitAsync(Timeouts.Brief);
+        using var accepted = await _silent.AcceptSocketAsync().WaitAsync(Timeouts.Shortest);
+        await accepted.ReceiveAsync(new byte[1]).WaitAsync(Timeouts.Shortest);
         time.Advance(TimeSpan.FromMilliseconds(20));
         var step = tls ? "the TLS handshake" : "the server's first answer";
-        var thrown = (await Awaiting(() => call.WaitAsync(Timeouts.Brief)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var thrown = (
+            await Awaiting(() => call.WaitAsync(Timeouts.Shortest)).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         thrown.NeverSent.Should().BeTrue();
         thrown
             .Status.Should()
@@ -95,8 +97,10 @@ public sealed class SilentEndpointTests : IDisposable
     {
         using var channel = Channel(TimeSpan.FromHours(1), "http://" + Silent);
         var call = channel.UnaryAsync(TestMethods.Echo.Path, default);
-        (await _silent.AcceptSocketAsync().WaitAsync(Timeouts.Brief)).Shutdown(SocketShutdown.Send);
-        var thrown = (await Awaiting(() => call.WaitAsync(Timeouts.Brief)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        (await _silent.AcceptSocketAsync().WaitAsync(Timeouts.Shortest)).Shutdown(SocketShutdown.Send);
+        var thrown = (
+            await Awaiting(() => call.WaitAsync(Timeouts.Shortest)).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         thrown.NeverSent.Should().BeTrue();
         thrown
             .Status.Should()
@@ -111,9 +115,11 @@ public sealed class SilentEndpointTests : IDisposable
         using var channel = Channel(TimeSpan.FromHours(1), "http://" + Silent);
         using var cancel = new CancellationTokenSource();
         var call = channel.UnaryAsync(TestMethods.Echo.Path, default, cancellationToken: cancel.Token);
-        using var accepted = await _silent.AcceptSocketAsync().WaitAsync(Timeouts.Brief);
+        using var accepted = await _silent.AcceptSocketAsync().WaitAsync(Timeouts.Shortest);
         await cancel.CancelAsync();
-        var thrown = (await Awaiting(() => call.WaitAsync(Timeouts.Brief)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var thrown = (
+            await Awaiting(() => call.WaitAsync(Timeouts.Shortest)).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         thrown.Status.Should().Be(new GrpcStatus(StatusCode.Canceled, "context canceled"));
         channel.Dispose();
         (await EndAsync(accepted)).Should().Be(0);
@@ -132,11 +138,11 @@ public sealed class SilentEndpointTests : IDisposable
             []
         );
         endpoint.IsReady.Should().BeFalse();
-        await endpoint.ConnectAsync().WaitAsync(Timeouts.Brief);
+        await endpoint.ConnectAsync().WaitAsync(Timeouts.Shortest);
         endpoint.IsReady.Should().BeTrue();
         time.Advance(TimeSpan.FromSeconds(2));
         endpoint.IsReady.Should().BeFalse();
-        await endpoint.ConnectAsync().WaitAsync(Timeouts.Brief);
+        await endpoint.ConnectAsync().WaitAsync(Timeouts.Shortest);
         endpoint.IsReady.Should().BeTrue();
     }
 
@@ -146,7 +152,7 @@ public sealed class SilentEndpointTests : IDisposable
         int read;
         do
         {
-            read = await socket.ReceiveAsync(buffer).WaitAsync(Timeouts.Brief);
+            read = await socket.ReceiveAsync(buffer).WaitAsync(Timeouts.Shortest);
         } while (read > 0);
         return read;
     }

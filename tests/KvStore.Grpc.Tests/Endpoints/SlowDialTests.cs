@@ -32,7 +32,7 @@ public sealed class SlowDialTests : IDisposable
             Names = new NameLookup(_ =>
             {
                 Interlocked.Increment(ref _lookups);
-                _nameServerAnswers.Wait(Timeouts.Medium);
+                _nameServerAnswers.Wait(Timeouts.Usual);
                 return [IPAddress.Loopback];
             }),
         };
@@ -50,12 +50,12 @@ public sealed class SlowDialTests : IDisposable
         using var channel = new GrpcChannel(Server, new GrpcChannelOptions { Time = time });
         var connecting = channel.ConnectAsync(CancellationToken.None);
         using var first = await AcceptAsync();
-        await first.ReceiveAsync(new byte[64]).WaitAsync(Timeouts.Medium);
+        await first.ReceiveAsync(new byte[64]).WaitAsync(Timeouts.Usual);
 
         time.Advance(TimeSpan.FromSeconds(20));
         await first.SendAsync(_emptySettings);
 
-        await Awaiting(() => connecting.WaitAsync(Timeouts.Medium)).Should().NotThrowAsync();
+        await Awaiting(() => connecting.WaitAsync(Timeouts.Usual)).Should().NotThrowAsync();
     }
 
     /// <summary>
@@ -80,7 +80,7 @@ public sealed class SlowDialTests : IDisposable
 
         await (firstIsAnswered ? first : second).SendAsync(_emptySettings);
 
-        await connecting.WaitAsync(Timeouts.Medium);
+        await connecting.WaitAsync(Timeouts.Usual);
         await Awaiting(() => UntilClosedAsync(firstIsAnswered ? second : first)).Should().NotThrowAsync();
     }
 
@@ -93,14 +93,14 @@ public sealed class SlowDialTests : IDisposable
             other = new($"member.test:{host.Port}", options);
         var joined = options.Names.FindAsync("member.test", CancellationToken.None);
         var call = one.UnaryAsync(TestMethods.Echo.Path, new byte[] { 7 });
-        (await _stall.Task.WaitAsync(Timeouts.Medium)).Should().Be("i/o timeout: the DNS lookup takes too long");
+        (await _stall.Task.WaitAsync(Timeouts.Usual)).Should().Be("i/o timeout: the DNS lookup takes too long");
 
         _nameServerAnswers.Set();
 
-        (await call.WaitAsync(Timeouts.Medium)).ToArray().Should().Equal(7);
+        (await call.WaitAsync(Timeouts.Usual)).ToArray().Should().Equal(7);
         (await joined).Should().Equal(IPAddress.Loopback);
         var before = _lookups;
-        await other.ConnectAsync(CancellationToken.None).WaitAsync(Timeouts.Medium);
+        await other.ConnectAsync(CancellationToken.None).WaitAsync(Timeouts.Usual);
         _lookups.Should().BeGreaterThan(before, "no answer is cached");
     }
 
@@ -110,7 +110,7 @@ public sealed class SlowDialTests : IDisposable
         var names = Options.Names;
         var lookups = Enumerable.Range(0, 4).Select(_ => names.FindAsync("member.test", default)).ToList();
         _nameServerAnswers.Set();
-        await Task.WhenAll(lookups).WaitAsync(Timeouts.Medium);
+        await Task.WhenAll(lookups).WaitAsync(Timeouts.Usual);
         _lookups.Should().Be(1);
     }
 
@@ -120,11 +120,11 @@ public sealed class SlowDialTests : IDisposable
         using var channel = new GrpcChannel("member.test:1", Options);
         using var cancel = new CancellationTokenSource();
         var call = channel.UnaryAsync(TestMethods.Echo.Path, default, cancellationToken: cancel.Token);
-        var reason = await _stall.Task.WaitAsync(Timeouts.Medium);
+        var reason = await _stall.Task.WaitAsync(Timeouts.Usual);
 
         await cancel.CancelAsync();
 
-        var failed = await Awaiting(() => call.WaitAsync(Timeouts.Medium)).Should().ThrowExactlyAsync<GrpcException>();
+        var failed = await Awaiting(() => call.WaitAsync(Timeouts.Usual)).Should().ThrowExactlyAsync<GrpcException>();
         ConnectionFailure
             .Of(failed.Which)
             .Should()
@@ -137,14 +137,14 @@ public sealed class SlowDialTests : IDisposable
         await using var host = await GrpcHost.StartAsync(TestMethods.AddAll);
         using var channel = new GrpcChannel($"member.test:{host.Port}", Options with { BacksOff = true });
         using var early = channel.OpenStream(TestMethods.Chat.Path);
-        var failed = await Awaiting(() => early.MoveNextAsync().AsTask().WaitAsync(Timeouts.Medium))
+        var failed = await Awaiting(() => early.MoveNextAsync().AsTask().WaitAsync(Timeouts.Usual))
             .Should()
             .ThrowExactlyAsync<GrpcException>();
         ConnectionFailure.Of(failed.Which)!.IsSlow.Should().BeTrue();
 
         _nameServerAnswers.Set();
 
-        await channel.ConnectAsync(CancellationToken.None).WaitAsync(Timeouts.Medium);
+        await channel.ConnectAsync(CancellationToken.None).WaitAsync(Timeouts.Usual);
         (await channel.UnaryAsync(TestMethods.Echo.Path, new byte[] { 7 })).ToArray().Should().Equal(7);
     }
 
@@ -160,7 +160,7 @@ public sealed class SlowDialTests : IDisposable
 
         link.Set(LinkFault.None);
 
-        (await call.WaitAsync(Timeouts.Medium)).ToArray().Should().Equal(7);
+        (await call.WaitAsync(Timeouts.Usual)).ToArray().Should().Equal(7);
     }
 
     private static async Task UntilClosedAsync(Socket socket)
@@ -169,9 +169,9 @@ public sealed class SlowDialTests : IDisposable
         int read;
         do
         {
-            read = await socket.ReceiveAsync(buffer).WaitAsync(Timeouts.Medium);
+            read = await socket.ReceiveAsync(buffer).WaitAsync(Timeouts.Usual);
         } while (read > 0);
     }
 
-    private Task<Socket> AcceptAsync() => _server.AcceptSocketAsync().WaitAsync(Timeouts.Medium);
+    private Task<Socket> AcceptAsync() => _server.AcceptSocketAsync().WaitAsync(Timeouts.Usual);
 }

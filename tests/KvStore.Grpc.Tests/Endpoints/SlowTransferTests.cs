@@ -28,7 +28,7 @@ public sealed class SlowTransferTests
         link.Set(LinkFault.Trickles);
         using var channel = new GrpcChannel(link.Endpoint, new GrpcChannelOptions { SilenceTimeout = _limit });
 
-        var answer = await channel.UnaryAsync(TestMethods.Echo.Path, new byte[500_000]).WaitAsync(Timeouts.Medium);
+        var answer = await channel.UnaryAsync(TestMethods.Echo.Path, new byte[500_000]).WaitAsync(Timeouts.Usual);
 
         answer.ToArray().Should().Equal("done"u8.ToArray());
     }
@@ -55,7 +55,7 @@ public sealed class SlowTransferTests
             new GrpcChannelOptions { KeepAliveTime = TimeSpan.FromSeconds(1), KeepAliveTimeout = _limit }
         );
         var call = channel.UnaryAsync(TestMethods.Echo.Path, default);
-        await begun.Task.WaitAsync(Timeouts.Medium);
+        await begun.Task.WaitAsync(Timeouts.Usual);
         await Until.TrueAsync(() => link.Held + slow.Held == 0);
         link.Set(LinkFault.Freezes);
         await Until.TrueAsync(() => link.Held > 0);
@@ -64,6 +64,6 @@ public sealed class SlowTransferTests
 
         link.Set(LinkFault.None);
 
-        (await call.WaitAsync(Timeouts.Medium)).Length.Should().Be(700_000);
+        (await call.WaitAsync(Timeouts.Usual)).Length.Should().Be(700_000);
     }
 }

@@ -40,7 +40,7 @@ public sealed class ClientPingsTests
     }
 
     [Fact]
-    public void CallThatEnded_IsNone()
+    public void Call_ThatHasEnded_DoesNotCountAsOpen()
     {
         Open(1);
         _pings.OnWritten(new FrameHead(0, FrameHead.Headers, 0x5, 1));

@@ -72,7 +72,7 @@ public sealed class Http2FilterTests
         reading.IsCompleted.Should().BeFalse();
         pipes.Guard.Backlog.OnBegun();
 
-        (await reading.WaitAsync(Timeouts.Short)).Buffer.ToArray().Should().Equal(2);
+        (await reading.WaitAsync(Timeouts.Shorter)).Buffer.ToArray().Should().Equal(2);
     }
 
     [Fact]

@@ -110,7 +110,7 @@ public sealed class LateFrameTests
         using var client = await host.ConnectHttp2Async();
         var ended = await EndCallAsync(client);
         await client.SendAsync(Http2Wire.Headers(ended, WireHost.Get("/")));
-        (await host.Refusals.ReadAsync().AsTask().WaitAsync(Timeouts.Short)).Should().Contain("Content-Length");
+        (await host.Refusals.ReadAsync().AsTask().WaitAsync(Timeouts.Shorter)).Should().Contain("Content-Length");
         (await AskAsync(client, [])).Should().Be("<>");
     }
 

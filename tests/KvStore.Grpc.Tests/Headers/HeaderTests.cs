@@ -108,7 +108,7 @@ public sealed class HeaderTests
     }
 
     [Fact]
-    public void Text_NotUtf8_IsSaidNotThrown()
+    public void Text_NotUtf8_IsRefusedWithoutAnException()
     {
         // Ada Logics 2022: invalid UTF-8 in client-api-version.
         MetadataText.TryDecode("3.5", out var ascii).Should().BeTrue();

@@ -12,7 +12,6 @@ namespace KvStore.Grpc.Tests;
 /// <summary>A <see cref="GrpcHost"/> with or without TLS, for tests that write the bytes of HTTP themselves.</summary>
 internal sealed class WireHost : IAsyncDisposable
 {
-
     private readonly Channel<string> _refusals = Channel.CreateUnbounded<string>();
     private CertificateFolder? _certificates;
     private GrpcHost _host = null!;
@@ -97,7 +96,7 @@ internal sealed class WireHost : IAsyncDisposable
             await ssl.ShutdownAsync();
         client.Client.Shutdown(SocketShutdown.Send);
         using var reader = new StreamReader(stream, Encoding.Latin1);
-        return await reader.ReadToEndAsync().WaitAsync(Timeouts.Short);
+        return await reader.ReadToEndAsync().WaitAsync(Timeouts.Shorter);
     }
 
     public async Task<Socket> ConnectAsync()

@@ -15,7 +15,7 @@ public sealed class LocalChannelTests
     [Fact]
     public async Task Unary_OfAnySize_IsAnswered()
     {
-        var middleware = Room(TestMethods.AddAll);
+        var middleware = NewMiddleware(TestMethods.AddAll);
         foreach (var size in new[] { 0, 1, 40_000, LargeBytes })
         {
             var request = new byte[size];
@@ -36,7 +36,7 @@ public sealed class LocalChannelTests
     public async Task Unary_Refused_HasTheStatus()
     {
         await using var channel = Open(
-            Room(table =>
+            NewMiddleware(table =>
                 table.Unary(TestMethods.Fail, (_, context) => context.Refuse(StatusCode.NotFound, "nicht da: ä%"))
             )
         );
@@ -49,7 +49,7 @@ public sealed class LocalChannelTests
     public async Task Unary_NotAdmitted_NeverReadsItsRequest()
     {
         await using var channel = Open(
-            Room(
+            NewMiddleware(
                 TestMethods.AddAll,
                 new GrpcMiddlewareOptions { Admit = _ => new GrpcStatus(StatusCode.Unavailable, "closed") }
             )
@@ -62,14 +62,16 @@ public sealed class LocalChannelTests
     [Fact]
     public async Task Unary_TooLarge_IsRefusedAsOverAConnection()
     {
-        await using var channel = Open(Room(TestMethods.AddAll, new GrpcMiddlewareOptions { ReceiveBytesMax = 100 }));
+        await using var channel = Open(
+            NewMiddleware(TestMethods.AddAll, new GrpcMiddlewareOptions { ReceiveBytesMax = 100 })
+        );
         (await RefusalAsync(channel, TestMethods.Echo, new byte[101])).Should().Be(GrpcTexts.TooLarge(101, 100));
     }
 
     [Fact]
     public async Task Unary_OfAnUnknownMethod_IsUnimplemented()
     {
-        await using var channel = Open(Room(TestMethods.AddAll));
+        await using var channel = Open(NewMiddleware(TestMethods.AddAll));
         (await RefusalAsync(channel, new RpcMethod("test.Test", "Nothing", RpcShape.Unary), []))
             .Should()
             .Be(GrpcTexts.UnknownMethod("Nothing", "test.Test"));
@@ -78,7 +80,7 @@ public sealed class LocalChannelTests
     [Fact]
     public async Task Duplex_MessagesBothWays_UntilTheHalfClose()
     {
-        await using var channel = Open(Room(TestMethods.AddAll));
+        await using var channel = Open(NewMiddleware(TestMethods.AddAll));
         using var call = channel.Invoker.AsyncDuplexStreamingCall(
             Bytes(TestMethods.Chat, MethodType.DuplexStreaming),
             host: null,
@@ -101,7 +103,7 @@ public sealed class LocalChannelTests
     public async Task Dispose_BeforeTheEnd_EndsTheHandler()
     {
         var begun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var middleware = Room(table => table.AddHang(begun));
+        var middleware = NewMiddleware(table => table.AddHang(begun));
         var channel = Open(middleware);
         var answer = AskAsync(channel, TestMethods.Hang, []);
         await begun.Task;
@@ -113,7 +115,7 @@ public sealed class LocalChannelTests
     [Fact]
     public async Task Timeout_OfTheCaller_Ends()
     {
-        var middleware = Room(table => table.AddHang(new TaskCompletionSource()));
+        var middleware = NewMiddleware(table => table.AddHang(new TaskCompletionSource()));
         await using var channel = LocalChannel.Open(
             middleware,
             new HeaderDictionary(),
@@ -133,7 +135,9 @@ public sealed class LocalChannelTests
     public async Task LargeAnswer_IsCountedUntilTheChannelIsDisposed()
     {
         var budget = new SharedBudget(10 * LargeBytes, TimeProvider.System);
-        await using (var channel = Open(Room(TestMethods.AddAll, new GrpcMiddlewareOptions { Answers = budget })))
+        await using (
+            var channel = Open(NewMiddleware(TestMethods.AddAll, new GrpcMiddlewareOptions { Answers = budget }))
+        )
         {
             (await AskAsync(channel, TestMethods.Echo, new byte[LargeBytes])).Length.Should().Be(LargeBytes);
             budget.HeldBytes.Should().BeInRange(2 * LargeBytes, 10 * LargeBytes);
@@ -150,7 +154,7 @@ public sealed class LocalChannelTests
     {
         var seen = new List<(string? Token, bool HasCertificate)>();
         var inner = new RpcMethod("test.Test", "Inner", RpcShape.Unary);
-        var middleware = Room(table =>
+        var middleware = NewMiddleware(table =>
         {
             table.Unary(inner, (_, context) =>
             {
@@ -196,7 +200,7 @@ public sealed class LocalChannelTests
         seen[^1].Should().Be(("u", true));
     }
 
-    private static GrpcMiddleware Room(Action<GrpcServiceTable> fill, GrpcMiddlewareOptions? options = null)
+    private static GrpcMiddleware NewMiddleware(Action<GrpcServiceTable> fill, GrpcMiddlewareOptions? options = null)
     {
         var table = new GrpcServiceTable();
         fill(table);

@@ -10,7 +10,6 @@ namespace KvStore.Grpc.Tests;
 /// </summary>
 public sealed class HostileConnectionTests
 {
-
     [Fact]
     public async Task Garbage_AfterThePreface_EndsTheConnectionOnly()
     {
@@ -60,7 +59,7 @@ public sealed class HostileConnectionTests
                         await socket.DrainAsync();
                     })
             )
-            .WaitAsync(Timeouts.Short);
+            .WaitAsync(Timeouts.Shorter);
         await AssertServesAsync(host);
         host.Middleware.CallsInFlight.Should().BeLessThanOrEqualTo(30 * 200);
     }

@@ -61,7 +61,7 @@ public sealed class Http1Tests
         using var client = await host.ConnectAsync();
         await client.SendAsync("POST /a HTTP/1.0\r\nContent-Length: 3\r\n\r\n{}"u8.ToArray());
         client.Shutdown(SocketShutdown.Send);
-        (await host.Refusals.ReadAsync().AsTask().WaitAsync(Timeouts.Short)).Should().Contain("Unexpected end");
+        (await host.Refusals.ReadAsync().AsTask().WaitAsync(Timeouts.Shorter)).Should().Contain("Unexpected end");
     }
 
     [Theory]
@@ -81,10 +81,10 @@ public sealed class Http1Tests
         });
         using var client = await host.ConnectAsync();
         await client.SendAsync("GET / HTTP/1.0\r\n\r\n"u8.ToArray());
-        await begun.Task.WaitAsync(Timeouts.Short);
+        await begun.Task.WaitAsync(Timeouts.Shorter);
         client.LingerState = new LingerOption(isReset, 0);
         client.Close();
-        await aborted.Task.WaitAsync(Timeouts.Short);
+        await aborted.Task.WaitAsync(Timeouts.Shorter);
     }
 
     [Fact]
@@ -102,7 +102,7 @@ public sealed class Http1Tests
         await client.SendAsync(Http2Wire.Headers(3, [.. WireHost.Get("/"), .. Http2Wire.Literal("connection", "a")]));
         (await NextAsync()).Should().Contain("connection-specific");
 
-        Task<string> NextAsync() => host.Refusals.ReadAsync().AsTask().WaitAsync(Timeouts.Short);
+        Task<string> NextAsync() => host.Refusals.ReadAsync().AsTask().WaitAsync(Timeouts.Shorter);
     }
 
     private static async Task EchoAsync(HttpContext http)

@@ -52,7 +52,7 @@ public sealed class RequestBodyTests
     }
 
     [Fact]
-    public async Task Garbage_IsRefusedAndNobodysFault()
+    public async Task Garbage_IsRefusedWithoutAServerFault()
     {
         var prng = new Prng(7);
         var refused = new HashSet<string>();

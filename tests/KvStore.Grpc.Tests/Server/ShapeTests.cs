@@ -43,7 +43,7 @@ public sealed class ShapeTests : IAsyncLifetime
 
     /// <summary>An unparsable response is not a connection failure, so the call must not be retried.</summary>
     [Fact]
-    public async Task Unary_AnswerThatIsNoMessage_IsInternal()
+    public async Task Unary_MalformedAnswer_IsInternal()
     {
         var cut = new byte[] { 0x0a, 0x05 };
         var again = new CallOptions { Repeat = RepeatRule.IfUnavailable };

@@ -7,7 +7,6 @@ namespace KvStore.Grpc.Tests;
 /// <summary>Tests deadlines and cancellation on a fake clock.</summary>
 public sealed class TimeTests
 {
-
     [Fact]
     public async Task Deadline_Passes_CallerAndServerSayDeadlineExceeded()
     {
@@ -33,16 +32,16 @@ public sealed class TimeTests
             RawCall.Frame([]),
             headers: ("grpc-timeout", "5S")
         );
-        await begun.Task.WaitAsync(Timeouts.Brief);
-        await Until.TrueAsync(() => time.Timers.Count > 0, Timeouts.Brief);
+        await begun.Task.WaitAsync(Timeouts.Shortest);
+        await Until.TrueAsync(() => time.Timers.Count > 0, Timeouts.Shortest);
         // The client's own timer must fire first, so the server adds 25 ms and 0.1 % of the timeout.
         time.Advance(TimeSpan.FromMilliseconds(5029));
         call!.CancellationToken.IsCancellationRequested.Should().BeFalse();
         answer.IsCompleted.Should().BeFalse();
         time.Advance(TimeSpan.FromMilliseconds(1));
-        var got = await answer.WaitAsync(Timeouts.Brief);
+        var got = await answer.WaitAsync(Timeouts.Shortest);
         (got.Status, got.Message).Should().Be(("4", "context deadline exceeded"));
-        (await ended.Task.WaitAsync(Timeouts.Brief)).Code.Should().Be(StatusCode.DeadlineExceeded);
+        (await ended.Task.WaitAsync(Timeouts.Shortest)).Code.Should().Be(StatusCode.DeadlineExceeded);
     }
 
     [Fact]
@@ -57,9 +56,11 @@ public sealed class TimeTests
             default,
             new CallOptions { Timeout = TimeSpan.FromMinutes(1) }
         );
-        await begun.Task.WaitAsync(Timeouts.Brief);
+        await begun.Task.WaitAsync(Timeouts.Shortest);
         time.Advance(TimeSpan.FromMinutes(1));
-        var thrown = (await Awaiting(() => call.WaitAsync(Timeouts.Brief)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var thrown = (
+            await Awaiting(() => call.WaitAsync(Timeouts.Shortest)).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         thrown.Status.Should().Be(new GrpcStatus(StatusCode.DeadlineExceeded, "context deadline exceeded"));
     }
 
@@ -75,11 +76,15 @@ public sealed class TimeTests
         using var channel = new GrpcChannel(host.Endpoint);
         using var cancel = new CancellationTokenSource();
         var call = channel.UnaryAsync(TestMethods.Hang.Path, default, cancellationToken: cancel.Token);
-        await begun.Task.WaitAsync(Timeouts.Brief);
+        await begun.Task.WaitAsync(Timeouts.Shortest);
         await cancel.CancelAsync();
-        var thrown = (await Awaiting(() => call.WaitAsync(Timeouts.Brief)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var thrown = (
+            await Awaiting(() => call.WaitAsync(Timeouts.Shortest)).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         thrown.Status.Should().Be(new GrpcStatus(StatusCode.Canceled, "context canceled"));
-        (await ended.Task.WaitAsync(Timeouts.Brief)).Should().Be(new GrpcStatus(StatusCode.Canceled, "context canceled"));
+        (await ended.Task.WaitAsync(Timeouts.Shortest))
+            .Should()
+            .Be(new GrpcStatus(StatusCode.Canceled, "context canceled"));
     }
 
     [Fact]
@@ -96,7 +101,7 @@ public sealed class TimeTests
         await call.WriteAsync("x"u8.ToArray());
         (await call.MoveNextAsync()).Should().BeTrue();
         call.Dispose();
-        (await ended.Task.WaitAsync(Timeouts.Brief)).Code.Should().Be(StatusCode.Canceled);
+        (await ended.Task.WaitAsync(Timeouts.Shortest)).Code.Should().Be(StatusCode.Canceled);
         host.Middleware.CallsInFlight.Should().Be(0);
         var counters = host.Middleware.Table.Counters.Single(counters => counters.Method == TestMethods.Chat);
         (counters.Started, counters.Handled(StatusCode.Canceled), counters.Handled(StatusCode.OK))
@@ -130,14 +135,14 @@ public sealed class TimeTests
         using var stream = channel.OpenStream(TestMethods.Chat.Path);
         await stream.WriteAsync("x"u8.ToArray());
         (await stream.MoveNextAsync()).Should().BeTrue();
-        await begun.Task.WaitAsync(Timeouts.Brief);
+        await begun.Task.WaitAsync(Timeouts.Shortest);
         await stopping.CancelAsync();
         var thrown = (
             await Awaiting(async () => await stream.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()
         ).Which;
         thrown.Status.Should().Be(new GrpcStatus(StatusCode.Unavailable, "etcdserver: server stopped"));
         release.SetResult();
-        (await unary.WaitAsync(Timeouts.Brief)).ToArray().Should().Equal("x"u8.ToArray());
+        (await unary.WaitAsync(Timeouts.Shortest)).ToArray().Should().Equal("x"u8.ToArray());
     }
 
     [Fact]

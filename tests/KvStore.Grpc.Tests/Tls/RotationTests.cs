@@ -1,7 +1,7 @@
-using KvStore.Testing;
 using System.Collections.Concurrent;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
+using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
@@ -11,7 +11,6 @@ namespace KvStore.Grpc.Tests;
 /// </summary>
 public sealed class RotationTests : IDisposable
 {
-
     // Both CAs have the same name, as is usual after a tool has renewed a CA.
     private readonly CertificateFolder _old = new("the authority");
     private readonly CertificateFolder _new = new("the authority");
@@ -75,7 +74,7 @@ public sealed class RotationTests : IDisposable
         await Awaiting(() => after.UnaryAsync(TestMethods.Echo.Path, default))
             .Should()
             .ThrowExactlyAsync<GrpcException>();
-        _rejected.TryTake(out var reason, Timeouts.Brief).Should().BeTrue();
+        _rejected.TryTake(out var reason, Timeouts.Shortest).Should().BeTrue();
         reason.Should().StartWith("x509: ");
         _replaced.Should().ContainSingle();
     }

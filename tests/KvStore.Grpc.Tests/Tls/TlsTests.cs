@@ -192,7 +192,7 @@ public sealed class TlsTests : IDisposable
         var first = await ServerSerialAsync(host);
         await File.WriteAllTextAsync(_folder.PathOf("server.pem"), "rubbish");
         (await ServerSerialAsync(host)).Should().Be(first);
-        (await unreadable.Task.WaitAsync(Timeouts.Brief)).Should().NotBeNull();
+        (await unreadable.Task.WaitAsync(Timeouts.Shortest)).Should().NotBeNull();
     }
 
     [Fact]
@@ -295,7 +295,7 @@ public sealed class TlsTests : IDisposable
         await using var host = await StartAsync(Mutual(), new GrpcKestrelOptions { Time = time });
         using var socket = new TcpClient();
         await socket.ConnectAsync(IPAddress.Loopback, host.Port);
-        await Until.TrueAsync(() => time.Timers.Count > 0, Timeouts.Brief);
+        await Until.TrueAsync(() => time.Timers.Count > 0, Timeouts.Shortest);
         time.Advance(TimeSpan.FromSeconds(10));
         await DrainAsync(socket);
         NextRejection().Should().Be("tls: handshake timed out");
@@ -348,7 +348,7 @@ public sealed class TlsTests : IDisposable
 
     private string NextRejection()
     {
-        Assert.True(_rejected.TryTake(out var reason, Timeouts.Brief));
+        Assert.True(_rejected.TryTake(out var reason, Timeouts.Shortest));
         return reason;
     }
 
@@ -366,7 +366,7 @@ public sealed class TlsTests : IDisposable
         try
         {
             var buffer = new byte[1000];
-            while (await socket.GetStream().ReadAsync(buffer).AsTask().WaitAsync(Timeouts.Brief) > 0)
+            while (await socket.GetStream().ReadAsync(buffer).AsTask().WaitAsync(Timeouts.Shortest) > 0)
             {
                 // Discards the TLS alert that the server may send before it closes.
             }

@@ -45,7 +45,7 @@ public sealed partial class AuthInteropTests
     }
 
     [Fact]
-    public async Task HashMadeHere_LetsItsUserIntoEtcd()
+    public async Task HashFromKvStore_IsAcceptedByEtcd()
     {
         using var folder = new TestFolder();
         using var etcd = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("etcd"), CheapHashes);

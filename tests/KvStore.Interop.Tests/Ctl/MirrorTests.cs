@@ -95,7 +95,7 @@ public sealed class MirrorTests
             together.Events.Select(change => change.Entry.ModRevision).Distinct().Should().ContainSingle();
 
             mirror.Signal(ChildProcess.SignalTerminate);
-            await mirror.WaitForExitAsync(Timeouts.Short);
+            await mirror.WaitForExitAsync(Timeouts.Shorter);
             // If the signal came before the destination acknowledged the last transaction, the next run mirrors that
             // transaction again.
             var revision = (await source.Kv.GetAsync("m/z"))!.ModRevision.Value;
@@ -296,7 +296,7 @@ public sealed class MirrorTests
 
     private static async Task<WatchBatch> UntilAsync(KeyWatch watch, string key)
     {
-        using var limit = new CancellationTokenSource(Timeouts.Short);
+        using var limit = new CancellationTokenSource(Timeouts.Shorter);
         while (true)
         {
             var batch = await watch.ReadAsync(limit.Token);

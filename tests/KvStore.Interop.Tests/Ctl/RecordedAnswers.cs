@@ -16,7 +16,7 @@ namespace KvStore.Interop.Tests;
 /// </remarks>
 internal static partial class RecordedAnswers
 {
-    private static readonly UTF8Encoding Strict = new(
+    private static readonly UTF8Encoding _strict = new(
         encoderShouldEmitUTF8Identifier: false,
         throwOnInvalidBytes: true
     );
@@ -84,7 +84,7 @@ internal static partial class RecordedAnswers
         line = line.Replace("\\", "\\x5c", StringComparison.Ordinal);
         try
         {
-            return Control().Replace(Strict.GetString(Encoding.Latin1.GetBytes(line)), Hex);
+            return Control().Replace(_strict.GetString(Encoding.Latin1.GetBytes(line)), Hex);
         }
         catch (DecoderFallbackException)
         {
@@ -96,7 +96,7 @@ internal static partial class RecordedAnswers
 
     private static string Bytes(string text) =>
         Escape()
-            .Replace(Encoding.Latin1.GetString(Strict.GetBytes(text)), match =>
+            .Replace(Encoding.Latin1.GetString(_strict.GetBytes(text)), match =>
                 (
                     (char)byte.Parse(match.ValueSpan[2..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)
                 ).ToString()

@@ -13,7 +13,7 @@ namespace KvStore.Interop.Tests;
 /// <param name="cluster">The cluster that lines may refer to; null for one member in clear text.</param>
 internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string folder, ScriptCluster? cluster = null)
 {
-    private static readonly string[] Formats = ["simple", "json", "fields", "table", "protobuf"];
+    private static readonly string[] _formats = ["simple", "json", "fields", "table", "protobuf"];
 
     private readonly Dictionary<string, string> _captured = new(
         cluster?.Names ?? new Dictionary<string, string>(),
@@ -34,8 +34,8 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
                 await cluster!.ActAsync(line.Words).ConfigureAwait(false);
             foreach (
                 var format in line.IsAct ? []
-                : line.HasFormats ? Formats.Except(line.OmittedFormats)
-                : Formats[..1]
+                : line.HasFormats ? _formats.Except(line.OmittedFormats)
+                : _formats[..1]
             )
                 await StepAsync(line, format).ConfigureAwait(false);
         }
@@ -46,14 +46,14 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     private async Task StepAsync(ScriptLine line, string format)
     {
         string[] words = [.. line.Words.Select(word => Fill(word, format))];
-        if (format != Formats[0])
+        if (format != _formats[0])
             words = [.. words.TakeWhile(word => word != "--"), "-w", format, .. words.SkipWhile(word => word != "--")];
         var ran = await tool.RunAsync(
                 line,
                 [.. GlobalFlags(line), .. words],
                 Fill(line.Input, format),
                 folder,
-                isFirst: format == Formats[0]
+                isFirst: format == _formats[0]
             )
             .ConfigureAwait(false);
         if (line.Capture.Length > 0)

@@ -12,10 +12,10 @@ namespace KvStore.Interop.Tests;
 /// <param name="isKvctl">Whether the file is kvctl.</param>
 internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _limit = TimeSpan.FromSeconds(30);
 
     /// <summary>The commands that do not change the server's state.</summary>
-    private static readonly string[] Questions =
+    private static readonly string[] _questions =
     [
         "get",
         "endpoint",
@@ -57,7 +57,7 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
             return (await StartAsync(line, words, input, folder).ConfigureAwait(false), isKvctl);
         if (
             starts == ToolStart.WhereNew
-            && Questions.Contains(string.Join(' ', line.Words.Take(line.Words[0] is "get" or "endpoint" ? 1 : 2)))
+            && _questions.Contains(string.Join(' ', line.Words.Take(line.Words[0] is "get" or "endpoint" ? 1 : 2)))
         )
             return null;
         return (await CallAsync(words, input).ConfigureAwait(false), true);
@@ -94,7 +94,7 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
             Variables = new Dictionary<string, string>(),
             AskPassword = _ => "",
         };
-        using var limit = new CancellationTokenSource(Limit);
+        using var limit = new CancellationTokenSource(_limit);
         var code = await Main.RunAsync([.. words.Select(GoText.Of)], environment, limit.Token).ConfigureAwait(false);
         return new ToolProcess((int)code, Renamed(output), Renamed(errors));
     }

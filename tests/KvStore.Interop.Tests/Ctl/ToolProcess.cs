@@ -9,7 +9,7 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed record ToolProcess(int ExitCode, string Output, string Errors)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _limit = TimeSpan.FromSeconds(30);
 
     /// <param name="start">The tool and its arguments.</param>
     /// <param name="input">The tool's standard input. It is then closed, unless the tool is to get a signal.</param>
@@ -21,7 +21,7 @@ internal sealed record ToolProcess(int ExitCode, string Output, string Errors)
         start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
         using var process = Process.Start(start)
             ?? throw new InvalidOperationException($"{start.FileName} did not start");
-        using var limit = new CancellationTokenSource(Limit);
+        using var limit = new CancellationTokenSource(_limit);
         try
         {
             await WriteAsync(process, input, ends: lines == 0).ConfigureAwait(false);
@@ -45,7 +45,7 @@ internal sealed record ToolProcess(int ExitCode, string Output, string Errors)
         catch (OperationCanceledException)
         {
             // Report the timeout as a difference in the output, so that the rest of the script still runs.
-            return new ToolProcess(-1, "", $"did not end within {Limit}\n");
+            return new ToolProcess(-1, "", $"did not end within {_limit}\n");
         }
         finally
         {

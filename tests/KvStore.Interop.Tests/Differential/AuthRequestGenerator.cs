@@ -1,8 +1,8 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
@@ -27,12 +27,12 @@ internal sealed class AuthRequestGenerator(ulong seed)
     public static bool HasRoles(string caller) => caller is not (Nobody or Stranger or "root");
 
     private const string Service = GrpcPaths.AuthService;
-    private static readonly string[] Users = ["root", "u1", "u2", "u3"];
-    private static readonly string[] Roles = ["r1", "r2", "r3"];
+    private static readonly string[] _users = ["root", "u1", "u2", "u3"];
+    private static readonly string[] _roles = ["r1", "r2", "r3"];
 
     // By design 11: etcd keeps two grants for one range if another range with the same key lies between them. So each
     // start key appears only once in this list.
-    private static readonly (string Key, string End)[] Ranges =
+    private static readonly (string Key, string End)[] _ranges =
     [
         ("k/", "k0"),
         ("k/1", ""),
@@ -52,13 +52,13 @@ internal sealed class AuthRequestGenerator(ulong seed)
     /// <summary>The requests that create the users and enable authentication.</summary>
     public static IEnumerable<RandomRequest> Beginning()
     {
-        foreach (var user in Users)
+        foreach (var user in _users)
             yield return new(
                 Service + "UserAdd",
                 new AuthUserAddRequest { Name = user, Password = "p1" },
                 AuthUserAddResponse.Parser
             );
-        foreach (var role in Roles)
+        foreach (var role in _roles)
             yield return new(Service + "RoleAdd", new AuthRoleAddRequest { Name = role }, AuthRoleAddResponse.Parser);
         yield return new(
             Service + "UserGrantRole",
@@ -66,7 +66,7 @@ internal sealed class AuthRequestGenerator(ulong seed)
             AuthUserGrantRoleResponse.Parser
         );
         yield return new(Service + "AuthEnable", new AuthEnableRequest(), AuthEnableResponse.Parser);
-        foreach (var user in Users)
+        foreach (var user in _users)
             yield return LogIn(user, "p1");
     }
 
@@ -99,9 +99,9 @@ internal sealed class AuthRequestGenerator(ulong seed)
         {
             0 => Nobody,
             1 => Stranger,
-            2 => Former(Users[_random.Below(Users.Length)]),
+            2 => Former(_users[_random.Below(_users.Length)]),
             < 6 => "root",
-            _ => Users[_random.Between(1, Users.Length - 1)],
+            _ => _users[_random.Between(1, _users.Length - 1)],
         };
 
     public RandomRequest Change() =>
@@ -163,7 +163,7 @@ internal sealed class AuthRequestGenerator(ulong seed)
 
     private AuthRoleGrantPermissionRequest Grant()
     {
-        var (key, end) = Ranges[_random.Below(Ranges.Length)];
+        var (key, end) = _ranges[_random.Below(_ranges.Length)];
         return new AuthRoleGrantPermissionRequest
         {
             Name = Role(),
@@ -178,7 +178,7 @@ internal sealed class AuthRequestGenerator(ulong seed)
 
     private AuthRoleRevokePermissionRequest Revoke()
     {
-        var (key, end) = Ranges[_random.Below(Ranges.Length)];
+        var (key, end) = _ranges[_random.Below(_ranges.Length)];
         return new AuthRoleRevokePermissionRequest
         {
             Role = Role(),
@@ -187,9 +187,9 @@ internal sealed class AuthRequestGenerator(ulong seed)
         };
     }
 
-    private string User() => Users[_random.Below(Users.Length)];
+    private string User() => _users[_random.Below(_users.Length)];
 
-    private string Role() => _random.Chance(1, 30) ? "missing" : Roles[_random.Below(Roles.Length)];
+    private string Role() => _random.Chance(1, 30) ? "missing" : _roles[_random.Below(_roles.Length)];
 
     /// <summary>Usually returns the users' initial password.</summary>
     private string Password() => _random.Chance(5, 6) ? "p1" : "p2";

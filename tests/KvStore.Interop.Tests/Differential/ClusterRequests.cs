@@ -1,6 +1,6 @@
-using KvStore.Testing;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
@@ -13,7 +13,7 @@ internal sealed class ClusterRequests(Prng random, Membership members)
     private const string Service = GrpcPaths.ClusterService;
     private const ulong NobodyId = 77;
 
-    private static readonly string[][] BadUrls =
+    private static readonly string[][] _badUrls =
     [
         [],
         ["not a url"],
@@ -33,7 +33,7 @@ internal sealed class ClusterRequests(Prng random, Membership members)
         {
             < 5 => List(),
             < 9 => Add(new MemberAddRequest { PeerURLs = { Fresh() }, IsLearner = true }),
-            9 => Add(new MemberAddRequest { PeerURLs = { BadUrls[random.Below(BadUrls.Length)] }, IsLearner = true }),
+            9 => Add(new MemberAddRequest { PeerURLs = { _badUrls[random.Below(_badUrls.Length)] }, IsLearner = true }),
             10 => Add(new MemberAddRequest { PeerURLs = { Taken() }, IsLearner = true }),
             < 13 => Update(),
             < 16 => new(

@@ -1,7 +1,7 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
@@ -59,11 +59,7 @@ internal sealed class EdgeRequests(Prng random)
             6 => Put(RequestBytesMax + (512 * 1024) + RecordBytes),
             7 => Put(RequestBytesMax - (16 * 1024)),
             // Delete the large value, or hundreds of later answers would contain it.
-            8 => new(
-                GrpcPaths.DeleteRange,
-                new DeleteRangeRequest { Key = Key("large") },
-                DeleteRangeResponse.Parser
-            ),
+            8 => new(GrpcPaths.DeleteRange, new DeleteRangeRequest { Key = Key("large") }, DeleteRangeResponse.Parser),
             9 => new(
                 GrpcPaths.Range,
                 new RangeRequest
@@ -93,16 +89,8 @@ internal sealed class EdgeRequests(Prng random)
             // Alarm requests never have an unknown action, because that crashes etcd 3.5 (by design 9).
             22 => Alarm(AlarmRequest.Types.AlarmAction.Get, 1),
             23 => Alarm(AlarmRequest.Types.AlarmAction.Deactivate, 1),
-            24 => new(
-                GrpcPaths.MemberRemove,
-                new MemberRemoveRequest { ID = 77 },
-                MemberRemoveResponse.Parser
-            ),
-            25 => new(
-                GrpcPaths.MemberPromote,
-                new MemberPromoteRequest { ID = 77 },
-                MemberPromoteResponse.Parser
-            ),
+            24 => new(GrpcPaths.MemberRemove, new MemberRemoveRequest { ID = 77 }, MemberRemoveResponse.Parser),
+            25 => new(GrpcPaths.MemberPromote, new MemberPromoteRequest { ID = 77 }, MemberPromoteResponse.Parser),
             var kind => OfCluster(kind - OfKeys),
         };
 
@@ -125,11 +113,7 @@ internal sealed class EdgeRequests(Prng random)
                 new MemberUpdateRequest { ID = 77, PeerURLs = { "http://127.0.0.1:1" } },
                 MemberUpdateResponse.Parser
             ),
-            4 => new(
-                GrpcPaths.MoveLeader,
-                new MoveLeaderRequest { TargetID = 77 },
-                MoveLeaderResponse.Parser
-            ),
+            4 => new(GrpcPaths.MoveLeader, new MoveLeaderRequest { TargetID = 77 }, MoveLeaderResponse.Parser),
             5 => new(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser),
             _ => new(GrpcPaths.Defragment, new DefragmentRequest(), DefragmentResponse.Parser),
         };
@@ -213,11 +197,7 @@ internal sealed class EdgeRequests(Prng random)
         };
 
     private static RandomRequest Grant(long id, long seconds) =>
-        new(
-            GrpcPaths.LeaseGrant,
-            new LeaseGrantRequest { ID = id, TTL = seconds },
-            LeaseGrantResponse.Parser
-        );
+        new(GrpcPaths.LeaseGrant, new LeaseGrantRequest { ID = id, TTL = seconds }, LeaseGrantResponse.Parser);
 
     private static RandomRequest HashKv(long revision) =>
         new(GrpcPaths.HashKv, new HashKVRequest { Revision = revision }, HashKVResponse.Parser);

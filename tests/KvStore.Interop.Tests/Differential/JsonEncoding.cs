@@ -24,7 +24,7 @@ internal sealed class JsonEncoding(Prng random)
     {
         var fields = message
             .Descriptor.Fields.InDeclarationOrder()
-            .Where(field => IsSaid(field, message))
+            .Where(field => IsWritten(field, message))
             .OrderBy(_ => random.NextUInt64());
         var parts = fields
             .Select(field => Name(field) + ":" + Blank() + Value(field, field.Accessor.GetValue(message)))
@@ -37,7 +37,7 @@ internal sealed class JsonEncoding(Prng random)
     /// <summary>
     /// A field with its default value is written only sometimes. In a oneof, only the chosen field is written.
     /// </summary>
-    private bool IsSaid(FieldDescriptor field, IMessage message)
+    private bool IsWritten(FieldDescriptor field, IMessage message)
     {
         if (field.HasPresence)
             return field.Accessor.HasValue(message);

@@ -12,9 +12,9 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class JsonPeer(string endpoint) : IDisposable
 {
-    private static readonly JsonParser Reader = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
+    private static readonly JsonParser _reader = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
 
-    private static readonly Dictionary<string, string[]> Paths = GatewayRoutes
+    private static readonly Dictionary<string, string[]> _paths = GatewayRoutes
         .All.GroupBy(route => $"/{route.Value.Service.FullName}/{route.Value.Name}", route => route.Key)
         .ToDictionary(group => group.Key, group => group.Order(StringComparer.Ordinal).ToArray());
 
@@ -22,12 +22,12 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
     /// Every request has a deadline, because etcd answers a membership change that its raft dropped only when the
     /// deadline passes (by design 24).
     /// </summary>
-    private static readonly (string, string) Deadline = ("Grpc-Timeout", "10S");
+    private static readonly (string, string) _deadline = ("Grpc-Timeout", "10S");
 
     private readonly GatewayPeer _gateway = new(endpoint);
 
     /// <summary>The gateway's paths for a gRPC method. There are several if a legacy path is still served.</summary>
-    public static string[] PathsOf(string method) => Paths[method];
+    public static string[] PathsOf(string method) => _paths[method];
 
     /// <summary>
     /// Returns the first message of the answer or the error, and a description of the answer's JSON form.
@@ -45,7 +45,7 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
                 path,
                 "POST",
                 path,
-                token is null ? [Deadline] : [Deadline, ("Authorization", token)],
+                token is null ? [_deadline] : [_deadline, ("Authorization", token)],
                 body,
                 isStream ? 1 : null
             )
@@ -59,7 +59,7 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
         var message = isStream && json["result"] is { } result ? result : json;
         return message["code"] is { } || message["error"] is { }
             ? (null, Refusal(message["error"] is JsonObject inner ? inner : message), how)
-            : (Reader.Parse(message.ToJsonString(), GatewayRoutes.All[path].OutputType), "", how);
+            : (_reader.Parse(message.ToJsonString(), GatewayRoutes.All[path].OutputType), "", how);
     }
 
     public void Dispose() => _gateway.Dispose();

@@ -1,6 +1,6 @@
-using KvStore.Testing;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
@@ -12,7 +12,7 @@ internal sealed class MaintenanceRequests(Prng random)
 {
     private const string Service = GrpcPaths.MaintenanceService;
 
-    private static readonly string[] Versions = ["", "abc", "3", "3.9.0", "9.9.9", "2.0.0", "3.0.0"];
+    private static readonly string[] _versions = ["", "abc", "3", "3.9.0", "9.9.9", "2.0.0", "3.0.0"];
 
     /// <summary>The alarm that is on; null for none.</summary>
     private AlarmMember? _alarm;
@@ -38,7 +38,7 @@ internal sealed class MaintenanceRequests(Prng random)
                 new DowngradeRequest
                 {
                     Action = DowngradeRequest.Types.DowngradeAction.Validate,
-                    Version = Versions[random.Below(Versions.Length)],
+                    Version = _versions[random.Below(_versions.Length)],
                 },
                 DowngradeResponse.Parser
             ),

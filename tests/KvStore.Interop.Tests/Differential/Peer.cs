@@ -1,8 +1,8 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
@@ -11,7 +11,7 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class Peer(string endpoint) : IDisposable
 {
-    private static readonly CallOptions Once = new() { Repeat = RepeatRule.Never, Timeout = TimeSpan.FromSeconds(30) };
+    private static readonly CallOptions _once = new() { Repeat = RepeatRule.Never, Timeout = TimeSpan.FromSeconds(30) };
 
     public GrpcChannel Channel { get; } = new("http://" + endpoint);
 
@@ -26,11 +26,11 @@ internal sealed class Peer(string endpoint) : IDisposable
         try
         {
             if (request.Message is LeaseKeepAliveRequest keepAlive)
-                return (await KeepAliveAsync(keepAlive, Once with { Headers = headers }), "");
+                return (await KeepAliveAsync(keepAlive, _once with { Headers = headers }), "");
             var bytes = await Channel.UnaryAsync(
                 request.Path,
                 request.Message.ToByteArray(),
-                Once with
+                _once with
                 {
                     Headers = headers,
                 }

@@ -1,7 +1,7 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
@@ -76,13 +76,9 @@ internal sealed class RequestGenerator(ulong seed)
             < 28 => new(GrpcPaths.Put, Put(), PutResponse.Parser),
             < 55 => new(GrpcPaths.Range, Range(inTxn: false), RangeResponse.Parser),
             < 63 => new(GrpcPaths.DeleteRange, Delete(), DeleteRangeResponse.Parser),
-            < 84 => new(GrpcPaths.Txn, Survivable(Txn(0)), TxnResponse.Parser),
+            < 84 => new(GrpcPaths.Txn, WithoutEtcdCrash(Txn(0)), TxnResponse.Parser),
             < 89 => new(GrpcPaths.LeaseGrant, Grant(), LeaseGrantResponse.Parser),
-            < 92 => new(
-                GrpcPaths.LeaseRevoke,
-                new LeaseRevokeRequest { ID = Lease() },
-                LeaseRevokeResponse.Parser
-            ),
+            < 92 => new(GrpcPaths.LeaseRevoke, new LeaseRevokeRequest { ID = Lease() }, LeaseRevokeResponse.Parser),
             < 96 => new(
                 GrpcPaths.LeaseTimeToLive,
                 new LeaseTimeToLiveRequest { ID = Lease(), Keys = Coin() },
@@ -222,7 +218,7 @@ internal sealed class RequestGenerator(ulong seed)
     /// Avoids a transaction that crashes every etcd member for good: an open-ended delete, followed by a put that keeps
     /// the value or lease of a deleted key. etcd misses the overlap, while KvStore refuses it (by design 4).
     /// </summary>
-    private static TxnRequest Survivable(TxnRequest txn)
+    private static TxnRequest WithoutEtcdCrash(TxnRequest txn)
     {
         var operations = Operations(txn).ToArray();
         if (

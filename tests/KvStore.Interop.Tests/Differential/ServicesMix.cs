@@ -42,11 +42,7 @@ internal sealed class ServicesMix
 
     public async Task BeginAsync()
     {
-        var everybody = new RandomRequest(
-            GrpcPaths.MemberList,
-            new MemberListRequest(),
-            MemberListResponse.Parser
-        );
+        var everybody = new RandomRequest(GrpcPaths.MemberList, new MemberListRequest(), MemberListResponse.Parser);
         _members.Begin(
             (MemberListResponse)(await _servers.Grpc[0].AskAsync(everybody)).Response!,
             (MemberListResponse)(await _servers.Grpc[1].AskAsync(everybody)).Response!
@@ -245,11 +241,7 @@ internal sealed class ServicesMix
             ),
             < 44 => (
                 _auth.Caller(),
-                new RandomRequest(
-                    GrpcPaths.LeaseKeepAlive,
-                    _auth.Keys.KeepAlive(),
-                    LeaseKeepAliveResponse.Parser
-                )
+                new RandomRequest(GrpcPaths.LeaseKeepAlive, _auth.Keys.KeepAlive(), LeaseKeepAliveResponse.Parser)
             ),
             _ => (_auth.Caller(), _auth.Keys.Next()),
         };

@@ -1,7 +1,7 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
@@ -12,7 +12,6 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class WatchPair : IAsyncDisposable
 {
-
     private readonly WatchLog _expected;
     private readonly WatchLog _actual;
     private readonly WatchLog _expectedRefused;
@@ -41,8 +40,8 @@ internal sealed class WatchPair : IAsyncDisposable
             if (refused.WatchId != _steps || refused.StartRevision >= generator.Compacted)
                 return;
             // The cancellation names the compacted revision, so wait for it before another compaction can run.
-            await _expectedRefused.UntilToldAsync(_steps, WatchLog.Canceled, Timeouts.Medium);
-            await _actualRefused.UntilToldAsync(_steps, WatchLog.Canceled, Timeouts.Medium);
+            await _expectedRefused.UntilToldAsync(_steps, WatchLog.Canceled, Timeouts.Usual);
+            await _actualRefused.UntilToldAsync(_steps, WatchLog.Canceled, Timeouts.Usual);
         }
         else if (_steps % 6 == 1 && _alive.Count > 3)
             await CancelAsync(generator);
@@ -53,8 +52,8 @@ internal sealed class WatchPair : IAsyncDisposable
             await _expected.CreateAsync(watch);
             await _actual.CreateAsync(watch.Clone());
             // Wait for both watchers before the next request, so that both start at the same revision.
-            await _expected.UntilToldAsync(_steps, WatchLog.Created, Timeouts.Medium);
-            await _actual.UntilToldAsync(_steps, WatchLog.Created, Timeouts.Medium);
+            await _expected.UntilToldAsync(_steps, WatchLog.Created, Timeouts.Usual);
+            await _actual.UntilToldAsync(_steps, WatchLog.Created, Timeouts.Usual);
         }
     }
 
@@ -69,7 +68,7 @@ internal sealed class WatchPair : IAsyncDisposable
 
         async Task CatchUpAsync(WatchLog log)
         {
-            await log.UntilSeenAsync(revision, Timeouts.Medium);
+            await log.UntilSeenAsync(revision, Timeouts.Usual);
             // A watcher of a future revision blocks progress reports. The attempts then give the other watchers time to
             // catch up.
             await log.TryUntilProgressAsync(revision, attempts: 20);
@@ -84,10 +83,10 @@ internal sealed class WatchPair : IAsyncDisposable
     {
         for (var i = 0; i <= RequestGenerator.FutureRevisionsMax; i++)
             generator.Revision = await putAsync();
-        await _expected.UntilSeenAsync(generator.Revision, Timeouts.Medium);
-        await _actual.UntilSeenAsync(generator.Revision, Timeouts.Medium);
-        await _expected.UntilProgressAsync(generator.Revision, Timeouts.Medium);
-        await _actual.UntilProgressAsync(generator.Revision, Timeouts.Medium);
+        await _expected.UntilSeenAsync(generator.Revision, Timeouts.Usual);
+        await _actual.UntilSeenAsync(generator.Revision, Timeouts.Usual);
+        await _expected.UntilProgressAsync(generator.Revision, Timeouts.Usual);
+        await _actual.UntilProgressAsync(generator.Revision, Timeouts.Usual);
         AssertEqual(_expected, _actual);
         await UntilRefusedEqualAsync();
         AssertEqual(_expectedRefused, _actualRefused);
@@ -137,8 +136,8 @@ internal sealed class WatchPair : IAsyncDisposable
         // No watcher has the ID 7777, so the servers must not answer its cancellation.
         await _expected.CancelAsync(7777);
         await _actual.CancelAsync(7777);
-        await _expected.UntilToldAsync(victim, WatchLog.Canceled, Timeouts.Medium);
-        await _actual.UntilToldAsync(victim, WatchLog.Canceled, Timeouts.Medium);
+        await _expected.UntilToldAsync(victim, WatchLog.Canceled, Timeouts.Usual);
+        await _actual.UntilToldAsync(victim, WatchLog.Canceled, Timeouts.Usual);
     }
 
     /// <summary>Names the watcher and the first line that differs; whole transcripts are megabytes.</summary>

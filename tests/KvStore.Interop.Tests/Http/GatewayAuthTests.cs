@@ -15,7 +15,7 @@ public sealed class GatewayAuthTests
     /// The requests, each sent with the token of its user, or with no token for "-". In base64, YQ== is "a" and Yg== is
     /// "b".
     /// </summary>
-    private static readonly (string User, string Path, string Body)[] Acts =
+    private static readonly (string User, string Path, string Body)[] _acts =
     [
         ("-", "/v3/auth/role/add", """{"name":"root"}"""),
         ("-", "/v3/auth/user/add", """{"name":"root","password":"secret"}"""),
@@ -78,7 +78,7 @@ public sealed class GatewayAuthTests
         var differences = new List<string>();
         var witness = new Witness();
         var compared = new ComparedMessages(witness);
-        foreach (var (user, path, body) in Acts)
+        foreach (var (user, path, body) in _acts)
         {
             var want = await expected.AskAsync(await RequestAsync(etcd, user, path, body));
             var got = await actual.AskAsync(await RequestAsync(ours, user, path, body));

@@ -11,7 +11,7 @@ namespace KvStore.Interop.Tests;
 internal sealed class GatewayPeer(string endpoint) : IDisposable
 {
     /// <summary>The fields with server-specific values: names, IDs, file sizes, log positions and times.</summary>
-    private static readonly string[] Own =
+    private static readonly string[] _own =
     [
         "cluster_id",
         "member_id",
@@ -29,7 +29,7 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
     ];
 
     /// <summary>Fields that etcd 3.5 does not have.</summary>
-    private static readonly string[] New = ["storageVersion", "dbSizeQuota", "downgradeInfo", "hash_revision"];
+    private static readonly string[] _new = ["storageVersion", "dbSizeQuota", "downgradeInfo", "hash_revision"];
 
     private readonly Dictionary<string, string> _names = new(StringComparer.Ordinal);
 
@@ -187,11 +187,11 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
         };
 
     private static bool IsUnequal(string name, JsonObject fields) =>
-        New.Contains(name) || (fields.ContainsKey("blob") && name is ("remaining_bytes" or "version"));
+        _new.Contains(name) || (fields.ContainsKey("blob") && name is ("remaining_bytes" or "version"));
 
     private static JsonNode Shown(string name, JsonNode value, JsonObject parent)
     {
-        if (Own.Contains(name) && !(name == "version" && parent.ContainsKey("create_revision")))
+        if (_own.Contains(name) && !(name == "version" && parent.ContainsKey("create_revision")))
             return OwnValue;
         // A scalar "leader" is a member ID. The "leader" of an election is an object, and is compared.
         if (name == "leader" && value is JsonValue)

@@ -16,7 +16,7 @@ internal sealed record GatewayRequest(
     int? Lines
 )
 {
-    private static readonly string[] Methods = ["GET", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"];
+    private static readonly string[] _methods = ["GET", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"];
 
     public static IReadOnlyList<GatewayRequest> ReadAll() =>
         [
@@ -51,7 +51,7 @@ internal sealed record GatewayRequest(
             rest = rest[(end + 2)..];
         }
 
-        var method = Methods.FirstOrDefault(method => rest.StartsWith(method + " ", StringComparison.Ordinal));
+        var method = _methods.FirstOrDefault(method => rest.StartsWith(method + " ", StringComparison.Ordinal));
         rest = method is null ? rest : rest[(method.Length + 1)..];
         var blank = rest.IndexOf(' ', StringComparison.Ordinal);
         var (path, body) = blank < 0 ? (rest, "") : (rest[..blank], rest[(blank + 1)..]);

@@ -9,9 +9,8 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class GatewaySocketTests
 {
-
     /// <summary>The messages to send, each with its number of responses. In base64: YQ== is "a".</summary>
-    private static readonly (string Path, (string Message, int Answers)[] Turns)[] Conversations =
+    private static readonly (string Path, (string Message, int Answers)[] Turns)[] _conversations =
     [
         (
             "/v3/watch",
@@ -42,7 +41,7 @@ public sealed class GatewaySocketTests
         var expected = await TalkAsync(etcd);
         var actual = await TalkAsync(ours);
         actual.Should().Equal(expected);
-        expected.Should().HaveCount(Conversations.Sum(conversation => conversation.Turns.Sum(turn => turn.Answers)));
+        expected.Should().HaveCount(_conversations.Sum(conversation => conversation.Turns.Sum(turn => turn.Answers)));
     }
 
     /// <summary>
@@ -50,7 +49,7 @@ public sealed class GatewaySocketTests
     /// prefix only since 3.6.
     /// </summary>
     [Fact]
-    public async Task Token_AsAProtocol_IsTheCallers()
+    public async Task Token_SentAsASubprotocol_AuthenticatesTheCaller()
     {
         using var folder = new TestFolder();
         using var ours = ServerProcess.OneMember(Checkout.Server, folder.Combine("ours"));
@@ -88,7 +87,7 @@ public sealed class GatewaySocketTests
         using var ours = ServerProcess.OneMember(Checkout.Server, folder.Combine("ours"));
         ours.Start();
         await ours.UntilReadyAsync();
-        using var limit = new CancellationTokenSource(Timeouts.Brief);
+        using var limit = new CancellationTokenSource(Timeouts.Shortest);
         using var socket = new ClientWebSocket();
         await socket.ConnectAsync(new Uri($"ws://{ours.Endpoint}/v3/watch"), limit.Token);
         await socket.SendAsync(
@@ -120,7 +119,7 @@ public sealed class GatewaySocketTests
         await server.UntilReadyAsync();
         await AskAsync(server, "kv/put", """{"key":"YQ==","value":"YQ=="}""");
         var said = new List<string>();
-        foreach (var (path, turns) in Conversations)
+        foreach (var (path, turns) in _conversations)
             said.AddRange(await TalkAsync(server, path, turns));
         return said;
     }
@@ -132,7 +131,7 @@ public sealed class GatewaySocketTests
         string? token = null
     )
     {
-        using var limit = new CancellationTokenSource(Timeouts.Brief);
+        using var limit = new CancellationTokenSource(Timeouts.Shortest);
         using var socket = new ClientWebSocket();
         foreach (var protocol in token is null ? [] : new[] { "Bearer", token })
             socket.Options.AddSubProtocol(protocol);

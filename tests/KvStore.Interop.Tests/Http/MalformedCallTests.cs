@@ -9,9 +9,9 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class MalformedCallTests
 {
-    private static readonly byte[] Range = Http2Wire.Message([0x0a, 1, (byte)'a']);
+    private static readonly byte[] _range = Http2Wire.Message([0x0a, 1, (byte)'a']);
 
-    private static readonly Call[] Calls =
+    private static readonly Call[] _calls =
     [
         new("a good call"),
         new("unknown method") { Path = "/etcdserverpb.KV/Nothing" },
@@ -22,13 +22,13 @@ public sealed class MalformedCallTests
         new("GET") { Method = HttpMethod.Get },
         new("another content type") { ContentType = "application/json" },
         new("too large") { Body = [0, 1, 0, 0, 0] },
-        new("compressed without an encoding") { Body = [1, .. Range[1..]] },
-        new("unknown flag") { Body = [2, .. Range[1..]] },
+        new("compressed without an encoding") { Body = [1, .. _range[1..]] },
+        new("unknown flag") { Body = [2, .. _range[1..]] },
         new("unknown encoding") { Header = ("grpc-encoding", "nothing") },
-        new("two messages") { Body = [.. Range, .. Range] },
+        new("two messages") { Body = [.. _range, .. _range] },
         new("no message") { Body = [] },
-        new("truncated message") { Body = Range[..^1] },
-        new("truncated prefix") { Body = Range[..3] },
+        new("truncated message") { Body = _range[..^1] },
+        new("truncated prefix") { Body = _range[..3] },
         new("timeout with an unknown unit") { Header = ("grpc-timeout", "5x") },
         new("timeout of zero") { Header = ("grpc-timeout", "0m") },
         new("binary header that is not base64") { Header = ("trace-bin", "!!!") },
@@ -45,7 +45,7 @@ public sealed class MalformedCallTests
         await etcd.UntilReadyAsync();
         await ours.UntilReadyAsync();
         var differences = new List<string>();
-        foreach (var call in Calls)
+        foreach (var call in _calls)
         {
             var theirs = await AskAsync(etcd, call);
             var here = await AskAsync(ours, call);
@@ -83,6 +83,6 @@ public sealed class MalformedCallTests
 
         public (string Name, string Value) Header { get; init; } = ("te", "trailers");
 
-        public byte[] Body { get; init; } = Range;
+        public byte[] Body { get; init; } = _range;
     }
 }

@@ -8,7 +8,7 @@ namespace KvStore.Interop.Tests;
 public sealed partial class MetricsContractTests
 {
     /// <summary>Requests that are sent before the scrape, so that the metrics with labels have samples.</summary>
-    private static readonly (string Path, string Body)[] Acts =
+    private static readonly (string Path, string Body)[] _acts =
     [
         ("/v3/kv/put", """{"key":"YQ=="}"""),
         ("/v3/kv/range", """{"key":"YQ=="}"""),
@@ -21,7 +21,7 @@ public sealed partial class MetricsContractTests
         ("/livez", ""),
     ];
 
-    private static readonly string[] Counters =
+    private static readonly string[] _counters =
     [
         "etcd_mvcc_range_total",
         "etcd_mvcc_txn_total",
@@ -30,7 +30,7 @@ public sealed partial class MetricsContractTests
         "grpc_server_started_total",
     ];
 
-    private static readonly (string Path, string Body)[] CountedActs =
+    private static readonly (string Path, string Body)[] _countedActs =
     [
         ("/v3/kv/range", """{"key":"YQ=="}"""),
         ("/v3/kv/txn", """{"compare":[{"key":"Yg=="}],"success":[{"request_put":{"key":"Yg=="}}]}"""),
@@ -80,13 +80,13 @@ public sealed partial class MetricsContractTests
         }
 
         wrong.Should().BeEmpty();
-        foreach (var (path, body) in CountedActs)
+        foreach (var (path, body) in _countedActs)
             (await CountAsync(ours, path, body))
                 .Should()
                 .Equal(await CountAsync(etcd, path, body), "etcd counts {0} so", body);
     }
 
-    /// <summary>How much a request adds to each of <see cref="Counters"/>.</summary>
+    /// <summary>How much a request adds to each of <see cref="_counters"/>.</summary>
     private static async Task<Dictionary<string, double>> CountAsync(ServerProcess server, string path, string body)
     {
         using var http = new HttpClient();
@@ -96,7 +96,7 @@ public sealed partial class MetricsContractTests
         using var answer = await http.PostAsync(new Uri($"http://{server.Endpoint}{path}"), content);
         answer.EnsureSuccessStatusCode();
         var after = await http.GetStringAsync(metrics);
-        return Counters.ToDictionary(name => name, name => Sum(after, name) - Sum(before, name));
+        return _counters.ToDictionary(name => name, name => Sum(after, name) - Sum(before, name));
 
         static double Sum(string page, string name) =>
             page.Split('\n')
@@ -109,7 +109,7 @@ public sealed partial class MetricsContractTests
         server.Start();
         await server.UntilReadyAsync();
         using var http = new HttpClient();
-        foreach (var (path, body) in Acts)
+        foreach (var (path, body) in _acts)
         {
             using var content = new StringContent(body);
             using var answer =

@@ -5,7 +5,7 @@ namespace KvStore.Interop.Tests;
 /// <summary>Makes a few random changes to the bytes of a JSON text.</summary>
 internal static class Mutation
 {
-    private static readonly byte[] Marks = "{}[]\",:\\ 0-9eE.\ntfn"u8.ToArray();
+    private static readonly byte[] _marks = "{}[]\",:\\ 0-9eE.\ntfn"u8.ToArray();
 
     public static byte[] Of(byte[] original, byte[] other, Prng prng)
     {
@@ -16,7 +16,7 @@ internal static class Mutation
             switch (prng.Below(5))
             {
                 case 0:
-                    text[at] = Marks[prng.Below(Marks.Length)];
+                    text[at] = _marks[prng.Below(_marks.Length)];
                     break;
                 case 1:
                     text[at] = (byte)prng.Below(256);

@@ -9,7 +9,7 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class PlainPathComparisonTests
 {
-    private static readonly string[] Paths =
+    private static readonly string[] _paths =
     [
         "/health",
         "/health?serializable=true",
@@ -61,12 +61,12 @@ public sealed class PlainPathComparisonTests
     ];
 
     /// <summary>The client must not clean the path before the server does.</summary>
-    private static readonly UriCreationOptions AsWritten = new()
+    private static readonly UriCreationOptions _asWritten = new()
     {
         DangerousDisablePathAndQueryCanonicalization = true,
     };
 
-    private static readonly string[] Alarms = ["NOSPACE", "CORRUPT"];
+    private static readonly string[] _alarms = ["NOSPACE", "CORRUPT"];
 
     [Fact]
     public async Task PlainPaths_WithAndWithoutAlarms_AreAnsweredAsByEtcd()
@@ -81,7 +81,7 @@ public sealed class PlainPathComparisonTests
         using var http = new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false });
         var differences = new List<string>();
         await CompareAsync(http, etcd, ours, "no alarm", differences);
-        foreach (var alarm in Alarms)
+        foreach (var alarm in _alarms)
         {
             // Raise one alarm at a time. With two alarms, etcd names a random one.
             foreach (var server in new[] { etcd, ours })
@@ -102,7 +102,7 @@ public sealed class PlainPathComparisonTests
         List<string> differences
     )
     {
-        foreach (var path in Paths)
+        foreach (var path in _paths)
         {
             foreach (var method in new[] { HttpMethod.Get, HttpMethod.Post, HttpMethod.Head, HttpMethod.Options })
             {
@@ -118,7 +118,7 @@ public sealed class PlainPathComparisonTests
     {
         using var request = new HttpRequestMessage(
             method,
-            new Uri($"http://{server.Endpoint}{path.Replace(" ", "%20", StringComparison.Ordinal)}", AsWritten)
+            new Uri($"http://{server.Endpoint}{path.Replace(" ", "%20", StringComparison.Ordinal)}", _asWritten)
         );
         using var response = await http.SendAsync(request);
         // Sort the lines, because etcd lists its checks in the random order of a Go map.

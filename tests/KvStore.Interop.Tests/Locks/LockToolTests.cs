@@ -10,7 +10,6 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServers>
 {
-
     [Theory]
     [InlineData("etcdctl", "kvctl", "ours")]
     [InlineData("kvctl", "etcdctl", "ours")]
@@ -28,13 +27,13 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         waiter.Output.Should().Be("");
 
         holder.Signal(ChildProcess.SignalTerminate);
-        await holder.WaitForExitAsync(Timeouts.Short);
-        (holder.ExitCode, Said(holder)).Should().Be((0, ""));
+        await holder.WaitForExitAsync(Timeouts.Shorter);
+        (holder.ExitCode, ErrorsWithoutLog(holder)).Should().Be((0, ""));
         (await LinesAsync(waiter, 2)).Should().Equal($"{door}/<lease>", "");
 
         waiter.Signal(ChildProcess.SignalTerminate);
-        await waiter.WaitForExitAsync(Timeouts.Short);
-        (waiter.ExitCode, Said(waiter)).Should().Be((0, ""));
+        await waiter.WaitForExitAsync(Timeouts.Shorter);
+        (waiter.ExitCode, ErrorsWithoutLog(waiter)).Should().Be((0, ""));
         await UntilKeysAsync(member, door + "/", 0);
     }
 
@@ -42,7 +41,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
     [InlineData("etcdctl", "ours")]
     [InlineData("kvctl", "ours")]
     [InlineData("kvctl", "etcd")]
-    public async Task Lock_InterruptedWhileWaiting_LeavesTheLine(string tool, string server)
+    public async Task Lock_InterruptedWhileWaiting_LeavesTheQueue(string tool, string server)
     {
         var member = await servers.GetAsync(server);
         var door = servers.Name("door");
@@ -51,8 +50,8 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         using var waiter = Start(tool, member, "lock", door);
         await UntilKeysAsync(member, door + "/", 2);
         waiter.Signal(ChildProcess.SignalTerminate);
-        await waiter.WaitForExitAsync(Timeouts.Short);
-        (waiter.ExitCode, waiter.Output, Said(waiter)).Should().Be((1, "", "Error: context canceled\n"));
+        await waiter.WaitForExitAsync(Timeouts.Shorter);
+        (waiter.ExitCode, waiter.Output, ErrorsWithoutLog(waiter)).Should().Be((1, "", "Error: context canceled\n"));
         await UntilKeysAsync(member, door + "/", 1);
     }
 
@@ -68,8 +67,8 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         await LinesAsync(holder, 2);
         var lease = holder.Output.Split('\n')[0][(door.Length + 1)..];
         await RunAsync("etcdctl", member, "lease", "revoke", lease);
-        await holder.WaitForExitAsync(Timeouts.Short);
-        (holder.ExitCode, Said(holder)).Should().Be((1, "Error: session expired\n"));
+        await holder.WaitForExitAsync(Timeouts.Shorter);
+        (holder.ExitCode, ErrorsWithoutLog(holder)).Should().Be((1, "Error: session expired\n"));
     }
 
     [Theory]
@@ -116,19 +115,19 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         using var next = Start(second, member, "elect", post, "two");
         await UntilKeysAsync(member, post + "/", 2);
         leader.Signal(ChildProcess.SignalTerminate);
-        await leader.WaitForExitAsync(Timeouts.Short);
-        (leader.ExitCode, Said(leader)).Should().Be((0, ""));
+        await leader.WaitForExitAsync(Timeouts.Shorter);
+        (leader.ExitCode, ErrorsWithoutLog(leader)).Should().Be((0, ""));
         (await LinesAsync(next, 2)).Should().Equal($"{post}/<lease>", "two");
         foreach (var observer in new[] { oneObserver, otherObserver })
         {
             (await LinesAsync(observer, 4)).Should().Equal($"{post}/<lease>", "one", $"{post}/<lease>", "two");
             observer.Signal(ChildProcess.SignalTerminate);
-            await observer.WaitForExitAsync(Timeouts.Short);
-            (observer.ExitCode, Said(observer)).Should().Be((0, ""));
+            await observer.WaitForExitAsync(Timeouts.Shorter);
+            (observer.ExitCode, ErrorsWithoutLog(observer)).Should().Be((0, ""));
         }
 
         next.Signal(ChildProcess.SignalTerminate);
-        await next.WaitForExitAsync(Timeouts.Short);
+        await next.WaitForExitAsync(Timeouts.Shorter);
         next.ExitCode.Should().Be(0);
         await UntilKeysAsync(member, post + "/", 0);
     }
@@ -142,7 +141,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         ChildProcess.RunAsync(Program(tool), [.. CtlWords.At(member.Endpoint), .. arguments]);
 
     /// <summary>The standard error output, without the JSON lines of Go's client.</summary>
-    private static string Said(ChildProcess child) =>
+    private static string ErrorsWithoutLog(ChildProcess child) =>
         string.Concat(
             child.Errors.Split('\n').Where(line => line.Length > 0 && line[0] != '{').Select(line => line + "\n")
         );
@@ -151,7 +150,11 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
     private static async Task<string[]> LinesAsync(ChildProcess child, int count)
     {
         bool HasLines() => child.Output.Count(c => c == '\n') >= count;
-        await Until.TrueAsync(() => HasLines() || child.HasExited, Timeouts.Short, interval: TimeSpan.FromMilliseconds(10));
+        await Until.TrueAsync(
+            () => HasLines() || child.HasExited,
+            Timeouts.Shorter,
+            interval: TimeSpan.FromMilliseconds(10)
+        );
         HasLines().Should().BeTrue($"ended with {child.Output}{child.Errors}");
 
         return
@@ -169,7 +172,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
 
     private static async Task UntilKeysAsync(ServerProcess member, string prefix, int count)
     {
-        using var limit = new CancellationTokenSource(Timeouts.Short);
+        using var limit = new CancellationTokenSource(Timeouts.Shorter);
         using var client = new KvClient(member.Endpoint);
         await Until.ResultAsync(
             async () => await client.Kv.GetRangeAsync(KeyRange.Prefix(prefix), cancellationToken: limit.Token),

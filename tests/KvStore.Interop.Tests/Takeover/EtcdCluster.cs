@@ -15,7 +15,6 @@ internal sealed class EtcdCluster : IDisposable
 {
     public const string SetAside = ".before-takeover";
 
-
     private readonly ProcessCluster _cluster;
 
     private EtcdCluster(ProcessCluster cluster) => _cluster = cluster;
@@ -63,7 +62,7 @@ internal sealed class EtcdCluster : IDisposable
 
     /// <summary>Polls often, because some stages of a takeover are short.</summary>
     public static Task UntilAsync(Func<bool> condition, Func<string> details) =>
-        Until.TrueAsync(condition, Timeouts.Long, TimeSpan.FromMilliseconds(10), details);
+        Until.TrueAsync(condition, Timeouts.Longer, TimeSpan.FromMilliseconds(10), details);
 
     public static async Task UntilLoggedAsync(ServerProcess member, string text)
     {
@@ -72,13 +71,13 @@ internal sealed class EtcdCluster : IDisposable
             () => member.Process.Errors
         );
         if (member.Process.HasExited)
-            await member.Process.WaitForExitAsync(Timeouts.Long);
+            await member.Process.WaitForExitAsync(Timeouts.Longer);
         member.Process.Errors.Should().Contain(text);
     }
 
     public static async Task<string> RunAsync(string program, params string[] words)
     {
-        var result = await ChildProcess.RunAsync(program, words, limit: Timeouts.Long);
+        var result = await ChildProcess.RunAsync(program, words, limit: Timeouts.Longer);
         result.ExitCode.Should().Be(0, $"{program} {string.Join(' ', words)}:\n{result.Output}\n{result.Errors}");
         return result.Output;
     }
@@ -128,7 +127,7 @@ internal sealed class EtcdCluster : IDisposable
     public async Task<string> RefusalAsync(ServerProcess member, string program, params string[] further)
     {
         var refused = StartBeside(member, program, further).Process;
-        await refused.WaitForExitAsync(Timeouts.Long);
+        await refused.WaitForExitAsync(Timeouts.Longer);
         refused.ExitCode.Should().Be(1, refused.Errors);
         return refused.Errors;
     }
@@ -141,7 +140,7 @@ internal sealed class EtcdCluster : IDisposable
                 Tls = _cluster.ClientTls(name: "root"),
                 User = user,
                 Password = user is null ? null : "secret",
-                CallTimeout = Timeouts.Long,
+                CallTimeout = Timeouts.Longer,
                 ConnectTimeout = TimeSpan.FromSeconds(20),
             }
         );
@@ -193,7 +192,7 @@ internal sealed class EtcdCluster : IDisposable
                 "-uc",
                 block,
             ],
-            limit: Timeouts.Long
+            limit: Timeouts.Longer
         );
     }
 

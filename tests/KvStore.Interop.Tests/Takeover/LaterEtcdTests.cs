@@ -17,7 +17,7 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class LaterEtcdTests : IDisposable
 {
-    private static readonly string Data = Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Takeover/testdata");
+    private static readonly string _data = Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Takeover/testdata");
 
     private readonly TestFolder _folder = new();
     private readonly List<ServerProcess> _members = [];
@@ -32,7 +32,7 @@ public sealed class LaterEtcdTests : IDisposable
     public async Task ThreeKilledMembers_KeepEveryAcknowledgedWrite(string release)
     {
         await UnpackAsync(release, "three-killed");
-        var acknowledged = await File.ReadAllLinesAsync($"{Data}/etcd-{release}/three-killed.acknowledged");
+        var acknowledged = await File.ReadAllLinesAsync($"{_data}/etcd-{release}/three-killed.acknowledged");
         var ports = FreePorts.Take(3);
         string[] names = ["a", "b", "c"];
         foreach (var (i, name) in names.Index())
@@ -87,8 +87,8 @@ public sealed class LaterEtcdTests : IDisposable
             new KvClientOptions
             {
                 Endpoints = ["http://" + member.Endpoint],
-                CallTimeout = Timeouts.Long,
-                ConnectTimeout = Timeouts.Long,
+                CallTimeout = Timeouts.Longer,
+                ConnectTimeout = Timeouts.Longer,
             }
         );
         (await client.Kv.RangeAsync(Prefix("/registry/"))).Count.Should().Be(59);
@@ -115,7 +115,7 @@ public sealed class LaterEtcdTests : IDisposable
         string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1{member + 1}:{ports[member]:d5}");
 
     private Task<string> UnpackAsync(string release, string name) =>
-        RunAsync("tar", "--no-same-owner", "-xzf", $"{Data}/etcd-{release}/{name}.tar.gz", "-C", _folder.Path);
+        RunAsync("tar", "--no-same-owner", "-xzf", $"{_data}/etcd-{release}/{name}.tar.gz", "-C", _folder.Path);
 
     /// <summary>
     /// Rewrites the peer URLs in etcd's database, because another program may use port 2380. The database has no

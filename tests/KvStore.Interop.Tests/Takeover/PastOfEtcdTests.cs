@@ -113,7 +113,7 @@ public sealed class PastOfEtcdTests
         taken.Start();
         await taken.UntilReadyAsync();
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = ["http://" + taken.Endpoint], CallTimeout = Timeouts.Long }
+            new KvClientOptions { Endpoints = ["http://" + taken.Endpoint], CallTimeout = Timeouts.Longer }
         );
         await client.Kv.RangeAsync(TakeoverComparisonTests.Key);
         (await client.Maintenance.HashKvAsync(new HashKVRequest())).Hash.Should().Be(expected[^1]);
@@ -150,7 +150,7 @@ public sealed class PastOfEtcdTests
         member.Start();
         await member.UntilReadyAsync();
         using var client = new KvClient(
-            new KvClientOptions { Endpoints = ["http://" + member.Endpoint], CallTimeout = Timeouts.Long }
+            new KvClientOptions { Endpoints = ["http://" + member.Endpoint], CallTimeout = Timeouts.Longer }
         );
         var put = await client.Kv.PutAsync(TakeoverLoad.Put("a"));
         var first = await client.Maintenance.HashKvAsync(new HashKVRequest());

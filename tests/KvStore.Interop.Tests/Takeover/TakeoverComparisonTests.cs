@@ -47,7 +47,7 @@ public sealed class TakeoverComparisonTests
 
     /// <summary>The first member is behind, and so receives the store of the second, which has another value.</summary>
     [Fact]
-    public async Task DamagedLeader_AndItsCopy_DoNotOutvoteTheSoundMember()
+    public async Task DamagedLeader_AndItsCopy_DoNotOutvoteTheHealthyMember()
     {
         using var cluster = await StoppedAsync(behind: 1);
         await ChangeAsync(cluster, "m2", Value, "THE");

@@ -17,7 +17,7 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
     /// <summary>
     /// The timeout of each call. The load then sends the next call, as a client with a short timeout would.
     /// </summary>
-    private static readonly TimeSpan CallTime = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _callTime = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource _stop = new();
     private readonly CancellationTokenSource _stopWatch = new();
@@ -127,7 +127,7 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
         for (var i = 0; !_stop.IsCancellationRequested; i++)
         {
-            using var limit = new CancellationTokenSource(CallTime);
+            using var limit = new CancellationTokenSource(_callTime);
             try
             {
                 await call(i, limit.Token);

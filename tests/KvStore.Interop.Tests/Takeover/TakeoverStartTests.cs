@@ -13,7 +13,7 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class TakeoverStartTests
 {
-    private static readonly RangeRequest All = new()
+    private static readonly RangeRequest _all = new()
     {
         Key = ByteString.CopyFrom(0),
         RangeEnd = ByteString.CopyFrom(0),
@@ -34,7 +34,7 @@ public sealed class TakeoverStartTests
         using var client = cluster.Client("writer", etcd);
         await client.Lease.GrantAsync(new LeaseGrantRequest { ID = 7, TTL = 3600 });
         await client.Kv.PutAsync(TakeoverLoad.Put("leased", lease: 7));
-        var before = await client.Kv.RangeAsync(All);
+        var before = await client.Kv.RangeAsync(_all);
         (await cluster.RefusalAsync(etcd, Checkout.Server))
             .Should()
             .Contain("etcd or another KvStore still runs on it");
@@ -52,7 +52,7 @@ public sealed class TakeoverStartTests
             .Contain("etcd's files are still the member's data");
 
         await cluster.StartAllAsync(Checkout.Server);
-        var after = await client.Kv.RangeAsync(All);
+        var after = await client.Kv.RangeAsync(_all);
         (after.Header.ClusterId, after.Header.MemberId, after.Header.Revision)
             .Should()
             .Be((before.Header.ClusterId, before.Header.MemberId, 2));
@@ -74,7 +74,7 @@ public sealed class TakeoverStartTests
         await cluster.Members[0].TerminateAsync();
         await RunAsync(Checkout.Ctl, ["defrag", .. directories]);
         await cluster.StartAllAsync(Checkout.Server);
-        (await client.Kv.RangeAsync(All)).Count.Should().Be(2);
+        (await client.Kv.RangeAsync(_all)).Count.Should().Be(2);
     }
 
     [Fact]
@@ -140,7 +140,7 @@ public sealed class TakeoverStartTests
             .Contain("m1 already runs KvStore");
         (await cluster.RunWayBackAsync(cluster.Members[0])).Errors.Should().Contain("the member still runs");
         await cluster.GoBackAsync();
-        (await client.Kv.RangeAsync(All)).Kvs.Single().Key.ToStringUtf8().Should().Be("new");
+        (await client.Kv.RangeAsync(_all)).Kvs.Single().Key.ToStringUtf8().Should().Be("new");
         await cluster.Members[0].KillAsync();
 
         var member = cluster.Members[0];
@@ -241,7 +241,7 @@ public sealed class TakeoverStartTests
             cluster.Members[0].UntilReadyAsync()
         );
         using var first = cluster.Client(user: null, cluster.Members[0]);
-        (await first.Kv.RangeAsync(All)).Kvs.Single().Key.ToStringUtf8().Should().Be("old");
+        (await first.Kv.RangeAsync(_all)).Kvs.Single().Key.ToStringUtf8().Should().Be("old");
     }
 
     [Fact]
@@ -413,7 +413,7 @@ public sealed class TakeoverStartTests
         using var ours = ServerProcess.OneMember(Checkout.Server, data);
         ours.Start();
         await UntilLoggedAsync(ours, "it has keys of the v2 API, such as /old");
-        await ours.Process.WaitForExitAsync(Timeouts.Long);
+        await ours.Process.WaitForExitAsync(Timeouts.Longer);
         Directory.GetFileSystemEntries(data, "*", SearchOption.AllDirectories).Should().BeEquivalentTo(entries);
 
         using var again = etcd.With("--snapshot-count=1");

@@ -18,10 +18,10 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     /// <summary>
     /// The longest allowed pause of writes. The goal is 3 s with 200 MB, and the rest allows for a busy machine.
     /// </summary>
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(10);
 
     /// <summary>The log lines after which the test may kill a starting member.</summary>
-    private static readonly string[] Steps =
+    private static readonly string[] _steps =
     [
         "starting KvStore",
         "converting etcd's data directory",
@@ -108,7 +108,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         }
 
         members.ForEach(static member => member.Dispose());
-        (Megabytes == 0 || load.LongestPause <= PauseMax).Should().BeTrue($"writes paused for {load.LongestPause}");
+        (Megabytes == 0 || load.LongestPause <= _pauseMax).Should().BeTrue($"writes paused for {load.LongestPause}");
     }
 
     private static int Number(string variable, int otherwise) =>
@@ -195,7 +195,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         {
             await EtcdCluster.UntilLoggedAsync(
                 cluster.Start(member, Checkout.Server),
-                Steps[random.Next(Steps.Length)]
+                _steps[random.Next(_steps.Length)]
             );
             await cluster.Members[member].KillAsync();
         }

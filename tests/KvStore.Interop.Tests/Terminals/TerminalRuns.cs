@@ -12,7 +12,7 @@ public sealed class TerminalRuns : IAsyncLifetime
     private const string Mark = "=== ";
 
     /// <summary>The timeout allows for some hundred commands on a busy machine.</summary>
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(8);
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(8);
 
     private readonly TestFolder _folder = new();
 
@@ -61,7 +61,7 @@ public sealed class TerminalRuns : IAsyncLifetime
         File.CreateSymbolicLink(link, tool);
         var work = Directory.CreateDirectory(Path.Combine(own, "work")).FullName;
         var environment = new Dictionary<string, string> { ["ETCDCTL_ENDPOINTS"] = server.Endpoint };
-        var result = await ChildProcess.RunAsync("bash", [Script, link, work], environment: environment, limit: Limit);
+        var result = await ChildProcess.RunAsync("bash", [Script, link, work], environment: environment, limit: _limit);
         return result
             .Output.Split('\n' + Mark)
             .Skip(1)

@@ -10,7 +10,7 @@ namespace KvStore.Load.Tests;
 [Trait("Tier", "e2e")]
 public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixture<OneMember>
 {
-    private static readonly string[] Short =
+    private static readonly string[] _short =
     [
         "bench",
         "kubernetes",
@@ -28,8 +28,8 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     {
         var run = await ChildProcess.RunAsync(
             Checkout.Ctl,
-            [.. CtlWords.At(member.Endpoint), .. Short, "-w", "json"],
-            limit: Timeouts.Recovery
+            [.. CtlWords.At(member.Endpoint), .. _short, "-w", "json"],
+            limit: Timeouts.Longest
         );
 
         var result = JsonDocument.Parse(run.Output).RootElement;
@@ -65,8 +65,8 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
 
         var run = await ChildProcess.RunAsync(
             Checkout.Ctl,
-            [.. CtlWords.At(store.Endpoint), .. Short],
-            limit: Timeouts.Recovery
+            [.. CtlWords.At(store.Endpoint), .. _short],
+            limit: Timeouts.Longest
         );
 
         (run.ExitCode, run.Errors).Should().Be((1, ""));
@@ -98,12 +98,12 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         await store.StartAsync();
         using var run = ChildProcess.Start(
             Checkout.Ctl,
-            [.. CtlWords.At(store.Endpoint), .. Short, "--duration", "1h", "--allow-other-keys"]
+            [.. CtlWords.At(store.Endpoint), .. _short, "--duration", "1h", "--allow-other-keys"]
         );
 
         await reached.Task;
         run.Signal(ChildProcess.SignalTerminate);
-        await run.WaitForExitAsync(Timeouts.Recovery);
+        await run.WaitForExitAsync(Timeouts.Longest);
 
         (run.ExitCode, run.Output, run.Errors).Should().Be((128 + ChildProcess.SignalTerminate, "", ""));
         (await Kvctl.At(member.Endpoint).RunAsync("del", "other")).Output.Should().Be("1\n");
@@ -125,7 +125,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     {
         var put = await Kvctl.At(member.Endpoint).RunAsync("put", key, "kept", "-w", "json");
 
-        var run = await Kvctl.At(member.Endpoint).RunAsync([.. Short, "--key-prefix", "/p/", flag]);
+        var run = await Kvctl.At(member.Endpoint).RunAsync([.. _short, "--key-prefix", "/p/", flag]);
 
         var deleted = await Kvctl.At(member.Endpoint).RunAsync("del", key, "-w", "json");
         (run.ExitCode, run.Errors).Should().Be((3, $"Error: {error}\n"));
@@ -144,8 +144,8 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
 
         var run = await ChildProcess.RunAsync(
             Checkout.Ctl,
-            [.. CtlWords.At($"{member.Endpoint},{other.Endpoint}"), .. Short],
-            limit: Timeouts.Recovery
+            [.. CtlWords.At($"{member.Endpoint},{other.Endpoint}"), .. _short],
+            limit: Timeouts.Longest
         );
 
         run.ExitCode.Should().Be(3);
@@ -167,8 +167,8 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
 
         var run = await ChildProcess.RunAsync(
             Checkout.Ctl,
-            [.. CtlWords.At(store.Endpoint), .. Short],
-            limit: Timeouts.Recovery
+            [.. CtlWords.At(store.Endpoint), .. _short],
+            limit: Timeouts.Longest
         );
 
         run.ExitCode.Should().Be(1);

@@ -1,9 +1,9 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 

@@ -1,10 +1,10 @@
-using KvStore.Testing;
 using System.Collections.Concurrent;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 using WatchCall = KvStore.Grpc.Client.DuplexCall<
     KvStore.Protocol.Etcd.WatchRequest,
     KvStore.Protocol.Etcd.WatchResponse

@@ -2,7 +2,7 @@ namespace KvStore.Load.Tests;
 
 public sealed class KubernetesResultTests
 {
-    private static readonly KubernetesResult AtTheLimits = new()
+    private static readonly KubernetesResult _atTheLimits = new()
     {
         Nodes = 1,
         Seconds = 750,
@@ -23,7 +23,7 @@ public sealed class KubernetesResultTests
     };
 
     [Fact]
-    public void Result_AtTheLimits_Passes() => AtTheLimits.Passed.Should().BeTrue();
+    public void Result_AtTheLimits_Passes() => _atTheLimits.Passed.Should().BeTrue();
 
     [Fact]
     public void Result_BeyondAnyLimit_FailsAndSaysWhy()
@@ -31,36 +31,36 @@ public sealed class KubernetesResultTests
         (KubernetesResult Result, string Reason)[] cases =
         [
             (
-                AtTheLimits with
+                _atTheLimits with
                 {
                     Writes = Times(100, 100),
                 },
                 "99 % of the writes took up to 100 ms; the limit is 100 ms"
             ),
             (
-                AtTheLimits with
+                _atTheLimits with
                 {
                     Events = Times(120, 120),
                 },
                 "99 % of the events took up to 120 ms; the limit is 100 ms"
             ),
-            (AtTheLimits with { Progress = Times(1, 3001) }, "progress took up to 3,001 ms; the limit is 3,000 ms"),
+            (_atTheLimits with { Progress = Times(1, 3001) }, "progress took up to 3,001 ms; the limit is 3,000 ms"),
             (
-                AtTheLimits with
+                _atTheLimits with
                 {
                     Failures = new Dictionary<string, long> { ["list: Unavailable: gone"] = 2 },
                 },
                 "2 failed: list: Unavailable: gone"
             ),
-            (AtTheLimits with { Writes = LatencySummary.Empty }, "no write was measured"),
-            (AtTheLimits with { Lists = LatencySummary.Empty }, "no list was measured"),
-            (AtTheLimits with { Compactions = LatencySummary.Empty }, "no compaction was measured"),
-            (AtTheLimits with { Faults = new() { MissingWrites = 1 } }, "acknowledged writes that are missing: 1"),
-            (AtTheLimits with { Faults = new() { WrongValues = 1 } }, "values that were not written: 1"),
-            (AtTheLimits with { Faults = new() { MissingEvents = 1 } }, "missing events: 1"),
-            (AtTheLimits with { Faults = new() { DoubledEvents = 1 } }, "doubled events: 1"),
-            (AtTheLimits with { Faults = new() { ReorderedEvents = 1 } }, "events out of order: 1"),
-            (AtTheLimits with { Faults = new() { WrongEvents = 1 } }, "events that do not match their write: 1"),
+            (_atTheLimits with { Writes = LatencySummary.Empty }, "no write was measured"),
+            (_atTheLimits with { Lists = LatencySummary.Empty }, "no list was measured"),
+            (_atTheLimits with { Compactions = LatencySummary.Empty }, "no compaction was measured"),
+            (_atTheLimits with { Faults = new() { MissingWrites = 1 } }, "acknowledged writes that are missing: 1"),
+            (_atTheLimits with { Faults = new() { WrongValues = 1 } }, "values that were not written: 1"),
+            (_atTheLimits with { Faults = new() { MissingEvents = 1 } }, "missing events: 1"),
+            (_atTheLimits with { Faults = new() { DoubledEvents = 1 } }, "doubled events: 1"),
+            (_atTheLimits with { Faults = new() { ReorderedEvents = 1 } }, "events out of order: 1"),
+            (_atTheLimits with { Faults = new() { WrongEvents = 1 } }, "events that do not match their write: 1"),
         ];
 
         foreach (var (result, reason) in cases)

@@ -17,7 +17,7 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
     private const int WatchedWrites = 40;
     private const int Writes = WatchedWrites + 15;
 
-    private static readonly KubernetesModel Small = KubernetesModel.Of(1) with
+    private static readonly KubernetesModel _small = KubernetesModel.Of(1) with
     {
         Pods = 60,
         Events = 5,
@@ -193,7 +193,7 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
                         : Task.FromResult<byte[]?>(null);
                 },
             },
-            Small with
+            _small with
             {
                 Events = 11_000,
             }
@@ -224,7 +224,7 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         };
         await store.StartAsync();
         using var channel = new GrpcChannel(store.Endpoint);
-        var plan = PlanOf(channel, Small) with { MayUseRangeStream = mayUseRangeStream };
+        var plan = PlanOf(channel, _small) with { MayUseRangeStream = mayUseRangeStream };
         var link = new ServerLink(number: 0, plan);
         var events = new KubernetesResources(plan.Model, _prefix, plan.Duration, new KubernetesTally()).Events;
         foreach (var numbers in Enumerable.Range(0, Keys).Chunk(125))
@@ -314,7 +314,7 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         await using var disposed = store;
         await store.StartAsync();
         using var channel = new GrpcChannel(store.Endpoint);
-        var run = new KubernetesRun(PlanOf(channel, model ?? Small));
+        var run = new KubernetesRun(PlanOf(channel, model ?? _small));
         return await run.RunAsync(CancellationToken.None);
     }
 

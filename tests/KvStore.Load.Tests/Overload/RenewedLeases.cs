@@ -1,7 +1,7 @@
-using KvStore.Testing;
 using KvStore.Benchmarks;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 

@@ -6,7 +6,6 @@ namespace KvStore.Load.Tests;
 [Trait("Tier", "e2e")]
 public sealed class WatchRunTests
 {
-
     [Fact]
     public async Task ServerThatDies_IsAFailureOfEachStream_AndWhatCameBeforeIsKept()
     {
@@ -36,9 +35,12 @@ public sealed class WatchRunTests
         using var stop = new CancellationTokenSource();
 
         var running = run.RunAsync(stop.Token);
-        SpinWait.SpinUntil(() => run.Events.Done > 0, Timeouts.Short).Should().BeTrue();
+        SpinWait.SpinUntil(() => run.Events.Done > 0, Timeouts.Shorter).Should().BeTrue();
         await server.KillAsync();
-        SpinWait.SpinUntil(() => run.Events.Result("watch").Failures.Values.Sum() == 2, Timeouts.Short).Should().BeTrue();
+        SpinWait
+            .SpinUntil(() => run.Events.Result("watch").Failures.Values.Sum() == 2, Timeouts.Shorter)
+            .Should()
+            .BeTrue();
         await stop.CancelAsync();
         var result = await running;
 

@@ -10,7 +10,7 @@ public sealed class StoppedMemberTests
 {
     private const int Keys = 40;
 
-    private static readonly NodeOptions Options = new() { DataDirectory = "data" };
+    private static readonly NodeOptions _options = new() { DataDirectory = "data" };
 
     /// <summary>
     /// C10, D11: after a crash at any disk call, the member starts with all its data, and no leftover files remain.
@@ -45,9 +45,9 @@ public sealed class StoppedMemberTests
     {
         var (_, member) = NewStoppedMember(77);
         SnapshotHash Hash() =>
-            StoppedMember.Read(member.Disk, member.Stores, Options, store => SnapshotHash.Of(store, Revision.Zero));
+            StoppedMember.Read(member.Disk, member.Stores, _options, store => SnapshotHash.Of(store, Revision.Zero));
         var before = Hash();
-        StoppedMember.Rewrite(member.Disk, member.Stores, Options);
+        StoppedMember.Rewrite(member.Disk, member.Stores, _options);
         Hash().Should().Be(before);
     }
 
@@ -55,16 +55,16 @@ public sealed class StoppedMemberTests
     public void Rewrite_OfAStoreThatNoStartHasChecked_KeepsTheStoreBeforeIt()
     {
         var (_, member) = NewStoppedMember(8);
-        var catalog = StoreCatalog.Open(member.Disk, member.Stores, Options.StoreDirectory);
+        var catalog = StoreCatalog.Open(member.Disk, member.Stores, _options.StoreDirectory);
         var before = catalog.Current;
         var received = catalog.Begin();
         WriteRow(before);
         WriteRow(received);
         catalog.Adopt(received, (new LogIndex(1000), new Term(9)));
 
-        StoppedMember.Rewrite(member.Disk, member.Stores, Options);
+        StoppedMember.Rewrite(member.Disk, member.Stores, _options);
 
-        var rewritten = StoreCatalog.Open(member.Disk, member.Stores, Options.StoreDirectory);
+        var rewritten = StoreCatalog.Open(member.Disk, member.Stores, _options.StoreDirectory);
         rewritten.LogBegins.Should().Be(catalog.LogBegins);
         (HasRow(before), HasRow(received), HasRow(rewritten.Current)).Should().Be((true, false, true));
 
@@ -91,12 +91,12 @@ public sealed class StoppedMemberTests
         var cluster = TestCluster.Found(1, seed: 5);
         var member = cluster.Leader();
         cluster.AwaitOk(member, member.Put("k", "v"));
-        Invoking(() => StoppedMember.Rewrite(member.Disk, member.Stores, Options))
+        Invoking(() => StoppedMember.Rewrite(member.Disk, member.Stores, _options))
             .Should()
             .ThrowExactly<StorageException>()
             .Which.Failure.Should()
             .Be(StorageFailure.Locked);
-        Invoking(() => StoppedMember.Read(member.Disk, member.Stores, Options, _ => 0))
+        Invoking(() => StoppedMember.Read(member.Disk, member.Stores, _options, _ => 0))
             .Should()
             .ThrowExactly<StorageException>()
             .Which.Failure.Should()
@@ -109,7 +109,7 @@ public sealed class StoppedMemberTests
     public void DirectoryWithoutAStore_IsNotFoundAndStaysEmpty()
     {
         var (_, member) = NewStoppedMember(6);
-        var nowhere = Options with { DataDirectory = "elsewhere" };
+        var nowhere = _options with { DataDirectory = "elsewhere" };
         Invoking(() => StoppedMember.Rewrite(member.Disk, member.Stores, nowhere))
             .Should()
             .ThrowExactly<StorageException>()
@@ -140,7 +140,7 @@ public sealed class StoppedMemberTests
     {
         try
         {
-            StoppedMember.Rewrite(member.Disk, member.Stores, Options);
+            StoppedMember.Rewrite(member.Disk, member.Stores, _options);
             return true;
         }
         catch (SimulatedCrashException)

@@ -69,7 +69,7 @@ public sealed class AbandonedWorkTests
     }
 
     [Fact]
-    public void Hashes_WhoseCallersHaveGone_TakeNoPlaceFromOthers()
+    public void Hashes_WhoseCallersHaveGone_FreeTheirSlots()
     {
         var hashes = Ask(HashesMax + 2);
         _gone.UnionWith(hashes[1..]);

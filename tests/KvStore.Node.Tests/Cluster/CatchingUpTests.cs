@@ -9,7 +9,7 @@ public sealed class CatchingUpTests
 {
     /// <summary>The entries are small, but so many that a limit on their count would drop them from the log.</summary>
     [Fact]
-    public void ManySmallEntries_AreKeptForIt()
+    public void ManySmallEntries_AreKeptForALaggingMember()
     {
         var cluster = TestCluster.Found(3, seed: 1);
         var (leader, late) = LeaveOneBehind(cluster, puts: 7_000, valueBytes: 1);

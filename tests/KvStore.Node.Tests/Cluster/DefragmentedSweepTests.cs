@@ -10,7 +10,7 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class DefragmentedSweepTests
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(20);
 
     private readonly HashSet<RequestId> _gone = [];
     private readonly TestCluster _cluster;
@@ -22,7 +22,7 @@ public sealed class DefragmentedSweepTests
             options with
             {
                 SweepVersionsMax = 1,
-                SweepPause = Pause,
+                SweepPause = _pause,
                 Applier = options.Applier with { IsAwaitedHere = request => !_gone.Contains(request) },
             }
         );
@@ -47,7 +47,7 @@ public sealed class DefragmentedSweepTests
         // The next sweep pauses twice: one step removes its only version, and a second step finds no more.
         _cluster.AwaitOk(_member, _member.Put("a", "2"));
         var next = Compact(12, physical: true);
-        _cluster.Run(1.9 * Pause);
+        _cluster.Run(1.9 * _pause);
         _member.Answers.TryGet(next, out _).Should().BeFalse();
         _cluster.AwaitOk(_member, next);
     }
@@ -58,7 +58,7 @@ public sealed class DefragmentedSweepTests
         var compaction = Compact(11, physical: true);
         _cluster.Run(TimeSpan.FromSeconds(1));
         _gone.Add(AwaitSweep());
-        _cluster.Run(1.9 * Pause);
+        _cluster.Run(1.9 * _pause);
         _member.Answers.TryGet(compaction, out _).Should().BeFalse();
         // A new defragmentation skips the pauses, which also completes the compaction.
         _cluster.AwaitOk(_member, AwaitSweep());

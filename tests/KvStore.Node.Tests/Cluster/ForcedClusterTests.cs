@@ -183,7 +183,7 @@ public sealed class ForcedClusterTests
     /// The forced start crashes at each disk call in turn. Another forced start must always give the same result.
     /// </summary>
     [Fact]
-    public void Forced_CrashAtAnyCall_EndsTheSame()
+    public void ForcedStart_CrashAtAnyCall_SucceedsOnRetry()
     {
         var isOver = false;
         for (var nth = 1; !isOver; nth++)

@@ -51,7 +51,7 @@ public sealed class FoundingTests
     [InlineData(2, true)]
     [InlineData(3, true)]
     [InlineData(2, false)]
-    public void TornFounding_IsNoFounding(int entries, bool knowsItsPlan)
+    public void Founder_WithATornBootstrap_NeverLeadsAlone(int entries, bool knowsItsPlan)
     {
         var cluster = TestCluster.Founded(3, seed: (ulong)entries);
         var founder = cluster.Members.MinBy(member => member.Id)!;

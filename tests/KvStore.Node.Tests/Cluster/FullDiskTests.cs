@@ -50,7 +50,7 @@ public sealed class FullDiskTests
     [InlineData(Place.Catalog)]
     [InlineData(Place.Checkpoint)]
     [InlineData(Place.Open)]
-    public void SnapshotForAMember_NoSpaceAtTheLeader_IsSentWhenThereIs(Place place)
+    public void Snapshot_LeadersDiskIsFull_IsSentOnceSpaceIsFreed(Place place)
     {
         var cluster = TestCluster.Found(3, seed: 71, ShortLog);
         var (leader, late) = LeaveOneBehind(cluster);
@@ -69,7 +69,7 @@ public sealed class FullDiskTests
     }
 
     [Fact]
-    public void SnapshotForAMember_NoSpaceThere_ItServesOnAndGetsItWhenThereIs()
+    public void Snapshot_ReceiversDiskIsFull_ArrivesOnceSpaceIsFreed()
     {
         foreach (var call in new[] { StoreCall.Open, StoreCall.Write, StoreCall.Flush })
         {

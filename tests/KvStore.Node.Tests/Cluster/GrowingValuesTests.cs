@@ -28,7 +28,7 @@ public sealed class GrowingValuesTests
     }
 
     [Fact]
-    public void AtTheLeader_ItIsRefused()
+    public void LargeTxn_AtTheLeader_IsRefused()
     {
         var leader = _cluster.Leader();
 
@@ -41,7 +41,7 @@ public sealed class GrowingValuesTests
     }
 
     [Fact]
-    public void AtTheLeader_ASmallOneWaits_AndSoDoLaterWrites()
+    public void SmallTxn_AtTheLeader_Waits_AndSoDoLaterWrites()
     {
         var leader = _cluster.Leader();
 
@@ -54,7 +54,7 @@ public sealed class GrowingValuesTests
     }
 
     [Fact]
-    public void FromAFollower_TheLeaderLogsTheFirstThatItDrops()
+    public void Txns_FromAFollower_TheLeaderLogsTheFirstDrop()
     {
         var leader = _cluster.Leader();
         var follower = _cluster.Members.First(member => member != leader);
@@ -73,7 +73,7 @@ public sealed class GrowingValuesTests
     [Theory]
     [InlineData(2000, 0)]
     [InlineData(100, 1)]
-    public void FromAFollower_ItWaitsUntilTheValuesAreKnown(int valueBytes, int rewrites)
+    public void Txn_FromAFollower_WaitsUntilTheValuesAreKnown(int valueBytes, int rewrites)
     {
         var follower = _cluster.Members.First(member => member != _cluster.Leader());
 

@@ -269,7 +269,7 @@ public sealed class KeptLogTests
         var leader = Found(entries, compactLogEvery);
         while (_writes < Keys)
             _cluster.AwaitOk(leader, Put(leader));
-        WriteOn();
+        KeepWriting();
         _cluster.Run(TimeSpan.FromSeconds(2));
         var followers = _cluster.Members.Where(member => member != leader).ToList();
         return (leader, followers[0], followers[1]);
@@ -278,11 +278,11 @@ public sealed class KeptLogTests
     /// <summary>
     /// Overwrites ten keys and compacts once in each second, until <see cref="_writes"/> is set to -1.
     /// </summary>
-    private void WriteOn() => _cluster.World.After(TimeSpan.FromMilliseconds(100), () =>
+    private void KeepWriting() => _cluster.World.After(TimeSpan.FromMilliseconds(100), () =>
         {
             if (_writes < 0)
                 return;
-            WriteOn();
+            KeepWriting();
             if (_cluster.Alive.FirstOrDefault(static member => member.Status.IsLeader) is not { } leader)
                 return;
             Put(leader);

@@ -28,7 +28,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void KeepAlive_KeepsIt_AndOnlyTheLeaderAnswers()
+    public void KeepAlive_RenewsTheLease_AndOnlyTheLeaderAnswers()
     {
         var cluster = TestCluster.Found(3, seed: 2);
         var leader = cluster.Leader();
@@ -276,7 +276,7 @@ public sealed class LeaseTests
     /// not just one group for each tick.
     /// </summary>
     [Fact]
-    public void ManyLeasesAtOnce_AllGo_UnderTheSameLeader()
+    public void ManyLeases_ExpiringAtOnce_AreRevokedWithoutAnElection()
     {
         var cluster = TestCluster.Found(3, seed: 6, options => options with { RevokesAtOnceMax = 10 });
         var leader = cluster.Leader();

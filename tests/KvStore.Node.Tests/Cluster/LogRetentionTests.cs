@@ -65,7 +65,7 @@ public sealed class LogRetentionTests
     /// A restart loads the unflushed entries into memory, so even a few large entries must trigger a flush.
     /// </summary>
     [Fact]
-    public void Store_AfterSoManyBytes_IsFlushed()
+    public void Store_AtTheByteThreshold_IsFlushed()
     {
         var cluster = TestCluster.Found(1, seed: 8, options =>
             options with

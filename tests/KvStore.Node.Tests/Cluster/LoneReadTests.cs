@@ -11,7 +11,7 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class LoneReadTests
 {
-    private static readonly TimeSpan SlowApply = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _slowApply = TimeSpan.FromMilliseconds(50);
 
     [Fact]
     public void AnswersAlone_OfAnIdleMember_EndsWhenItStops()
@@ -116,5 +116,5 @@ public sealed class LoneReadTests
     }
 
     private static void SlowDownApply(TestMember member) =>
-        member.Process.LaneDelay = static lane => lane == "apply" ? SlowApply : TimeSpan.FromMicroseconds(50);
+        member.Process.LaneDelay = static lane => lane == "apply" ? _slowApply : TimeSpan.FromMicroseconds(50);
 }

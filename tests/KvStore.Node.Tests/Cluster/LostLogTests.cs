@@ -41,7 +41,7 @@ public sealed class LostLogTests
     /// store may be the last valid data, so the refused start must keep that store.
     /// </summary>
     [Fact]
-    public void LogDamaged_AfterASnapshotWasAdopted_LeavesTheStoreOfBefore()
+    public void LogDamaged_AfterASnapshotWasAdopted_KeepsThePreviousStore()
     {
         var (cluster, member) = NewMember(3, Inside, flushAfter: 5);
         for (var i = 0; i < 20; i++)

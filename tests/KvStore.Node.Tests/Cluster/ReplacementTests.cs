@@ -30,7 +30,7 @@ public sealed class ReplacementTests
     /// Simulates a learner that is restarted without more room, and suspends itself again a few ticks later.
     /// </summary>
     [Fact]
-    public void AutoPromoted_Learner_ThatIsSoundOnlyForMoments_GetsNoVote()
+    public void AutoPromotedLearner_ThatIsOnlyBrieflyHealthy_GetsNoVote()
     {
         var cluster = Published(3, seed: 1);
         var joined = cluster.Join(Add(cluster, cluster.Leader(), replaces: MemberId.None), "m9");
@@ -65,7 +65,7 @@ public sealed class ReplacementTests
     [InlineData("leader", 2)]
     [InlineData("follower", 3)]
     [InlineData("dead", 4)]
-    public void Replaced_GoesInTheSameChange(string whom, ulong seed)
+    public void ReplacedVoter_IsRemovedWithThePromotion(string whom, ulong seed)
     {
         var cluster = Published(3, seed);
         var leader = cluster.Leader();
@@ -223,7 +223,7 @@ public sealed class ReplacementTests
 
     /// <summary>Any promotion of the learner, by any RPC, removes the replaced voter in the same change.</summary>
     [Fact]
-    public void PromotedByHand_ReplacesToo()
+    public void Successor_PromotedByHand_StillReplacesItsVoter()
     {
         var cluster = Published(3, seed: 11, options =>
             options with
@@ -274,7 +274,7 @@ public sealed class ReplacementTests
 
     /// <summary>An existing learner is made the successor of a voter.</summary>
     [Fact]
-    public void AdoptedLearner_Replaces()
+    public void AdoptedLearner_ReplacesTheVoter()
     {
         var cluster = Published(3, seed: 13);
         var leader = cluster.Leader();

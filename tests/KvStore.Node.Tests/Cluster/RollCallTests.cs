@@ -9,7 +9,7 @@ namespace KvStore.Node.Tests;
 public sealed class RollCallTests
 {
     [Fact]
-    public void OneOfThreeHasJustDied_ALiveOneAndANewVoterAreRefused_TheDeadOneMayGo()
+    public void Changes_RightAfterAMemberDied_AreRefusedExceptItsRemoval()
     {
         var cluster = TestCluster.Found(3, seed: 31);
         var leader = cluster.Leader();
@@ -35,7 +35,7 @@ public sealed class RollCallTests
     /// A new leader has heard only from the members that voted for it, and assumes that the other members are alive.
     /// </summary>
     [Fact]
-    public void OneOfThreeIsNotStartedAgain_ALiveOneIsRefused()
+    public void RemovalOfALiveMember_WhileAnotherStaysDown_IsRefused()
     {
         var cluster = TestCluster.Found(3, seed: 32);
         cluster.Until(() => cluster.Members.All(member => member.Status.IsPublished), "publication");

@@ -130,7 +130,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void Counters_GoOnAfterIt()
+    public void Counters_AfterASnapshot_AreNotReset()
     {
         var cluster = TestCluster.Found(3, seed: 1, ShortLog);
         var leader = cluster.Leader();
@@ -154,7 +154,7 @@ public sealed class SnapshotTests
     /// adopted.
     /// </summary>
     [Fact]
-    public void FaultyNetwork_DelaysItOnly()
+    public void Snapshot_OverAFaultyNetwork_ArrivesIntact()
     {
         for (var seed = 1UL; seed <= 6; seed++)
         {

@@ -287,7 +287,7 @@ public sealed class ThreeMemberTests
     /// N-4: a leadership transfer that is pending when the member stops must be answered with an error.
     /// </summary>
     [Fact]
-    public void MoveLeader_OnAMemberThatStops_IsNotSaidToBeDone()
+    public void MoveLeader_OnAMemberThatStops_Fails()
     {
         var cluster = TestCluster.Found(3, seed: 11);
         var leader = cluster.Leader();

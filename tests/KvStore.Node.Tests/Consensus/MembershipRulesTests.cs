@@ -56,7 +56,12 @@ public sealed class MembershipRulesTests
     [InlineData(MembershipRequestKind.AddLearner, 9, 2, null)]
     [InlineData(MembershipRequestKind.Remove, 1, 2, "unhealthy")]
     [InlineData(MembershipRequestKind.Remove, 3, 2, null)]
-    public void OfAFollower(MembershipRequestKind kind, int member, int active, string? refusal)
+    public void Change_AtAFollower_IsCheckedWithTheLeadersRollCall(
+        MembershipRequestKind kind,
+        int member,
+        int active,
+        string? refusal
+    )
     {
         var members = Members(3, 3);
         var request = Request(kind, new MemberId((ulong)member)) with

@@ -9,7 +9,7 @@ namespace KvStore.Node.Tests;
 /// <summary>Tests when a start of member m1, whose peers are m2 and m3, is fenced.</summary>
 public sealed class FenceRulesTests
 {
-    private static readonly BootstrapPlan Founding = FoundingWith("token");
+    private static readonly BootstrapPlan _founding = FoundingWith("token");
 
     /// <summary>
     /// A row has the two peers' answers at each start, and then the reason of the last start's fence.
@@ -37,7 +37,7 @@ public sealed class FenceRulesTests
     {
         Fence? fence = null;
         foreach (var answers in starts.Split(", "))
-            fence = JudgeEmpty(Founding, answers, fence);
+            fence = JudgeEmpty(_founding, answers, fence);
 
         AssertReason(fence, reason);
     }
@@ -45,10 +45,10 @@ public sealed class FenceRulesTests
     [Fact]
     public void EmptyDirectory_IsFreeForANewIdOrToken_ButNotToJoinUnderItsOldId()
     {
-        var fence = JudgeEmpty(Founding, "met silent", stored: null);
-        BootstrapPlan JoinAs(MemberId id) => BootstrapPlan.Join(Founding.Cluster, id, Founding.Members);
+        var fence = JudgeEmpty(_founding, "met silent", stored: null);
+        BootstrapPlan JoinAs(MemberId id) => BootstrapPlan.Join(_founding.Cluster, id, _founding.Members);
 
-        JudgeEmpty(JoinAs(Founding.Self), "silent data", fence).Should().NotBeNull().And.Be(fence);
+        JudgeEmpty(JoinAs(_founding.Self), "silent data", fence).Should().NotBeNull().And.Be(fence);
         JudgeEmpty(JoinAs(new MemberId(4)), "met silent", fence).Should().BeNull();
         JudgeEmpty(FoundingWith("another token"), "silent silent", fence).Should().BeNull();
     }
@@ -67,7 +67,7 @@ public sealed class FenceRulesTests
     [Fact]
     public void Directory_AtTheAddressOfAnAddedMember_IsForeign()
     {
-        var peer = Listing([.. Founding.Members, new Member { Id = new MemberId(4), PeerUrls = UrlsOf("m4") }]);
+        var peer = Listing([.. _founding.Members, new Member { Id = new MemberId(4), PeerUrls = UrlsOf("m4") }]);
 
         AssertReason(
             FenceRules.OfOwner(Status, new OwnFlags("m4", UrlsOf("m4")), [peer], stored: null),
@@ -80,7 +80,7 @@ public sealed class FenceRulesTests
     {
         var flags = new OwnFlags("m2", UrlsOf("m2"));
         var fence = FenceRules.OfOwner(Status, flags, [], stored: null);
-        var peer = Listing([new Member { Id = Founding.Self, PeerUrls = flags.PeerUrls }]);
+        var peer = Listing([new Member { Id = _founding.Self, PeerUrls = flags.PeerUrls }]);
 
         FenceRules.OfOwner(Status, flags, [peer], fence).Should().BeNull();
     }
@@ -90,7 +90,7 @@ public sealed class FenceRulesTests
     [InlineData("m2", false)]
     public void Replay_ThatHasListedOnlyTheOwner_IsAwaitedUnlessTheFlagsFit(string name, bool isKnown)
     {
-        var owner = Founding.Members.Single(static member => member.Name == "m1");
+        var owner = _founding.Members.Single(static member => member.Name == "m1");
         var replaying = Status with { Members = [owner], CommitIndex = new LogIndex(9) };
 
         FenceRules.KnowsOwner(replaying, new OwnFlags(name, UrlsOf(name))).Should().Be(isKnown);
@@ -106,9 +106,9 @@ public sealed class FenceRulesTests
     private static NodeStatus Status =>
         new()
         {
-            Cluster = Founding.Cluster,
-            Self = Founding.Self,
-            Members = Founding.Members,
+            Cluster = _founding.Cluster,
+            Self = _founding.Self,
+            Members = _founding.Members,
         };
 
     private static void AssertReason(Fence? fence, string? reason)
@@ -128,7 +128,7 @@ public sealed class FenceRulesTests
             DataDirectory = "/data",
             Name = "m1",
             PeerUrls = UrlsOf("m1"),
-            Founding = Founding,
+            Founding = _founding,
             Peers = [.. peers],
         };
         return FenceRules.OfEmpty(facts, plan, stored);
@@ -153,12 +153,12 @@ public sealed class FenceRulesTests
                 "founded" or "mistyped" => Kind.Founded,
                 _ => Kind.HasData,
             },
-            Cluster = answer is "stranger" or "mistyped" ? 99 : Founding.Cluster.Value,
+            Cluster = answer is "stranger" or "mistyped" ? 99 : _founding.Cluster.Value,
         };
         if (answer == "met")
-            report.Met.Add(Founding.Self.Value);
+            report.Met.Add(_founding.Self.Value);
         if (answer == "recovered")
-            report.Removed.Add(Founding.Self.Value);
+            report.Removed.Add(_founding.Self.Value);
         return new AskedPeer(name, UrlsOf(name), report);
     }
 

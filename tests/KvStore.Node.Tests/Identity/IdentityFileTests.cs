@@ -7,8 +7,8 @@ namespace KvStore.Node.Tests;
 
 public sealed class IdentityFileTests
 {
-    private static readonly Introduction Before = new() { Member = 1, Directory = 2 };
-    private static readonly Introduction After = new(Before)
+    private static readonly Introduction _before = new() { Member = 1, Directory = 2 };
+    private static readonly Introduction _after = new(_before)
     {
         History = 3,
         Others =
@@ -25,11 +25,11 @@ public sealed class IdentityFileTests
         {
             var (disk, file) = Written();
             disk.FaultOnce(nth, DiskFault.CrashBefore);
-            isWritten = Record.Exception(() => file.Write(After)) is null;
+            isWritten = Record.Exception(() => file.Write(_after)) is null;
             disk.Kill();
             disk.Faults = static (_, _) => DiskFault.None;
             disk.LosePower(isWritten ? PowerLoss.LoseAll : PowerLoss.KeepSome);
-            file.Read().Should().BeOneOf(After, isWritten ? After : Before);
+            file.Read().Should().BeOneOf(_after, isWritten ? _after : _before);
         }
     }
 
@@ -58,7 +58,7 @@ public sealed class IdentityFileTests
         disk.SyncDirectory("/");
         var file = new IdentityFile(disk, options);
         file.Read().Should().BeNull();
-        file.Write(Before);
+        file.Write(_before);
         return (disk, file);
     }
 }

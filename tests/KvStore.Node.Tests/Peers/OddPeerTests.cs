@@ -14,7 +14,7 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class OddPeerTests
 {
-    private static readonly TimeSpan Moment = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan _moment = TimeSpan.FromMilliseconds(5);
 
     public static TheoryData<ulong> Seeds => [.. Enumerable.Range(1, 25).Select(static seed => (ulong)seed)];
 
@@ -89,7 +89,7 @@ public sealed class OddPeerTests
             };
             member.Process.Run(() => member.Node!.TryReceive(from.Id, (PeerChannel)prng.Below(3), frame));
             if (prng.Chance(1, 5))
-                cluster.Run(prng.Chance(1, 10) ? TimeSpan.FromSeconds(2) : Moment);
+                cluster.Run(prng.Chance(1, 10) ? TimeSpan.FromSeconds(2) : _moment);
             if (member.Status.Quarantine is not null || member.Status.IsRemoved)
                 break;
         }
@@ -156,7 +156,7 @@ public sealed class OddPeerTests
 
         if (leftBehind)
             member.Start();
-        cluster.Run(Moment);
+        cluster.Run(_moment);
         return (cluster, member, leader);
     }
 
@@ -164,7 +164,7 @@ public sealed class OddPeerTests
     {
         member.Kill();
         member.Start();
-        cluster.Run(Moment);
+        cluster.Run(_moment);
         member.IsAlive.Should().BeTrue(member.EndedBecause);
     }
 

@@ -10,49 +10,49 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class AppliedVotersTests
 {
-    private static readonly MemberId One = new(1);
-    private static readonly MemberId Two = new(2);
+    private static readonly MemberId _one = new(1);
+    private static readonly MemberId _two = new(2);
 
     private readonly AppliedVoters _voters = new();
 
     [Fact]
-    public void MemberThatStartsAgain_NamesVotersOfBefore_TheLatestAreAsked()
+    public void Voters_WhileAMemberReplaysAnOldMembership_AreTheLatest()
     {
-        Learn(80, One);
-        _voters.Of(new LogIndex(80), isSettled: true).Should().Equal(One);
+        Learn(80, _one);
+        _voters.Of(new LogIndex(80), isSettled: true).Should().Equal(_one);
         _voters.Of(new LogIndex(90), isSettled: false).Should().BeEmpty();
-        Learn(90, Two);
-        _voters.Of(new LogIndex(100), isSettled: true).Should().Equal(Two);
+        Learn(90, _two);
+        _voters.Of(new LogIndex(100), isSettled: true).Should().Equal(_two);
 
         // A member restarts from a store that predates the membership change.
-        Learn(84, One);
-        _voters.Of(new LogIndex(112), isSettled: true).Should().Equal(Two);
+        Learn(84, _one);
+        _voters.Of(new LogIndex(112), isSettled: true).Should().Equal(_two);
     }
 
     [Fact]
-    public void EntryAppliedAgain_AfterAChange_ThoseOfItsTimeAreAsked()
+    public void Voters_OfAReplayedEntry_AreItsOriginalVoters()
     {
-        Learn(10, One);
+        Learn(10, _one);
         _voters.Of(new LogIndex(10), isSettled: true);
         _voters.Of(new LogIndex(20), isSettled: true);
         _voters.Of(new LogIndex(30), isSettled: false);
-        Learn(30, One, Two);
+        Learn(30, _one, _two);
         _voters.Of(new LogIndex(40), isSettled: true);
 
-        _voters.Of(new LogIndex(15), isSettled: true).Should().Equal(One);
+        _voters.Of(new LogIndex(15), isSettled: true).Should().Equal(_one);
         _voters.Of(new LogIndex(25), isSettled: true).Should().BeEmpty();
         _voters.Of(new LogIndex(30), isSettled: true).Should().BeEmpty();
-        _voters.Of(new LogIndex(40), isSettled: true).Should().Equal(One, Two);
+        _voters.Of(new LogIndex(40), isSettled: true).Should().Equal(_one, _two);
     }
 
     [Fact]
     public void Leader_ThatHasNotAppliedAChange_LeadsTheEarlierVoters()
     {
         static NodeStatus Leading(NodeStatus status) => status with { Role = NodeRole.Leader };
-        Learn(63, One);
-        _voters.LeadsEarlierVoters(Leading(Status(52, One, Two))).Should().BeTrue();
-        _voters.LeadsEarlierVoters(Status(52, One, Two)).Should().BeFalse();
-        _voters.LeadsEarlierVoters(Leading(Status(63, One))).Should().BeFalse();
+        Learn(63, _one);
+        _voters.LeadsEarlierVoters(Leading(Status(52, _one, _two))).Should().BeTrue();
+        _voters.LeadsEarlierVoters(Status(52, _one, _two)).Should().BeFalse();
+        _voters.LeadsEarlierVoters(Leading(Status(63, _one))).Should().BeFalse();
     }
 
     private void Learn(ulong applied, params MemberId[] voters) => _voters.Learn(Status(applied, voters));

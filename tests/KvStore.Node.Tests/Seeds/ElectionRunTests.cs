@@ -7,7 +7,7 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class ElectionRunTests
 {
-    private static readonly TimeSpan Far = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _far = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
     /// The survivors miss the leader at the same time, and a round trip takes a whole tick. Still, exactly one of them
@@ -18,7 +18,7 @@ public sealed class ElectionRunTests
     [InlineData(5)]
     public void LeaderCutOff_MembersFarFromEachOther_TheNextLeadsWithoutASplitVote(int members)
     {
-        var figures = ElectionRun.LoseLeaders(seed: 1, members, Far, jitter: Far / 10, times: 12, LeaderLoss.CutOff);
+        var figures = ElectionRun.LoseLeaders(seed: 1, members, _far, jitter: _far / 10, times: 12, LeaderLoss.CutOff);
         figures.Failure.Should().BeNull();
         figures.WithoutLeader.Should().HaveCount(12);
         figures.SplitVotes.Should().Be(0);
@@ -36,8 +36,8 @@ public sealed class ElectionRunTests
         var figures = ElectionRun.LoseLeaders(
             seed: 1,
             members: 3,
-            Far / 2,
-            jitter: Far / 10,
+            _far / 2,
+            jitter: _far / 10,
             times: 11,
             LeaderLoss.CutOff
         );
@@ -79,7 +79,14 @@ public sealed class ElectionRunTests
     [Fact]
     public void LeaderEnded_MembersFarFromEachOther_TheNextLeadsWithoutASplitVote()
     {
-        var figures = ElectionRun.LoseLeaders(seed: 2, members: 3, Far, jitter: Far / 10, times: 12, LeaderLoss.Ended);
+        var figures = ElectionRun.LoseLeaders(
+            seed: 2,
+            members: 3,
+            _far,
+            jitter: _far / 10,
+            times: 12,
+            LeaderLoss.Ended
+        );
         figures.Failure.Should().BeNull();
         figures.SplitVotes.Should().Be(0);
         Assert.All(figures.WithoutLeader, static time =>
@@ -91,7 +98,7 @@ public sealed class ElectionRunTests
     [Fact]
     public void LeaderAlive_UnderJitter_IsNotReplaced() =>
         ElectionRun
-            .Idle(seed: 3, members: 3, Far, jitter: TimeSpan.FromMilliseconds(300), TimeSpan.FromSeconds(60))
+            .Idle(seed: 3, members: 3, _far, jitter: TimeSpan.FromMilliseconds(300), TimeSpan.FromSeconds(60))
             .Should()
             .Be(0);
 }

@@ -31,7 +31,7 @@ public sealed class SickMemberTests
     }
 
     [Fact]
-    public void Leader_WhoseStoreHangsWhileAMemberIsDown_VotesForTheLastSoundOne()
+    public void Leader_WhoseStoreHangsWhileAMemberIsDown_VotesForTheHealthyMember()
     {
         var (cluster, leader, followers) = Three();
         followers[1].Kill();
@@ -125,7 +125,7 @@ public sealed class SickMemberTests
     [InlineData(3, "log")]
     [InlineData(3, "apply")]
     [InlineData(3, "watch")]
-    public void AllDisksHang_NoMemberSendsClientsAway_UntilAnotherIsSound(int count, string lane)
+    public void AllDisksHang_NoMemberSendsClientsAway_UntilAnotherIsHealthy(int count, string lane)
     {
         var cluster = TestCluster.Found(count, seed: 1);
         var leader = cluster.Leader();

@@ -9,8 +9,8 @@ namespace KvStore.Node.Tests;
 /// <summary>Unusual records that etcd accepts, in its database or its log, must not be treated as damage.</summary>
 public sealed class OddRecordTests
 {
-    private static readonly byte[] Latin = [(byte)'j', 0xFC];
-    private static readonly byte[] Other = [(byte)'j', 0xFD];
+    private static readonly byte[] _latin = [(byte)'j', 0xFC];
+    private static readonly byte[] _other = [(byte)'j', 0xFD];
 
     [Fact]
     public void Records_SurviveTheImport_AndASnapshotOfIt()
@@ -23,8 +23,8 @@ public sealed class OddRecordTests
         ];
         var file = SnapshotFixture.FileOf(
             ("alarm", [(Message((1, 5)), []), (Message((1, 5), (2, 9)), []), (Message((2, 2)), [])]),
-            ("authRoles", [(Latin, Message((1, Latin), (2, odd[0]), (2, odd[1]), (2, odd[2])))]),
-            ("authUsers", [(Latin, Message((1, Latin), (2, "hash"), (3, Latin))), (Other, Message((1, Other)))]),
+            ("authRoles", [(_latin, Message((1, _latin), (2, odd[0]), (2, odd[1]), (2, odd[2])))]),
+            ("authUsers", [(_latin, Message((1, _latin), (2, "hash"), (3, _latin))), (_other, Message((1, _other)))]),
             ("key", [])
         );
         for (var round = 0; round < 2; round++)
@@ -47,11 +47,11 @@ public sealed class OddRecordTests
     }
 
     [Fact]
-    public void Names_ThatWouldBecomeOne_AreRefused()
+    public void Names_ThatWouldCollide_AreRefused()
     {
         var spelled = @"j\xfc"u8.ToArray();
         var file = SnapshotFixture.FileOf(
-            ("authUsers", [(spelled, Message((1, spelled))), (Latin, Message((1, Latin)))]),
+            ("authUsers", [(spelled, Message((1, spelled))), (_latin, Message((1, _latin)))]),
             ("key", [])
         );
         Invoking(() => Imported(file))
@@ -62,21 +62,21 @@ public sealed class OddRecordTests
     }
 
     [Fact]
-    public void Entries_WithNamesThatAreNoText_AreApplied()
+    public void Entries_WithNamesThatAreNotUtf8_AreApplied()
     {
         using var store = SnapshotFixture.NewStore();
         var state = SnapshotFixture.Start(store);
         byte[][] entries =
         [
-            EtcdMember.Request(1100, (1, Latin), (4, "YQ==")),
-            EtcdMember.Request(1200, (1, Other)),
-            EtcdMember.Request(1104, (1, Latin), (2, Other)),
-            EtcdMember.Request(1203, (1, Other), (2, Message((1, 2), (2, Latin)))),
-            EtcdMember.Request(1103, (1, Latin), (2, Other), (3, "Yg==")),
+            EtcdMember.Request(1100, (1, _latin), (4, "YQ==")),
+            EtcdMember.Request(1200, (1, _other)),
+            EtcdMember.Request(1104, (1, _latin), (2, _other)),
+            EtcdMember.Request(1203, (1, _other), (2, Message((1, 2), (2, _latin)))),
+            EtcdMember.Request(1103, (1, _latin), (2, _other), (3, "Yg==")),
             EtcdMember.Request(1100, (1, "root")),
             EtcdMember.Request(1104, (1, "root"), (2, "root")),
             EtcdMember.Request(1000),
-            Message((4, Message((1, Latin))), (100, Message((1, 1), (2, Latin), (3, 8)))),
+            Message((4, Message((1, _latin))), (100, Message((1, 1), (2, _latin), (3, 8)))),
         ];
         foreach (var data in entries)
         {

@@ -8,7 +8,7 @@ namespace KvStore.Node.Tests;
 
 public sealed class SnapshotFileTests
 {
-    private static readonly Lazy<byte[]> Small = new(() =>
+    private static readonly Lazy<byte[]> _small = new(() =>
     {
         var cluster = TestCluster.Found(1, seed: 11);
         return SnapshotFixture.Save(cluster, SnapshotFixture.Member(cluster, 60));
@@ -43,7 +43,7 @@ public sealed class SnapshotFileTests
     /// <summary>Of 30 keys, each was written twice, and one was deleted.</summary>
     [Fact]
     public void Status_CountsTheKeysThatExist() =>
-        SnapshotStatus.Of(SnapshotFixture.Open(Small.Value)).TotalKeys.Should().Be(29);
+        SnapshotStatus.Of(SnapshotFixture.Open(_small.Value)).TotalKeys.Should().Be(29);
 
     /// <summary>etcd 3.6 does not start with a file of a later version.</summary>
     [Fact]
@@ -131,7 +131,7 @@ public sealed class SnapshotFileTests
     [InlineData("0A01FF", "FF", false, false)]
     [InlineData("0A01611A02CF80", "61", true, null)] // name "a", role "π"
     [InlineData("0A01611A01FF", "61", false, null)]
-    public void NamesThatAreNoText_AreRefused(string record, string key, bool isUser, bool? isRole)
+    public void Names_ThatAreNotUtf8_AreRefused(string record, string key, bool isUser, bool? isRole)
     {
         var bytes = Convert.FromHexString(record);
         var name = Convert.FromHexString(key);
@@ -144,7 +144,7 @@ public sealed class SnapshotFileTests
     /// Reading a large store stops when the caller has gone. The store's copy is closed when the node is disposed.
     /// </summary>
     [Fact]
-    public void Image_NobodyWantsIt_IsReadNoFurther()
+    public void Image_WhoseCallerHasGone_IsReadNoFurther()
     {
         var cluster = TestCluster.Found(1, seed: 6);
         var member = SnapshotFixture.Member(cluster, 2000);
@@ -164,7 +164,7 @@ public sealed class SnapshotFileTests
     public void Bump_RaisesTheRevisionAndCompactsBelow()
     {
         using var store = SnapshotFixture.NewStore();
-        var source = SnapshotFixture.Open(Small.Value);
+        var source = SnapshotFixture.Open(_small.Value);
         var before = SnapshotStatus.Of(source).Revision;
         SnapshotImport.Run(source, store, bump: 1000).Should().Be(new Revision(before.Value + 1000));
         var keys = Mvcc.MvccStore.Open(store, new Mvcc.MvccOptions(), NoTrace.Instance);
@@ -181,7 +181,7 @@ public sealed class SnapshotFileTests
         var prng = new Prng(1);
         for (var i = 0; i < 300; i++)
         {
-            var damaged = Small.Value.ToArray();
+            var damaged = _small.Value.ToArray();
             damaged[prng.Below(damaged.Length)] ^= (byte)(1 << prng.Below(8));
             Invoking(() => SnapshotFixture.Open(damaged).CheckSum()).Should().ThrowExactly<StorageException>();
         }
@@ -190,7 +190,7 @@ public sealed class SnapshotFileTests
     [Fact]
     public void Sum_Missing_IsRefused()
     {
-        var refusal = Invoking(() => SnapshotFixture.Open(Small.Value[..^SnapshotImage.SumBytes]).CheckSum())
+        var refusal = Invoking(() => SnapshotFixture.Open(_small.Value[..^SnapshotImage.SumBytes]).CheckSum())
             .Should()
             .ThrowExactly<StorageException>()
             .Which;
@@ -203,10 +203,10 @@ public sealed class SnapshotFileTests
     [Fact]
     public void File_CutOff_IsRefused()
     {
-        for (var length = 0; length < Small.Value.Length - SnapshotImage.SumBytes; length += 512)
+        for (var length = 0; length < _small.Value.Length - SnapshotImage.SumBytes; length += 512)
         {
             using var store = SnapshotFixture.NewStore();
-            Invoking(() => SnapshotImport.Run(SnapshotFixture.Open(Small.Value[..length]), store, bump: 0))
+            Invoking(() => SnapshotImport.Run(SnapshotFixture.Open(_small.Value[..length]), store, bump: 0))
                 .Should()
                 .ThrowExactly<StorageException>();
         }
@@ -222,14 +222,14 @@ public sealed class SnapshotFileTests
     [InlineData(3)]
     [InlineData(4)]
     [Trait("Tier", "e2e")]
-    public void File_Mutated_IsRefusedOrStillAState(ulong seed)
+    public void File_Mutated_IsRefusedOrGivesAValidStore(ulong seed)
     {
         var prng = new Prng(seed);
         var refused = 0;
         var accepted = 0;
         for (var i = 0; i < 600; i++)
         {
-            var damaged = Mutate(Small.Value.ToArray(), prng);
+            var damaged = Mutate(_small.Value.ToArray(), prng);
             using var store = SnapshotFixture.NewStore();
             try
             {

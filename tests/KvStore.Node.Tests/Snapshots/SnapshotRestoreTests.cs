@@ -8,7 +8,7 @@ public sealed class SnapshotRestoreTests
 {
     private const int FewKeys = 10;
 
-    private static readonly Lazy<byte[]> File = new(() => Make(keys: 200));
+    private static readonly Lazy<byte[]> _file = new(() => Make(keys: 200));
 
     /// <summary>
     /// C4, C11: members of any number, each restored from the same file, form a cluster of their own with the same
@@ -22,7 +22,7 @@ public sealed class SnapshotRestoreTests
     {
         var cluster = TestCluster.Founded(count, seed: 22);
         foreach (var member in cluster.Members)
-            Restore(member, File.Value);
+            Restore(member, _file.Value);
         foreach (var member in cluster.Members)
             member.Start();
         var leader = cluster.Leader();

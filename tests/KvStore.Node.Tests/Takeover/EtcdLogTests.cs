@@ -10,11 +10,11 @@ public sealed class EtcdLogTests
 {
     private const string Directory = "wal";
 
-    private static readonly int Seeds = int.Parse(
+    private static readonly int _seeds = int.Parse(
         Environment.GetEnvironmentVariable("KVSTORE_ETCD_LOGS") ?? "300",
         CultureInfo.InvariantCulture
     );
-    private static readonly int First = int.Parse(
+    private static readonly int _first = int.Parse(
         Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1",
         CultureInfo.InvariantCulture
     );
@@ -82,7 +82,7 @@ public sealed class EtcdLogTests
                 }
             }
         );
-        refused.Should().BeGreaterThan(Seeds * 9);
+        refused.Should().BeGreaterThan(_seeds * 9);
     }
 
     /// <summary>
@@ -154,7 +154,7 @@ public sealed class EtcdLogTests
 
     private static void ForSeeds(Action<History, SimulatedDisk, Prng> test)
     {
-        for (var seed = First; seed < First + Seeds; seed++)
+        for (var seed = _first; seed < _first + _seeds; seed++)
         {
             var prng = new Prng((ulong)seed);
             var history = new History(prng);

@@ -319,7 +319,7 @@ public sealed class TakeoverTests
         {
             Files(cluster, member, state).WriteTo(member.Disk);
             member.Plan = BootstrapPlan.Restart;
-            member.BeforeStart = AsTheServer;
+            member.BeforeStart = PrepareTakeover;
         }
 
         return cluster;
@@ -339,7 +339,7 @@ public sealed class TakeoverTests
         return etcd;
     }
 
-    private static (NodePlatform, NodeOptions) AsTheServer(NodePlatform platform, NodeOptions options)
+    private static (NodePlatform, NodeOptions) PrepareTakeover(NodePlatform platform, NodeOptions options)
     {
         void Take() => TakeoverFiles.Take(platform.Files, options);
         var files = platform.Files;

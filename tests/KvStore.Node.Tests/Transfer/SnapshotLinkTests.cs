@@ -92,7 +92,7 @@ public sealed class SnapshotLinkTests
     }
 
     [Fact]
-    public void StalledSnapshot_GivesWayToThatOfAnotherMember()
+    public void StalledSnapshot_IsEvictedForAnotherMember()
     {
         var scene = new LateMember(options => LateMember.ShortLog(options) with { SnapshotSendsMax = 1 }, members: 5);
         var other = scene.Cluster.Alive.First(member => member != scene.Leader);
@@ -107,7 +107,7 @@ public sealed class SnapshotLinkTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void SlowSnapshot_ForAMemberWithoutAVote_GivesWayToThatOfAVoter(bool isReadReplica)
+    public void SlowSnapshot_ForANonVoter_IsEvictedForAVoter(bool isReadReplica)
     {
         var (scene, far) = WhileASlowSnapshotIsSent(isReadReplica);
         scene.Late.Start();
@@ -121,7 +121,7 @@ public sealed class SnapshotLinkTests
     }
 
     [Fact]
-    public void Member_WhoseSnapshotHasGivenWay_IsNotReportedAsStuck()
+    public void Member_WhoseSnapshotWasEvicted_IsNotReportedAsStuck()
     {
         var (scene, far) = WhileASlowSnapshotIsSent(isReadReplica: true);
         scene.Link.SlowOnlyTo = null;

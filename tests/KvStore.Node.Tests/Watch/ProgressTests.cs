@@ -7,13 +7,13 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class ProgressTests
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(5);
 
     private readonly WatchFixture _fixture = new(
         new WatchLaneOptions
         {
             Prng = new Prng(7),
-            ProgressInterval = Interval,
+            ProgressInterval = _interval,
             StreamFramesMax = 2,
         }
     );
@@ -39,7 +39,7 @@ public sealed class ProgressTests
         var notifications = 0;
         for (var tick = 0; tick < 110; tick++)
         {
-            _fixture.Tick(Interval);
+            _fixture.Tick(_interval);
             notifications += stream.ReadAll().Count;
         }
 
@@ -136,12 +136,12 @@ public sealed class ProgressTests
         stream.Create("a", progress: true);
         stream.Create("a");
         _fixture.Put("b");
-        _fixture.Tick(Interval - TimeSpan.FromMilliseconds(1));
+        _fixture.Tick(_interval - TimeSpan.FromMilliseconds(1));
         stream.ReadAll().Should().BeEmpty();
         // A notification may be late by a tenth of the interval.
-        _fixture.Tick(Interval / 10 + TimeSpan.FromMilliseconds(1));
+        _fixture.Tick(_interval / 10 + TimeSpan.FromMilliseconds(1));
         stream.ReadAll().Show().Should().Equal("0@2:");
-        _fixture.Tick(Interval * 1.1);
+        _fixture.Tick(_interval * 1.1);
         stream.ReadAll().Show().Should().Equal("0@2:");
     }
 
@@ -150,12 +150,12 @@ public sealed class ProgressTests
     {
         var stream = _fixture.OpenStream();
         stream.Create("a", progress: true);
-        _fixture.Tick(Interval * 1.1);
+        _fixture.Tick(_interval * 1.1);
         stream.ReadAll().Show().Should().Equal("0@1:");
         _fixture.Put("a", "1");
-        _fixture.Tick(Interval * 1.1);
+        _fixture.Tick(_interval * 1.1);
         stream.ReadAll().Show().Should().Equal("0@2: a=1@2");
-        _fixture.Tick(Interval * 1.1);
+        _fixture.Tick(_interval * 1.1);
         stream.ReadAll().Show().Should().Equal("0@2:");
     }
 
@@ -166,7 +166,7 @@ public sealed class ProgressTests
         stream.Create("a", progress: true);
         for (var i = 0; i < 4; i++)
             _fixture.Put("a", $"{i}");
-        _fixture.Tick(Interval * 1.1);
+        _fixture.Tick(_interval * 1.1);
         stream.Waiting.Should().Be(2);
         stream.ReadAll().Show().Should().Equal("0@2: a=0@2", "0@3: a=1@3", "0@5: a=2@4 a=3@5");
     }

@@ -146,7 +146,7 @@ public sealed class SlowStreamTests
 
     // The lane was full and missed the last commit. No later commit reveals the gap, so a tick must.
     [Fact]
-    public void Gap_BeforeSilence_IsHealedByTime()
+    public void Gap_WithoutALaterCommit_IsFilledAtTheNextTick()
     {
         var fixture = new WatchFixture();
         var stream = fixture.OpenStream();

@@ -355,7 +355,7 @@ public sealed class WatchLaneTests
     // History and progress responses are produced after the lane handles its messages. They must be flushed too, or the
     // client would wait forever.
     [Fact]
-    public void WhatIsSentBehindTheMessages_IsFlushedToo()
+    public void HistoryAndProgressResponses_AreFlushed()
     {
         _fixture.Put("a", "1");
         var stream = _fixture.OpenStream();

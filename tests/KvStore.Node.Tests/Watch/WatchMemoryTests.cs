@@ -5,25 +5,25 @@ namespace KvStore.Node.Tests;
 /// <summary>The limits on the memory of live events, of one pass, and of watchers.</summary>
 public sealed class WatchMemoryTests
 {
-    private static readonly WatchLaneOptions Usual = new() { Prng = new Prng(1) };
-    private static readonly string Value = new('x', 600);
+    private static readonly WatchLaneOptions _usual = new() { Prng = new Prng(1) };
+    private static readonly string _value = new('x', 600);
 
     [Fact]
     public void ClientThatReadsNothing_IsGivenUp_OnlyWhileLiveEventsFillTheirMemory()
     {
-        var fixture = new WatchFixture(Usual with { LiveBytesMax = 1200 });
+        var fixture = new WatchFixture(_usual with { LiveBytesMax = 1200 });
         var stuck = fixture.OpenStream();
         var alike = fixture.OpenStream();
         var reading = fixture.OpenStream();
         foreach (var stream in new[] { stuck, alike, reading })
             stream.Create("a");
-        fixture.Put("a", Value);
+        fixture.Put("a", _value);
         reading.ReadAll();
         fixture.Tick(TimeSpan.FromSeconds(60));
         fixture.Tick(TimeSpan.FromSeconds(60));
         stuck.IsGivenUp.Should().BeFalse("the streams share the event");
 
-        fixture.Put("a", Value);
+        fixture.Put("a", _value);
         fixture.Put("a", "from the store");
         reading.ReadAll().Sum(static response => response.Events.Count).Should().Be(2);
         fixture.Tick(TimeSpan.FromSeconds(60));
@@ -31,11 +31,11 @@ public sealed class WatchMemoryTests
     }
 
     [Fact]
-    public void RevisionsBeyondOnePass_ComeInSeveral()
+    public void RevisionsBeyondOnePass_ComeInSeveralPasses()
     {
-        var fixture = new WatchFixture(Usual with { PassBytesMax = 1000 });
+        var fixture = new WatchFixture(_usual with { PassBytesMax = 1000 });
         for (var put = 0; put < 7; put++)
-            fixture.Put("a", Value);
+            fixture.Put("a", _value);
         StreamProbe[] streams = [fixture.OpenStream(), fixture.OpenStream()];
         streams[0].Request("a", start: 2, previous: true);
         streams[1].Request("a", "b", start: 3);
@@ -58,9 +58,9 @@ public sealed class WatchMemoryTests
     [Fact]
     public void RevisionBeyondOnePass_CancelsOnlyItsWatcher_AndIsNeverSentInPart()
     {
-        var fixture = new WatchFixture(Usual with { PassBytesMax = 1000 });
+        var fixture = new WatchFixture(_usual with { PassBytesMax = 1000 });
         foreach (var key in new[] { "a", "b", "c" })
-            fixture.Put(key, Value);
+            fixture.Put(key, _value);
         var greedy = fixture.OpenStream();
         var modest = fixture.OpenStream();
         greedy.Create("a", "z", previous: true);
@@ -81,11 +81,11 @@ public sealed class WatchMemoryTests
     [Fact]
     public void RevisionBeyondOnePass_LeavesAWatcherOfTheFutureAlone()
     {
-        var fixture = new WatchFixture(Usual with { PassBytesMax = 1000 });
+        var fixture = new WatchFixture(_usual with { PassBytesMax = 1000 });
         var stream = fixture.OpenStream();
         stream.Create("a", "z", start: 3);
 
-        fixture.Commit(Change.Put("a", Value), Change.Put("b", Value), Change.Put("c", Value));
+        fixture.Commit(Change.Put("a", _value), Change.Put("b", _value), Change.Put("c", _value));
         fixture.Put("a", "now");
 
         stream.ReadAll().Show().Should().Equal("0@3: a=now@3");
@@ -95,9 +95,9 @@ public sealed class WatchMemoryTests
     [Fact]
     public void PastEvents_OfDifferentKeys_EachCountInFull()
     {
-        var fixture = new WatchFixture(Usual with { PastBytesMax = 1000 });
+        var fixture = new WatchFixture(_usual with { PastBytesMax = 1000 });
         string[] keys = ["a", "b", "c"];
-        Array.ForEach(keys, key => fixture.Put(key, Value));
+        Array.ForEach(keys, key => fixture.Put(key, _value));
         var streams = Array.ConvertAll(keys, _ => fixture.OpenStream());
         foreach (var (stream, key) in streams.Zip(keys))
             fixture.Post(WatchMessage.CreateWatcher(stream.Id, Past(key)));
@@ -115,7 +115,7 @@ public sealed class WatchMemoryTests
     [Fact]
     public void RevisionInManyOverlappingRanges_IsSentToAFewAtATime()
     {
-        var fixture = new WatchFixture(Usual with { PassBytesMax = 20_000, PastBytesMax = 1 });
+        var fixture = new WatchFixture(_usual with { PassBytesMax = 20_000, PastBytesMax = 1 });
         var streams = Enumerable.Range(0, 50).Select(_ => fixture.OpenStream()).ToList();
         foreach (var (index, stream) in streams.Index())
             stream.Create("a", $"z{index}");
@@ -136,9 +136,9 @@ public sealed class WatchMemoryTests
     [Fact]
     public void RequestsWithLongKeys_WaitOutsideTheLane()
     {
-        var fixture = new WatchFixture(Usual with { RequestBytesMax = 1000 });
+        var fixture = new WatchFixture(_usual with { RequestBytesMax = 1000 });
         var stream = fixture.OpenStream();
-        bool TryCreate() => fixture.Lane.TryPost(WatchMessage.CreateWatcher(stream.Id, Past(Value)));
+        bool TryCreate() => fixture.Lane.TryPost(WatchMessage.CreateWatcher(stream.Id, Past(_value)));
 
         (TryCreate(), TryCreate(), TryCreate(), fixture.Lane.TryPost(WatchMessage.RequestProgress(stream.Id)))
             .Should()
@@ -151,16 +151,16 @@ public sealed class WatchMemoryTests
     [Fact]
     public void WatchersBeyondTheirMemory_AreRefused_UntilOthersEnd()
     {
-        var fixture = new WatchFixture(Usual with { WatcherBytesMax = 2000 });
+        var fixture = new WatchFixture(_usual with { WatcherBytesMax = 2000 });
         var stream = fixture.OpenStream();
-        var first = stream.Create(Value);
-        stream.Request(Value);
+        var first = stream.Create(_value);
+        stream.Request(_value);
         fixture.Run();
         stream.Read().CancelReason.Should().Be("etcdserver: too many requests");
 
         stream.Cancel(first);
         stream.Read();
-        stream.Create(Value);
+        stream.Create(_value);
     }
 
     private static WatcherRequest Past(string key) =>

@@ -9,7 +9,7 @@ internal sealed class WatchRandomRun
     private readonly RealStore? _real;
     private readonly WatchFixture _fixture;
     private readonly List<StreamProbe> _streams = [];
-    private readonly Dictionary<(StreamProbe Stream, long Id), WatcherChecker> _judges = [];
+    private readonly Dictionary<(StreamProbe Stream, long Id), WatcherChecker> _checkers = [];
     private readonly Dictionary<StreamProbe, Queue<WatcherChecker>> _requested = [];
 
     public WatchRandomRun(Prng prng, RealStore? real = null)
@@ -54,7 +54,7 @@ internal sealed class WatchRandomRun
             case 1 or 2 when _streams.Count > 0:
                 CreateWatcher(AnyStream());
                 break;
-            case 3 when _judges.Count > 0:
+            case 3 when _checkers.Count > 0:
                 EndOrResume();
                 break;
             case 4 when _streams.Count > 0:
@@ -93,7 +93,7 @@ internal sealed class WatchRandomRun
             stream.Waiting.Should().Be(0);
         }
 
-        foreach (var judge in _judges.Values)
+        foreach (var judge in _checkers.Values)
             judge.MustBeComplete(_fixture.Store);
         foreach (var stream in _streams.ToList())
             CloseStream(stream);
@@ -190,7 +190,7 @@ internal sealed class WatchRandomRun
     /// <summary>Cancels a random watcher and, unless it was compacted, resumes it on a random stream.</summary>
     private void EndOrResume()
     {
-        var ((stream, id), judge) = _judges.ElementAt(_prng.Below(_judges.Count));
+        var ((stream, id), judge) = _checkers.ElementAt(_prng.Below(_checkers.Count));
         _fixture.Post(WatchMessage.CancelWatcher(stream.Id, id));
         _fixture.Run();
         ReadAll(stream);
@@ -204,9 +204,9 @@ internal sealed class WatchRandomRun
         // Unread responses are lost with the connection. Clients resume after the last response they read.
         _fixture.Post(WatchMessage.CloseStream(stream.Id));
         _streams.Remove(stream);
-        foreach (var (place, judge) in _judges.Where(pair => pair.Key.Stream == stream).ToList())
+        foreach (var (place, judge) in _checkers.Where(pair => pair.Key.Stream == stream).ToList())
         {
-            _judges.Remove(place);
+            _checkers.Remove(place);
             if (_streams.Count > 0 && _prng.Chance(1, 2))
                 Create(AnyStream(), judge.Resumed());
         }
@@ -236,20 +236,20 @@ internal sealed class WatchRandomRun
         {
             var judge = _requested[stream].Dequeue();
             judge.OnCreated(response);
-            _judges.Add((stream, response.WatchId), judge);
+            _checkers.Add((stream, response.WatchId), judge);
         }
         else if (response.WatchId == -1)
         {
-            foreach (var judge in _judges.Where(pair => pair.Key.Stream == stream).Select(pair => pair.Value))
+            foreach (var judge in _checkers.Where(pair => pair.Key.Stream == stream).Select(pair => pair.Value))
                 judge.OnProgress(response, _fixture.Store);
         }
         else
         {
-            var judge = _judges[(stream, response.WatchId)];
+            var judge = _checkers[(stream, response.WatchId)];
             judge.On(response, _fixture.Store);
             EventsJudged += response.Events.Count;
             if (judge.IsOver)
-                _judges.Remove((stream, response.WatchId));
+                _checkers.Remove((stream, response.WatchId));
         }
 
         return true;

@@ -122,7 +122,7 @@ internal sealed class WatcherChecker(
             Assert.Equal(item.Message, received.Kv);
             Assert.Equal(item.IsDelete, received.Type == Event.Types.EventType.Delete);
             Assert.True(received.Kv.ModRevision > _bookmark || _isWithinFragments);
-            JudgePrevious(item, received, store);
+            CheckPreviousKv(item, received, store);
             _received.Add(received);
         }
 
@@ -140,7 +140,7 @@ internal sealed class WatcherChecker(
         }
     }
 
-    private void JudgePrevious(ModelItem item, Event received, ModelStore store)
+    private void CheckPreviousKv(ModelItem item, Event received, ModelStore store)
     {
         if (!previous || item.Previous is null)
             Assert.Null(received.PrevKv);

@@ -50,7 +50,7 @@ public sealed class SpaceReleaseTests : IDisposable
     }
 
     [Fact]
-    public void FilesThatWaitBeyondTheirNumber_AreGivenBackAtOnce()
+    public void FilesBeyondTheWaitingLimit_AreReleasedAtOnce()
     {
         using var release = new SpaceRelease([_folder.Path], filesMax: 100);
         for (var i = 0; i < SpaceRelease.WaitingMax + 3; i++)
@@ -82,7 +82,7 @@ public sealed class SpaceReleaseTests : IDisposable
 
     /// <summary>A poll lists all directories, which an idle member should not do twice a second.</summary>
     [Fact]
-    public void DirectoriesThatHaveNotChanged_NeedNoLook()
+    public void UnchangedDirectories_NeedNoPoll()
     {
         using var release = new SpaceRelease([_folder.Path], filesMax: 10);
         Make("db/1.sst", 1).Dispose();

@@ -4,7 +4,7 @@ namespace KvStore.Platform.Linux.Tests;
 
 public sealed class ThreadLaneTests
 {
-    private static readonly TimeSpan AlwaysBrief = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _alwaysBrief = TimeSpan.FromHours(1);
 
     [Fact]
     public void Post_ManyPosters_EachPostersOrderIsKeptAndNothingIsLost()
@@ -86,7 +86,7 @@ public sealed class ThreadLaneTests
     /// <c>Beside</c> runs work in the background during startup. Each wait for failed work throws its exception.
     /// </summary>
     [Fact]
-    public void Beside_WorkThatFails_FailsWhoWaits()
+    public void Beside_WorkThatFails_ThrowsAtEachWait()
     {
         using var factory = new ThreadLaneFactory(NoFatal);
         using var may = new ManualResetEventSlim();
@@ -162,7 +162,7 @@ public sealed class ThreadLaneTests
     public void Post_ToAParkedLane_RunsOnTheThreadOfThePoster()
     {
         var threads = new Threads();
-        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         var lane = factory.Create("test", capacity: 8, batchMax: 8, threads, LaneRunPolicy.AnyPoster);
         factory.Start();
         // The lane's own thread handles messages until it parks. After that, the posting thread handles them.
@@ -177,7 +177,7 @@ public sealed class ThreadLaneTests
     {
         const int Posts = 1000;
         var threads = new Threads();
-        using (var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief))
+        using (var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief))
         {
             var lane = factory.Create("test", capacity: 8, batchMax: 8, threads, LaneRunPolicy.OwnThread);
             factory.Start();
@@ -215,7 +215,7 @@ public sealed class ThreadLaneTests
     {
         const int Chain = 20;
         var chain = new PostsToItself();
-        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         chain.Lane = factory.Create("test", capacity: 8, batchMax: 8, chain, policy);
         factory.Start();
         // Retries until the lane's own thread has parked, because before that it handles the whole chain of messages.
@@ -237,7 +237,7 @@ public sealed class ThreadLaneTests
     {
         const int Chain = 20;
         var chain = new PostsToItself();
-        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         chain.Lane = factory.Create("other", capacity: 8, batchMax: 8, chain, LaneRunPolicy.AnyPoster);
         using var relay = new Relay { Next = chain.Lane, StopAt = Chain };
         var own = factory.Create("own", capacity: 64, batchMax: 64, relay, LaneRunPolicy.OwnThread);
@@ -263,7 +263,7 @@ public sealed class ThreadLaneTests
         const int Posters = 4;
         const int PerPoster = 20_000;
         using var last = new Recorder<(int Poster, int Number)>(Posters * PerPoster);
-        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         var second = factory.Create("second", capacity: 1 << 17, batchMax: 16, last, LaneRunPolicy.AnyPoster);
         var between = new Stage(second);
         var first = factory.Create("first", capacity: 100, batchMax: 16, between, LaneRunPolicy.AnyPoster);
@@ -304,7 +304,7 @@ public sealed class ThreadLaneTests
     public void Post_ToALaneForCallers_RunsOnTheCallerAndNeverOnTheThreadOfALane(LaneRunPolicy callers)
     {
         var threads = new Threads();
-        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         var unbounded = factory.Create("unbounded", capacity: 8, batchMax: 8, threads, callers);
         using var done = new Relay { Next = unbounded, StopAt = 1000 };
         var other = factory.Create("other", capacity: 8, batchMax: 8, done, LaneRunPolicy.OwnThread);
@@ -329,7 +329,7 @@ public sealed class ThreadLaneTests
     {
         const int FewerThanSayThatOneIsAlone = 15;
         var threads = new Threads();
-        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         var lane = factory.Create("test", capacity: 8, batchMax: 8, threads, LaneRunPolicy.LoneCallers);
         factory.Start();
         PostUntil(lane, () => threads.Last == Environment.CurrentManagedThreadId);
@@ -366,7 +366,7 @@ public sealed class ThreadLaneTests
     public void Post_ToALaneThatWaitsForDisks_DoesNotRunOnASharedThread(LaneRunPolicy policy)
     {
         var threads = new Threads();
-        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         var disk = factory.Create("disk", capacity: 8, batchMax: 8, threads, policy);
         using var relay = new Relay { Next = disk };
         var first = factory.Create("first", capacity: 8, batchMax: 8, relay, LaneRunPolicy.AnyPoster);
@@ -387,7 +387,7 @@ public sealed class ThreadLaneTests
     [Fact]
     public void Post_ToALaneThatMayHangAndToAnother_TheOtherDoesNotWaitBehindIt()
     {
-        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         var store = new Threads();
         var consensus = new Threads();
         var both = new PostsToBoth(
@@ -438,7 +438,7 @@ public sealed class ThreadLaneTests
     {
         string? lost = null;
         var threads = new Threads();
-        using var factory = new ThreadLaneFactory((name, _) => lost = name, AlwaysBrief);
+        using var factory = new ThreadLaneFactory((name, _) => lost = name, _alwaysBrief);
         var lane = factory.Create("apply", capacity: 8, batchMax: 8, threads, LaneRunPolicy.AnyPoster);
         factory.Start();
         PostUntil(lane, () => threads.Last == Environment.CurrentManagedThreadId);

@@ -51,10 +51,10 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
                 options = options with
                 {
                     CacheAgeMax = TimeSpan.FromHours(1),
-                    AnswerTimeMax = Timeouts.Long,
-                    StopTime = Timeouts.Long,
-                    CloseTime = Timeouts.Long,
-                    Channel = options.Channel with { ConnectTimeout = Timeouts.Long },
+                    AnswerTimeMax = Timeouts.Longer,
+                    StopTime = Timeouts.Longer,
+                    CloseTime = Timeouts.Longer,
+                    Channel = options.Channel with { ConnectTimeout = Timeouts.Longer },
                 };
                 await command.ServeAsync(change(options), logger, onReady, stop);
             }
@@ -78,7 +78,7 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
     public Task StopAsync()
     {
         _stop.Cancel();
-        return _running.WaitAsync(Timeouts.Long);
+        return _running.WaitAsync(Timeouts.Longer);
     }
 
     public async ValueTask DisposeAsync()
@@ -102,7 +102,7 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
             .WriteTo.Sink(proxy)
             .CreateLogger();
         proxy._running = Task.Run(() => run(proxy.Address, logger, ready.SetResult, proxy._stop.Token));
-        await await Task.WhenAny(ready.Task, proxy._running).WaitAsync(Timeouts.Long);
+        await await Task.WhenAny(ready.Task, proxy._running).WaitAsync(Timeouts.Longer);
         return proxy;
     }
 }

@@ -10,7 +10,6 @@ internal static class Steps
     public const string Ours = "kvstore";
     public const string Etcd = "etcd";
 
-
     private static readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
     public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
@@ -21,7 +20,7 @@ internal static class Steps
     {
         try
         {
-            await call.WaitAsync(Timeouts.Long);
+            await call.WaitAsync(Timeouts.Longer);
             return GrpcStatus.OK;
         }
         catch (GrpcException failure)

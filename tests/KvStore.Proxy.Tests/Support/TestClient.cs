@@ -8,9 +8,9 @@ internal sealed class TestClient(string endpoint, CallerHeaders caller = default
     : IDisposable
 {
     public GrpcChannel Channel { get; } =
-        new(endpoint, new GrpcChannelOptions { Tls = tls, ConnectTimeout = Timeouts.Long });
+        new(endpoint, new GrpcChannelOptions { Tls = tls, ConnectTimeout = Timeouts.Longer });
 
-    private CallOptions Options => new() { Headers = caller.ToHeaders(), Timeout = 2 * Timeouts.Long };
+    private CallOptions Options => new() { Headers = caller.ToHeaders(), Timeout = 2 * Timeouts.Longer };
 
     public Task<T> CallAsync<T>(string path, IMessage request, MessageParser<T> answers)
         where T : IMessage<T> =>

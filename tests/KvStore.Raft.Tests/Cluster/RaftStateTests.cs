@@ -5,7 +5,7 @@ namespace KvStore.Raft.Tests;
 /// <summary>Tests how a starting member handles the state on its disks.</summary>
 public sealed class RaftStateTests
 {
-    private static readonly Membership Three = Membership.OfVoters(new MemberId(1), new MemberId(2), new MemberId(3));
+    private static readonly Membership _three = Membership.OfVoters(new MemberId(1), new MemberId(2), new MemberId(3));
 
     // R10, checked at start: the log ends before the commit index in the hard state.
     [Fact]
@@ -52,7 +52,7 @@ public sealed class RaftStateTests
     [Fact]
     public void Start_EntriesOfALaterTermThanTheHardState_RaiseTheTerm()
     {
-        var state = RaftState.Founding(Three) with
+        var state = RaftState.Founding(_three) with
         {
             Entries = [new LogEntry(new Term(5), new LogIndex(2), LogEntryKind.Command, default)],
         };
@@ -66,7 +66,7 @@ public sealed class RaftStateTests
                     new RaftOptions { Self = new MemberId(1) },
                     RaftState.Joining() with
                     {
-                        Membership = Three,
+                        Membership = _three,
                     },
                     new Prng(1)
                 )
@@ -76,7 +76,7 @@ public sealed class RaftStateTests
 
     [Fact]
     public void Start_WithImpossibleOptions_BreaksAnInvariant() =>
-        Invoking(() => new RaftCore(new RaftOptions { Self = MemberId.None }, RaftState.Founding(Three), new Prng(1)))
+        Invoking(() => new RaftCore(new RaftOptions { Self = MemberId.None }, RaftState.Founding(_three), new Prng(1)))
             .Should()
             .ThrowExactly<InvariantBrokenException>();
 
@@ -93,7 +93,7 @@ public sealed class RaftStateTests
 
     private static RaftCore Start(ulong commit, ulong applied, int entries)
     {
-        var state = RaftState.Founding(Three) with
+        var state = RaftState.Founding(_three) with
         {
             HardState = new HardState(new Term(2), MemberId.None, new LogIndex(commit)),
             Applied = new LogIndex(applied),

@@ -17,7 +17,7 @@ internal sealed class TestMember
     private HardState _diskState;
     private SnapshotMetadata _diskStart;
     private (LogIndex Index, Membership Membership) _flushed;
-    private ulong _lives;
+    private ulong _starts;
 
     public TestMember(RaftOptions options, RaftState initial, ulong seed)
     {
@@ -203,7 +203,7 @@ internal sealed class TestMember
             Applied = AppliedIndex,
             Membership = Membership,
         };
-        Core = new RaftCore(_options, state, new Prng(_seed + (++_lives * 1000003)));
+        Core = new RaftCore(_options, state, new Prng(_seed + (++_starts * 1000003)));
     }
 
     /// <summary>

@@ -23,7 +23,7 @@ internal sealed class SafetyChecker
         Assert.True(core.Term >= term, "a term went back");
         Assert.True(core.CommitIndex >= commit, "a commit index went back");
         OneLeaderPerTerm(core, member.Id);
-        CommittedIsOne(core, commit);
+        CommittedEntriesAgree(core, commit);
         LogsMatch(core, seen);
         _last[member.Id] = (core.Term, core.CommitIndex, core.CommitIndex);
     }
@@ -61,7 +61,7 @@ internal sealed class SafetyChecker
         }
     }
 
-    private void CommittedIsOne(RaftCore core, LogIndex before)
+    private void CommittedEntriesAgree(RaftCore core, LogIndex before)
     {
         for (
             var index = LogIndex.Max(before, core.FirstIndex.Previous).Next;

@@ -48,7 +48,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Log_RandomAppendsCutsAndCompactions_IsTheListItShouldBe()
+    public void Log_RandomAppendsCutsAndCompactions_EqualsTheModel()
     {
         var prng = new Prng(7);
         var log = NewLog();

@@ -14,7 +14,7 @@ public sealed class QuorumTests
         for (var round = 0; round < Rounds; round++)
         {
             var values = RandomValues(prng, prng.Below(10));
-            Majority.Reached([.. values]).Should().Be(DumbReached(values));
+            Majority.Reached([.. values]).Should().Be(BruteForceReached(values));
         }
     }
 
@@ -26,7 +26,7 @@ public sealed class QuorumTests
         {
             var incoming = RandomValues(prng, prng.Below(6));
             var outgoing = RandomValues(prng, prng.Below(6));
-            var expected = Math.Min(DumbReached(incoming), DumbReached(outgoing));
+            var expected = Math.Min(BruteForceReached(incoming), BruteForceReached(outgoing));
             Joint.Reached([.. incoming], [.. outgoing]).Should().Be(expected);
         }
     }
@@ -38,7 +38,7 @@ public sealed class QuorumTests
         for (var round = 0; round < Rounds; round++)
         {
             var ballots = RandomBallots(prng, prng.Below(8));
-            Majority.Tally(ballots).Should().Be(DumbTally(ballots));
+            Majority.Tally(ballots).Should().Be(BruteForceTally(ballots));
         }
     }
 
@@ -50,8 +50,8 @@ public sealed class QuorumTests
         {
             var incoming = RandomBallots(prng, prng.Below(6));
             var outgoing = RandomBallots(prng, prng.Below(6));
-            var first = DumbTally(incoming);
-            var second = DumbTally(outgoing);
+            var first = BruteForceTally(incoming);
+            var second = BruteForceTally(outgoing);
             var expected =
                 first == VoteResult.Lost || second == VoteResult.Lost ? VoteResult.Lost
                 : first == VoteResult.Won && second == VoteResult.Won ? VoteResult.Won
@@ -70,13 +70,13 @@ public sealed class QuorumTests
     public void Reached_KnownVoters_IsAsCountedByHand(ulong[] values, ulong expected) =>
         Majority.Reached(values).Should().Be(expected);
 
-    private static ulong DumbReached(ulong[] values) =>
+    private static ulong BruteForceReached(ulong[] values) =>
         values.Length == 0
             ? ulong.MaxValue
             : values.Append(0UL).Where(value => values.Count(other => other >= value) * 2 > values.Length).Max();
 
     // An election is won or lost only if the missing ballots cannot change the result.
-    private static VoteResult DumbTally(Ballot[] ballots)
+    private static VoteResult BruteForceTally(Ballot[] ballots)
     {
         var granted = ballots.Count(ballot => ballot == Ballot.Granted);
         var missing = ballots.Count(ballot => ballot == Ballot.Missing);

@@ -21,8 +21,8 @@ public sealed class AuditClusterTests
     private const string Secret = "canary-";
     private const string Expiring = "expiring";
 
-    private static readonly int Seed = Setting("KVSTORE_SEED", 1);
-    private static readonly int Calls = Setting("KVSTORE_AUDIT", 30);
+    private static readonly int _seed = Setting("KVSTORE_SEED", 1);
+    private static readonly int _calls = Setting("KVSTORE_AUDIT", 30);
 
     /// <summary>The users of acknowledged deletes, by revision.</summary>
     private readonly ConcurrentDictionary<long, string> _deleters = new();
@@ -43,7 +43,7 @@ public sealed class AuditClusterTests
         await PutExpiringKeyAsync(first);
 
         await Task.WhenAll([
-            .. users.Select((user, i) => RunAsync(cluster, user.Member, user.Name, new Random((Seed * 10) + i))),
+            .. users.Select((user, i) => RunAsync(cluster, user.Member, user.Name, new Random((_seed * 10) + i))),
             MoveLeaderAsync(cluster),
         ]);
         var history = await HistoryAsync(first);
@@ -52,7 +52,7 @@ public sealed class AuditClusterTests
 
         var lines = cluster.Members.SelectMany(member => ReadTrail(folder.Combine(member.Name), member.Name)).ToList();
         TestContext.Current.TestOutputHelper!.WriteLine(
-            $"seed {Seed}: {history.Count} revisions, {lines.Count(line => line["resolves"] is not null)} applied after their call ended"
+            $"seed {_seed}: {history.Count} revisions, {lines.Count(line => line["resolves"] is not null)} applied after their call ended"
         );
         // A call that was given up may still be applied after the history was read.
         var changes = lines
@@ -84,10 +84,10 @@ public sealed class AuditClusterTests
     private static async Task UntilWrittenAsync(ProcessCluster cluster, ServerProcess member, string path)
     {
         using var channel = cluster.Connect(member);
-        await RepeatAsync(channel, "KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("last") });
+        await RetryAsync(channel, "KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("last") });
         await Until.TrueAsync(
             () => WholeLines(path).Any(line => Text(line, "key") == "last" && line["index"] is not null),
-            Timeouts.Long,
+            Timeouts.Longer,
             interval: TimeSpan.FromMilliseconds(50)
         );
     }
@@ -98,7 +98,7 @@ public sealed class AuditClusterTests
     private static async Task UnlockByJsonAsync(ProcessCluster cluster, ServerProcess member)
     {
         using var http = GatewayTlsTests.Client(cluster);
-        using var patience = new CancellationTokenSource(Timeouts.Long);
+        using var patience = new CancellationTokenSource(Timeouts.Longer);
         await Until.TrueAsync(
             IsUnlockedAsync,
             interval: TimeSpan.FromMilliseconds(50),
@@ -168,7 +168,7 @@ public sealed class AuditClusterTests
     private async Task RunAsync(ProcessCluster cluster, ServerProcess member, string user, Random random)
     {
         using var channel = cluster.Connect(member);
-        var login = await RepeatAsync(
+        var login = await RetryAsync(
             channel,
             "Auth/Authenticate",
             new AuthenticateRequest { Name = user, Password = Secret }
@@ -176,7 +176,7 @@ public sealed class AuditClusterTests
         var headers = new Metadata { { "token", AuthenticateResponse.Parser.ParseFrom(login.Span).Token } };
         var answered = 0;
         var failures = 0;
-        while (answered < Calls)
+        while (answered < _calls)
         {
             var (method, request) = Draw(random, Bytes(Secret + user));
             var timeout =
@@ -201,7 +201,7 @@ public sealed class AuditClusterTests
                 // The history tells whether the call took effect. After many failures, a read waits until there is a
                 // leader.
                 if (failures % 10 == 0)
-                    await RepeatAsync(channel, "KV/Range", new RangeRequest { Key = Bytes("a") });
+                    await RetryAsync(channel, "KV/Range", new RangeRequest { Key = Bytes("a") });
             }
         }
     }
@@ -255,23 +255,23 @@ public sealed class AuditClusterTests
     {
         foreach (var user in users)
         {
-            await RepeatAsync(channel, "Auth/UserAdd", new AuthUserAddRequest { Name = user, Password = Secret });
-            await RepeatAsync(
+            await RetryAsync(channel, "Auth/UserAdd", new AuthUserAddRequest { Name = user, Password = Secret });
+            await RetryAsync(
                 channel,
                 "Auth/UserGrantRole",
                 new AuthUserGrantRoleRequest { User = user, Role = "root" }
             );
         }
 
-        await RepeatAsync(channel, "Auth/AuthEnable", new AuthEnableRequest());
+        await RetryAsync(channel, "Auth/AuthEnable", new AuthEnableRequest());
     }
 
     private static async Task PutExpiringKeyAsync(GrpcChannel channel)
     {
         // On a busy machine, the lease may expire before the put.
         var lease = 100;
-        do await RepeatAsync(channel, "Lease/LeaseGrant", new LeaseGrantRequest { ID = ++lease, TTL = 1 });
-        while ((await RepeatAsync(channel, "KV/Put", new PutRequest { Key = Bytes(Expiring), Lease = lease })).IsEmpty);
+        do await RetryAsync(channel, "Lease/LeaseGrant", new LeaseGrantRequest { ID = ++lease, TTL = 1 });
+        while ((await RetryAsync(channel, "KV/Put", new PutRequest { Key = Bytes(Expiring), Lease = lease })).IsEmpty);
     }
 
     private static async Task MoveLeaderAsync(ProcessCluster cluster)
@@ -280,9 +280,9 @@ public sealed class AuditClusterTests
         {
             using var channel = cluster.Connect(member);
             var list = MemberListResponse.Parser.ParseFrom(
-                (await RepeatAsync(channel, "Cluster/MemberList", new MemberListRequest())).Span
+                (await RetryAsync(channel, "Cluster/MemberList", new MemberListRequest())).Span
             );
-            await RepeatAsync(
+            await RetryAsync(
                 channel,
                 "Maintenance/MoveLeader",
                 new MoveLeaderRequest { TargetID = list.Members.First(other => other.ID != list.Header.MemberId).ID }
@@ -296,11 +296,11 @@ public sealed class AuditClusterTests
     private static async Task<SortedDictionary<long, List<Event>>> HistoryAsync(GrpcChannel channel)
     {
         var now = RangeResponse.Parser.ParseFrom(
-            (await RepeatAsync(channel, "KV/Range", new RangeRequest { Key = Bytes(Expiring) })).Span
+            (await RetryAsync(channel, "KV/Range", new RangeRequest { Key = Bytes(Expiring) })).Span
         );
         var last = now.Header.Revision;
         var awaitsExpiry = now.Count > 0;
-        using var watch = channel.OpenStream(GrpcPaths.Watch, new CallOptions { Timeout = Timeouts.Long });
+        using var watch = channel.OpenStream(GrpcPaths.Watch, new CallOptions { Timeout = Timeouts.Longer });
         await watch.WriteAsync(
             new WatchRequest
             {
@@ -333,9 +333,9 @@ public sealed class AuditClusterTests
     /// <summary>
     /// Retries a call that fails during an election. The answer is empty for "exists", "not found" and "not leader".
     /// </summary>
-    private static async Task<ReadOnlyMemory<byte>> RepeatAsync(GrpcChannel channel, string method, IMessage request)
+    private static async Task<ReadOnlyMemory<byte>> RetryAsync(GrpcChannel channel, string method, IMessage request)
     {
-        using var patience = new CancellationTokenSource(Timeouts.Long);
+        using var patience = new CancellationTokenSource(Timeouts.Longer);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
         while (true)
         {
@@ -344,7 +344,7 @@ public sealed class AuditClusterTests
                 return await channel.UnaryAsync(
                     GrpcPaths.EtcdPackage + method,
                     request.ToByteArray(),
-                    new CallOptions { Timeout = Timeouts.Long }
+                    new CallOptions { Timeout = Timeouts.Longer }
                 );
             }
             catch (GrpcException refused) when (refused.Code is StatusCode.FailedPrecondition or StatusCode.NotFound)

@@ -16,8 +16,8 @@ internal sealed class AutoCluster : IDisposable
     /// <summary>With a shorter election timeout, a leader on a busy machine does not last for a replacement.</summary>
     public const int ElectionMillisWhenBusy = 600;
 
-    private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(60) };
-    private static readonly CallOptions Brief = new() { Timeout = TimeSpan.FromSeconds(10) };
+    private static readonly HttpClient _http = new() { Timeout = TimeSpan.FromSeconds(60) };
+    private static readonly CallOptions _brief = new() { Timeout = TimeSpan.FromSeconds(10) };
 
     private readonly ProcessCluster _cluster;
 
@@ -116,7 +116,7 @@ internal sealed class AutoCluster : IDisposable
     {
         try
         {
-            using var answer = await Http.GetAsync(new Uri($"http://127.0.0.1:{_probePorts[index]}{path}"));
+            using var answer = await _http.GetAsync(new Uri($"http://127.0.0.1:{_probePorts[index]}{path}"));
             return (answer.StatusCode, await answer.Content.ReadAsStringAsync());
         }
         catch (HttpRequestException)
@@ -134,12 +134,7 @@ internal sealed class AutoCluster : IDisposable
         try
         {
             var request = new MemberListRequest { Linearizable = true };
-            var list = await channel.UnaryAsync(
-                GrpcPaths.MemberList,
-                request,
-                MemberListResponse.Parser,
-                Brief
-            );
+            var list = await channel.UnaryAsync(GrpcPaths.MemberList, request, MemberListResponse.Parser, _brief);
             return list.Members.Count(static member => !member.IsLearner && member.ClientURLs.Count > 0) == voters;
         }
         catch (GrpcException)
@@ -155,7 +150,7 @@ internal sealed class AutoCluster : IDisposable
                 Running.FirstOrDefault(static member => member.Process.HasExited) is { } ended
                     ? throw new InvalidOperationException($"{ended.Name} has exited before {what}\n{Logs}")
                     : condition(),
-            Timeouts.Recovery,
+            Timeouts.Longest,
             interval,
             details: () => Logs,
             what: what

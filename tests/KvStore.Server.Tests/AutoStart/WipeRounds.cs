@@ -1,4 +1,3 @@
-using KvStore.Testing;
 using System.Diagnostics;
 using System.Net;
 using System.Text.RegularExpressions;
@@ -6,6 +5,7 @@ using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
@@ -18,7 +18,7 @@ internal sealed partial class WipeRounds : IAsyncDisposable
     /// <summary>About the number of election timeouts until the leader removes a wiped member.</summary>
     private const int TimeoutsUntilRemoval = 4;
 
-    private static readonly int[] All = [0, 1, 2];
+    private static readonly int[] _all = [0, 1, 2];
 
     private readonly AutoCluster _cluster;
     private readonly Random _chance;
@@ -35,7 +35,7 @@ internal sealed partial class WipeRounds : IAsyncDisposable
         _cluster = cluster;
         _chance = chance;
         _output = output;
-        _channel = cluster.Connect(All);
+        _channel = cluster.Connect(_all);
         _load = new PutLoad(_channel, writers: 2, putsPerSecond: 40);
         _load.Start();
     }
@@ -58,15 +58,15 @@ internal sealed partial class WipeRounds : IAsyncDisposable
     public async Task WipeDuringTheFirstStartAsync()
     {
         _story.Add("first start");
-        foreach (var member in All)
+        foreach (var member in _all)
             Start(member);
         if (_chance.Next(5) > 0)
-            await UntilStepAsync("founded", () => All.Any(_cluster.HasLog));
+            await UntilStepAsync("founded", () => _all.Any(_cluster.HasLog));
         await PauseAsync(timeoutsMax: 3);
         await MayCutOffAsync();
         var victim = _chance.Next(3);
         await WipeAsync(victim);
-        var othersHaveData = All.Where(member => member != victim).All(_cluster.HasLog);
+        var othersHaveData = _all.Where(member => member != victim).All(_cluster.HasLog);
         await SettleAsync(othersHaveData ? Expected.Serves : Expected.Either);
         // In half of the clusters, the operator forgets to remove --allow-founding.
         _allowsFounding = _chance.Next(2) == 0;
@@ -110,7 +110,7 @@ internal sealed partial class WipeRounds : IAsyncDisposable
             case 1:
                 // With --allow-founding, three empty members are a first installation.
                 _allowsFounding = false;
-                await WipeAsync(All);
+                await WipeAsync(_all);
                 await SettleAsync(Expected.Waits);
                 break;
             default:
@@ -136,7 +136,7 @@ internal sealed partial class WipeRounds : IAsyncDisposable
     private async Task UntilSomeStepAsync(int victim)
     {
         int Successors() =>
-            All.Where(member => member != victim)
+            _all.Where(member => member != victim)
                 .Sum(member => _cluster[member].Process.Errors.AsSpan().Count("\"added-peer-peer-urls\":[]"));
 
         switch (_isPartitioned ? 0 : _chance.Next(3))
@@ -233,22 +233,22 @@ internal sealed partial class WipeRounds : IAsyncDisposable
 
     private async Task<bool> AreThreeVotersAsync()
     {
-        foreach (var member in All)
+        foreach (var member in _all)
         {
             if ((await _cluster.ProbeAsync(member, "/readyz")).Status != HttpStatusCode.OK)
                 return false;
         }
 
-        return (await Task.WhenAll(All.Select(member => _cluster.HasVotersAsync(member, 3)))).All(static has => has);
+        return (await Task.WhenAll(_all.Select(member => _cluster.HasVotersAsync(member, 3)))).All(static has => has);
     }
 
     /// <summary>True if each member without data has heard from all voters, and has found no majority.</summary>
     private async Task<bool> DoEmptyMembersWaitAsync()
     {
-        var empty = All.Where(member => !_cluster.HasLog(member));
+        var empty = _all.Where(member => !_cluster.HasLog(member));
         var probes = await Task.WhenAll(empty.Select(member => _cluster.ProbeAsync(member, "/readyz")));
         // A reason is out of date if it names a member as empty that has started since.
-        var started = All.Where(_cluster.HasLog).Select(member => _cluster[member].Name).ToList();
+        var started = _all.Where(_cluster.HasLog).Select(member => _cluster[member].Name).ToList();
         return probes.Length > 0
             && probes.All(probe =>
                 probe.Text.Contains("no majority", StringComparison.Ordinal)
@@ -268,7 +268,7 @@ internal sealed partial class WipeRounds : IAsyncDisposable
             RangeEnd = ByteString.CopyFromUtf8("writer0"),
             KeysOnly = true,
         };
-        foreach (var member in All)
+        foreach (var member in _all)
         {
             var answer = await _cluster.CallAsync(member, GrpcPaths.Range, request, RangeResponse.Parser);
             var stored = answer.Kvs.ToDictionary(static kv => kv.Key.ToStringUtf8(), static kv => kv.ModRevision);
@@ -282,7 +282,7 @@ internal sealed partial class WipeRounds : IAsyncDisposable
     /// </summary>
     private async Task AssertNothingIsServedAsync()
     {
-        int[] empty = [.. All.Where(member => !_cluster.HasLog(member))];
+        int[] empty = [.. _all.Where(member => !_cluster.HasLog(member))];
         await Awaiting(() => _channel.PutAsync("key", "value", TimeSpan.FromSeconds(1)))
             .Should()
             .ThrowAsync<GrpcException>();

@@ -75,7 +75,7 @@ public sealed class AuthClusterTests
         (await RefusalAsync(channels[2], GrpcPaths.Put, Put("secret"), token: null)).Should().Be(Denied);
         foreach (var channel in channels)
             channel.Dispose();
-        await AssertNobodyWroteAsync(cluster, Canary);
+        await AssertSecretIsNotLeakedAsync(cluster, Canary);
     }
 
     private static async Task PrepareAsync(GrpcChannel channel)
@@ -169,7 +169,7 @@ public sealed class AuthClusterTests
     }
 
     /// <summary>TOB-012, CVE-2021-28235: a password is in no file of a member's, and in nothing it prints.</summary>
-    private static async Task AssertNobodyWroteAsync(ProcessCluster cluster, string secret)
+    private static async Task AssertSecretIsNotLeakedAsync(ProcessCluster cluster, string secret)
     {
         var searched = 0L;
         foreach (var member in cluster.Members)
@@ -210,7 +210,7 @@ public sealed class AuthClusterTests
         using var call = channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
             GrpcPaths.LeaseKeepAlive,
             LeaseKeepAliveResponse.Parser,
-            new CallOptions { Timeout = Timeouts.Long }
+            new CallOptions { Timeout = Timeouts.Longer }
         );
         try
         {
@@ -244,7 +244,7 @@ public sealed class AuthClusterTests
             new CallOptions
             {
                 Headers = headers,
-                Timeout = Timeouts.Long,
+                Timeout = Timeouts.Longer,
                 Repeat = RepeatRule.IfUnavailable,
             }
         );

@@ -20,7 +20,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
     private const long WriteBytesPerSecond = 4 * Mega;
     private const long LinkBytesPerSecond = 20 * Mega;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(15);
 
     private readonly FaultyLink[] _relays = [.. FreePorts.Take(4).Select(static port => new FaultyLink(port))];
     private readonly TestFolder _disks = new();
@@ -143,14 +143,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
             try
             {
                 var options = new CallOptions { Timeout = TimeSpan.FromSeconds(5) };
-                return (
-                        await channel.UnaryAsync(
-                            GrpcPaths.Status,
-                            new StatusRequest(),
-                            StatusResponse.Parser,
-                            options
-                        )
-                    )
+                return (await channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser, options))
                         .Header
                         .Revision >= earlier;
             }
@@ -164,7 +157,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
     private async Task UntilAsync(string what, Func<Task<bool>> isDone)
     {
         var clock = Stopwatch.StartNew();
-        await Until.TrueAsync(isDone, Patience, TimeSpan.FromMilliseconds(250), what: what);
+        await Until.TrueAsync(isDone, _timeout, TimeSpan.FromMilliseconds(250), what: what);
         output.WriteLine($"{what} took {clock.Elapsed.TotalSeconds:F0} s");
     }
 

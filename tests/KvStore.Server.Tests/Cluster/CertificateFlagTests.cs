@@ -140,10 +140,5 @@ public sealed class CertificateFlagTests
         );
 
     private static Task<StatusResponse> StatusAsync(GrpcChannel channel) =>
-        channel.UnaryAsync(
-            GrpcPaths.Status,
-            new StatusRequest(),
-            StatusResponse.Parser,
-            new CallOptions()
-        );
+        channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser, new CallOptions());
 }

@@ -13,7 +13,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class CertificateRotationTests
 {
-
     [Fact]
     public async Task AuthorityAndCertificates_ReplacedUnderLoad_NobodyNotices()
     {
@@ -28,16 +27,16 @@ public sealed class CertificateRotationTests
             File.Copy(Now(name), Path.Combine(before, name));
 
         using var channel = cluster.Connect(cluster.Members);
-        using var load = new PutLoad(channel, writers: 4, putsPerSecond: 200, attemptLimit: Timeouts.Long);
+        using var load = new PutLoad(channel, writers: 4, putsPerSecond: 200, attemptLimit: Timeouts.Longer);
         load.Start();
-        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Longer);
 
         Replace(
             Now("ca.crt"),
             await File.ReadAllTextAsync(Now("ca.crt")) + await File.ReadAllTextAsync(Next("ca.crt"))
         );
         await AssertAllServeAsync(cluster);
-        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Longer);
 
         foreach (var name in cluster.Members.Select(member => member.Name).Append("client"))
         {
@@ -48,11 +47,11 @@ public sealed class CertificateRotationTests
         }
 
         await AssertAllServeAsync(cluster);
-        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Longer);
         // From here on, clients trust only the new CA. A successful call proves that the member uses a new certificate.
         Replace(Now("ca.crt"), await File.ReadAllTextAsync(Next("ca.crt")));
         await AssertAllServeAsync(cluster);
-        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Longer);
         load.Failures.Should().Be(0);
 
         foreach (var member in cluster.Members)
@@ -73,7 +72,7 @@ public sealed class CertificateRotationTests
         await restarted.KillAsync();
         restarted.Start();
         await restarted.UntilReadyAsync();
-        await load.UntilAcknowledgedAsync(300, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(300, Timeouts.Longer);
         await load.StopAsync();
         await cluster.AssertHoldsAsync(load.Acknowledged);
     }
@@ -107,7 +106,7 @@ public sealed class CertificateRotationTests
     }
 
     [Fact]
-    public async Task Rubbish_InPlaceOfACertificate_KeepsTheOneBeforeAndIsSaidOnce()
+    public async Task InvalidCertificateFile_KeepsTheOldCertificate_AndIsLoggedOnce()
     {
         using var cluster = await ProcessCluster.StartWithTlsAsync(1);
         Replace(Path.Combine(cluster.Certificates, "m1.crt"), "rubbish");
@@ -131,7 +130,7 @@ public sealed class CertificateRotationTests
                 GrpcPaths.Status,
                 new StatusRequest(),
                 StatusResponse.Parser,
-                new CallOptions { Timeout = Timeouts.Long }
+                new CallOptions { Timeout = Timeouts.Longer }
             );
         }
     }

@@ -10,7 +10,7 @@ namespace KvStore.Server.Tests;
 /// </summary>
 internal static class ClusterQuestions
 {
-    private static readonly CallOptions Patient = new() { Timeout = Timeouts.Long };
+    private static readonly CallOptions _patient = new() { Timeout = Timeouts.Longer };
 
     public static Task<PutResponse> PutAsync(
         this GrpcChannel channel,
@@ -22,7 +22,7 @@ internal static class ClusterQuestions
             GrpcPaths.Put,
             new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) },
             PutResponse.Parser,
-            limit is { } time ? new CallOptions { Timeout = time } : Patient
+            limit is { } time ? new CallOptions { Timeout = time } : _patient
         );
 
     public static Task<RangeResponse> GetAsync(this GrpcChannel channel, string key, TimeSpan? limit = null) =>
@@ -30,7 +30,7 @@ internal static class ClusterQuestions
             GrpcPaths.Range,
             new RangeRequest { Key = ByteString.CopyFromUtf8(key) },
             RangeResponse.Parser,
-            limit is { } time ? new CallOptions { Timeout = time } : Patient
+            limit is { } time ? new CallOptions { Timeout = time } : _patient
         );
 
     public static Task<MemberListResponse> MembersAsync(this GrpcChannel channel) =>
@@ -38,7 +38,7 @@ internal static class ClusterQuestions
             GrpcPaths.MemberList,
             new MemberListRequest { Linearizable = true },
             MemberListResponse.Parser,
-            Patient
+            _patient
         );
 
     /// <summary>
@@ -61,7 +61,7 @@ internal static class ClusterQuestions
                 Key = ByteString.CopyFromUtf8("writer/"),
                 RangeEnd = ByteString.CopyFromUtf8("writer0"),
             };
-            var answer = await channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser, Patient);
+            var answer = await channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser, _patient);
             var stored = answer.Kvs.ToDictionary(
                 kv => kv.Key.ToStringUtf8(),
                 kv => kv.ModRevision,
@@ -80,7 +80,7 @@ internal static class ClusterQuestions
                 GrpcPaths.HashKv,
                 new HashKVRequest { Revision = revision },
                 HashKVResponse.Parser,
-                Patient
+                _patient
             );
             hashes.Add((hash.Hash, hash.HashRevision));
         }
@@ -92,7 +92,7 @@ internal static class ClusterQuestions
     public static Task UntilLoggedAsync(this ServerProcess member, string text) =>
         Until.TrueAsync(
             () => member.Process.Errors.Contains(text, StringComparison.Ordinal),
-            Timeouts.Long,
+            Timeouts.Longer,
             interval: TimeSpan.FromMilliseconds(20),
             details: () => $"'{text}' is not in the log of {member.Name}:\n{member.Process.Errors}"
         );

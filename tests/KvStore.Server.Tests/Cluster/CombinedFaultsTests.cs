@@ -57,11 +57,7 @@ public sealed class CombinedFaultsTests
         using var channel = cluster.Connect(member);
         try
         {
-            var status = await channel.UnaryAsync(
-                GrpcPaths.Status,
-                new StatusRequest(),
-                StatusResponse.Parser
-            );
+            var status = await channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
             return status.Leader == 0;
         }
         catch (GrpcException)

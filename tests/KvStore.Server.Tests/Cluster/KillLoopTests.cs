@@ -20,8 +20,8 @@ public sealed class KillLoopTests(ITestOutputHelper output)
     /// </summary>
     private const int PutsBetween = 100;
 
-    private static readonly TimeSpan GapOfKilledLeader = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan GapOfStoppedLeader = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _gapOfKilledLeader = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _gapOfStoppedLeader = TimeSpan.FromSeconds(1);
 
     [Fact]
     public async Task KilledInTurnUnderLoad_NothingAcknowledgedIsLost()
@@ -31,7 +31,7 @@ public sealed class KillLoopTests(ITestOutputHelper output)
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, Writers, PutsPerSecond);
         load.Start();
-        await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
+        await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Shorter);
 
         for (var i = 0; i < kills; i++)
         {
@@ -39,17 +39,17 @@ public sealed class KillLoopTests(ITestOutputHelper output)
             var victim = i % 2 == 0 ? await cluster.LeaderAsync() : cluster.Members[i / 2 % 3];
             load.TakeLongestGap();
             await victim.KillAsync();
-            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Shorter);
             var gap = load.TakeLongestGap();
             output.WriteLine($"kill {i + 1}: {victim.Name}, longest gap {gap.TotalMilliseconds:f0} ms");
             gap.Should()
                 .BeLessThanOrEqualTo(
-                    GapOfKilledLeader,
+                    _gapOfKilledLeader,
                     $"after killing {victim.Name}: no put was acknowledged for {gap}"
                 );
             victim.Start();
             await victim.UntilReadyAsync();
-            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Shorter);
         }
 
         await load.StopAsync();
@@ -66,18 +66,18 @@ public sealed class KillLoopTests(ITestOutputHelper output)
         load.Start();
         for (var i = 0; i < 3; i++)
         {
-            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Shorter);
             var leader = await cluster.LeaderAsync();
             load.TakeLongestGap();
             leader.Process.Signal(ChildProcess.SignalTerminate);
             await leader.Process.WaitForExitAsync(TimeSpan.FromSeconds(2));
             leader.Process.ExitCode.Should().Be(0);
-            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Short);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Shorter);
             var gap = load.TakeLongestGap();
             output.WriteLine($"stop {i + 1}: {leader.Name}, longest gap {gap.TotalMilliseconds:f0} ms");
             gap.Should()
                 .BeLessThanOrEqualTo(
-                    GapOfStoppedLeader,
+                    _gapOfStoppedLeader,
                     $"after stopping {leader.Name}: no put was acknowledged for {gap}"
                 );
             leader.Start();

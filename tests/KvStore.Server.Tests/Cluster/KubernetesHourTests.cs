@@ -27,21 +27,21 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
     /// </summary>
     private const double Spread = 1.1;
 
-    private static readonly string? Nodes = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_NODES");
-    private static readonly TimeSpan Duration = TimeSpan.FromMinutes(
+    private static readonly string? _nodes = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_NODES");
+    private static readonly TimeSpan _duration = TimeSpan.FromMinutes(
         int.Parse(
             Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_MINUTES") ?? "60",
             CultureInfo.InvariantCulture
         )
     );
 
-    private static readonly TimeSpan Period = Duration / Periods;
-    private static readonly CallOptions Patient = new() { Timeout = TimeSpan.FromMinutes(5) };
+    private static readonly TimeSpan _period = _duration / Periods;
+    private static readonly CallOptions _patient = new() { Timeout = TimeSpan.FromMinutes(5) };
 
     private readonly TestFolder _backups = new();
     private readonly Stopwatch _clock = new();
 
-    public static bool IsAskedFor => Nodes is not null;
+    public static bool IsAskedFor => _nodes is not null;
 
     private string[] Flags =>
         [
@@ -65,15 +65,15 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         var run = new KubernetesRun(
             new KubernetesPlan
             {
-                Model = KubernetesModel.Of(int.Parse(Nodes!, CultureInfo.InvariantCulture)),
+                Model = KubernetesModel.Of(int.Parse(_nodes!, CultureInfo.InvariantCulture)),
                 Prefix = "/registry/",
                 Channels = Connect(),
                 ListChannels = Connect(),
                 Options = CallOptions.None,
-                Period = Period,
-                Duration = Duration,
+                Period = _period,
+                Duration = _duration,
                 WarmUp = TimeSpan.Zero,
-                RestartAfter = Period,
+                RestartAfter = _period,
                 Seed = ulong.Parse(
                     Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1",
                     CultureInfo.InvariantCulture
@@ -160,7 +160,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
     {
         var samples = new List<Footprint>();
         using var seconds = new PeriodicTimer(TimeSpan.FromSeconds(1));
-        while (await seconds.WaitForNextTickAsync() && _clock.Elapsed < Period * period)
+        while (await seconds.WaitForNextTickAsync() && _clock.Elapsed < _period * period)
             samples.AddRange(cluster.Members.Select(member => Footprint.Of(cluster, member)));
         Footprint[] Each(Func<IEnumerable<double>, double> figure) =>
             [
@@ -188,12 +188,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
             {
                 using var channel = cluster.Connect(member);
                 await channel.GetAsync("any");
-                var answer = await channel.UnaryAsync(
-                    GrpcPaths.HashKv,
-                    request,
-                    HashKVResponse.Parser,
-                    Patient
-                );
+                var answer = await channel.UnaryAsync(GrpcPaths.HashKv, request, HashKVResponse.Parser, _patient);
                 return (answer.Hash, answer.HashRevision, answer.CompactRevision);
             })
         );
@@ -207,7 +202,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
     }
 
     private Task UntilPeriodAsync(double period) =>
-        Task.Delay(TimeSpan.FromTicks(Math.Max(((Period * period) - _clock.Elapsed).Ticks, 0)));
+        Task.Delay(TimeSpan.FromTicks(Math.Max(((_period * period) - _clock.Elapsed).Ticks, 0)));
 
     private void Say(string text) => output.WriteLine($"{_clock.Elapsed:h\\:mm\\:ss} {text}");
 

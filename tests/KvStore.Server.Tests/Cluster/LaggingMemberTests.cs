@@ -16,9 +16,8 @@ public sealed class LaggingMemberTests : IDisposable
     private const int Writers = 16;
     private const int PutsOfEach = 100;
 
-
     private readonly TestFolder _folder = new();
-    private readonly HttpClient _http = new() { Timeout = Timeouts.Long };
+    private readonly HttpClient _http = new() { Timeout = Timeouts.Longer };
     private readonly Socket _systemd = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
 
     public void Dispose()
@@ -45,8 +44,8 @@ public sealed class LaggingMemberTests : IDisposable
         late.Start();
         await UntilSaidReadyAsync();
         await late.KillAsync();
-        await first.UntilReadyAsync(Timeouts.Long);
-        await second.UntilReadyAsync(Timeouts.Long);
+        await first.UntilReadyAsync(Timeouts.Longer);
+        await second.UntilReadyAsync(Timeouts.Longer);
 
         var value = Convert.ToBase64String(new byte[10_000]);
         var written = await Task.WhenAll(
@@ -76,7 +75,7 @@ public sealed class LaggingMemberTests : IDisposable
     private async Task UntilSaidReadyAsync()
     {
         var said = new byte[100];
-        using var limit = new CancellationTokenSource(Timeouts.Long);
+        using var limit = new CancellationTokenSource(Timeouts.Longer);
         var length = await _systemd.ReceiveAsync(said, limit.Token);
         Encoding.ASCII.GetString(said, 0, length).Should().Be("READY=1");
     }

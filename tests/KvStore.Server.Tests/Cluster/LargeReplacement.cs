@@ -7,7 +7,7 @@ namespace KvStore.Server.Tests;
 /// <summary>`kvctl member replace` on a store whose snapshot takes minutes.</summary>
 internal static class LargeReplacement
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
+    private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(15);
 
     /// <summary>Returns how long the command took. The joiner must need exactly one snapshot.</summary>
     public static async Task<TimeSpan> ReplaceAsync(
@@ -23,11 +23,11 @@ internal static class LargeReplacement
             .ID.ToString("x", CultureInfo.InvariantCulture);
         var clock = Stopwatch.StartNew();
         using var command = cluster.Ctl().Start("member", "replace", id, peerUrl, "--name", joiner.Name);
-        await Until.TrueAsync(HasEnded, Patience, interval: TimeSpan.FromMilliseconds(250), details: () =>
+        await Until.TrueAsync(HasEnded, _timeout, interval: TimeSpan.FromMilliseconds(250), details: () =>
             command.Output + command.Errors
         );
 
-        await command.WaitForExitAsync(Patience);
+        await command.WaitForExitAsync(_timeout);
         command.ExitCode.Should().Be(0, command.Output + command.Errors);
         joiner.SnapshotsReceived().Should().Be(1, joiner.Process.Errors);
         cluster.Retire(old);

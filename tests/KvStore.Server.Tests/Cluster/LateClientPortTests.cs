@@ -27,7 +27,6 @@ public sealed class LateClientPortTests
 
     private const string Closed = "the client ports are not open yet";
 
-
     [Fact]
     public async Task MetricsPort_SaysReady_OnlyWhenTheClientPortIsOpen()
     {
@@ -52,12 +51,12 @@ public sealed class LateClientPortTests
         member.Start();
         await Until.TrueAsync(
             () => member.Process.Errors.Contains("the port is held", StringComparison.Ordinal),
-            Timeouts.Long
+            Timeouts.Longer
         );
 
-        await Until.TrueAsync(NamesTheClosedPortAsync, Timeouts.Long);
+        await Until.TrueAsync(NamesTheClosedPortAsync, Timeouts.Longer);
         await File.WriteAllTextAsync(folder.Combine("open"), "");
-        await Until.TrueAsync(IsReadyAsync, Timeouts.Long);
+        await Until.TrueAsync(IsReadyAsync, Timeouts.Longer);
 
         async Task<bool> NamesTheClosedPortAsync()
         {

@@ -11,13 +11,12 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class MemberReplaceTests
 {
-
     /// <summary>
     /// Covers a whole replacement by name, a repeat of the finished command, and the refusals. The replaced member
     /// exits by itself (C1). No other learner can join while the new member is a learner (C5).
     /// </summary>
     [Fact]
-    public async Task Replace_EndsWithThreeVoters_AndSaysSoAgain()
+    public async Task Replace_EndsWithThreeVoters_AndCanBeRepeated()
     {
         using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         var old = cluster.Members[0];
@@ -42,7 +41,7 @@ public sealed class MemberReplaceTests
         {
             await Until.TrueAsync(
                 () => command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"", StringComparison.Ordinal),
-                Timeouts.Long
+                Timeouts.Longer
             );
             command.Output.Should().Contain($"ETCD_NAME=\"{joiner.Name}\"");
             command.Output.Should().Contain($"{joiner.Name}={url}");
@@ -58,7 +57,7 @@ public sealed class MemberReplaceTests
                     )
                 );
             joiner.Start();
-            await command.WaitForExitAsync(Timeouts.Long);
+            await command.WaitForExitAsync(Timeouts.Longer);
             (command.ExitCode, command.Errors).Should().Be((0, ""));
             command.Output.Should().Contain(" is replaced by ");
         }
@@ -66,7 +65,7 @@ public sealed class MemberReplaceTests
         var members = (await channel.MembersAsync()).Members;
         members.Select(static member => member.Name).Order().Should().Equal("m2", "m3", "m4");
         members.Should().NotContain(static member => member.IsLearner);
-        await old.Process.WaitForExitAsync(Timeouts.Long);
+        await old.Process.WaitForExitAsync(Timeouts.Longer);
         old.Process.ExitCode.Should().Be(0);
         cluster.Retire(old);
         var again = await cluster.Ctl().RunAsync("member", "replace", old.Name, url);
@@ -104,7 +103,7 @@ public sealed class MemberReplaceTests
         await joiner.UntilReadyAsync();
         await Until.TrueAsync(
             async () => (await channel.MembersAsync()).Members.Count(static member => !member.IsLearner) == 4,
-            Timeouts.Long
+            Timeouts.Longer
         );
         (await channel.MembersAsync())
             .Members.Should()
@@ -149,7 +148,7 @@ public sealed class MemberReplaceTests
                             ProgressResponse.Parser
                         )
                     ).Members.All(static progress => progress.Member.IsLearner || progress.Active),
-                Timeouts.Long
+                Timeouts.Longer
             );
         }
 

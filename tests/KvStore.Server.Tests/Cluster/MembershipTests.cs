@@ -11,8 +11,7 @@ namespace KvStore.Server.Tests;
 public sealed class MembershipTests
 {
     /// <summary>A short log, so that a member that is away for a moment needs a snapshot.</summary>
-    private static readonly string[] ShortLog = ["--snapshot-count", "100", "--snapshot-catchup-entries", "50"];
-
+    private static readonly string[] _shortLog = ["--snapshot-count", "100", "--snapshot-catchup-entries", "50"];
 
     /// <summary>
     /// The transient error for a membership change while some member is too busy to answer within a second. The change
@@ -23,19 +22,19 @@ public sealed class MembershipTests
     [Fact]
     public async Task FollowerFarBehind_ComesBackBySnapshotUnderLoad()
     {
-        using var cluster = await ProcessCluster.StartWithTlsAsync(3, ShortLog);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, _shortLog);
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, writers: 20, putsPerSecond: 300);
         load.Start();
-        await load.UntilAcknowledgedAsync(200, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(200, Timeouts.Longer);
         var leader = await cluster.LeaderAsync();
         var follower = cluster.Members.First(member => member != leader);
         await follower.KillAsync();
-        await load.UntilAcknowledgedAsync(600, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(600, Timeouts.Longer);
         follower.Start();
         await follower.UntilReadyAsync();
         await follower.UntilLoggedAsync("installed a snapshot");
-        await load.UntilAcknowledgedAsync(300, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(300, Timeouts.Longer);
         await load.StopAsync();
         await cluster.AssertHoldsAsync(load.Acknowledged);
     }
@@ -59,9 +58,7 @@ public sealed class MembershipTests
         using var follower = cluster.Connect(cluster.Members.First(member => member != leader && member != joiner));
         var promote = new MemberPromoteRequest { ID = added.Member.ID };
         var tooEarly = (
-            await Awaiting(() =>
-                    follower.UnaryAsync(GrpcPaths.MemberPromote, promote, MemberPromoteResponse.Parser)
-                )
+            await Awaiting(() => follower.UnaryAsync(GrpcPaths.MemberPromote, promote, MemberPromoteResponse.Parser))
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).Which;
@@ -87,18 +84,18 @@ public sealed class MembershipTests
     [Fact]
     public async Task MemberAdded_CatchesUpBySnapshotAndEndsWhenRemoved()
     {
-        using var cluster = await ProcessCluster.StartWithTlsAsync(3, ShortLog);
+        using var cluster = await ProcessCluster.StartWithTlsAsync(3, _shortLog);
         // A member that nobody added is told so.
         var joiner = await cluster.MakeJoinerAsync();
         joiner.Start();
-        await joiner.Process.WaitForExitAsync(Timeouts.Long);
+        await joiner.Process.WaitForExitAsync(Timeouts.Longer);
         joiner.Process.ExitCode.Should().Be(1);
         joiner.Process.Errors.Should().Contain("member count is unequal");
 
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, writers: 20, putsPerSecond: 300);
         load.Start();
-        await load.UntilAcknowledgedAsync(700, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(700, Timeouts.Longer);
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
         var added = await ChangeAsync(
             channel,
@@ -112,7 +109,7 @@ public sealed class MembershipTests
         await joiner.UntilLoggedAsync("installed a snapshot");
         var listed = (await channel.MembersAsync()).Members.Single(member => member.ID == added.Member.ID);
         (listed.Name, listed.ClientURLs.Single()).Should().Be(("m4", $"https://127.0.0.1:{joiner.ClientPort}"));
-        await load.UntilAcknowledgedAsync(500, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(500, Timeouts.Longer);
         await load.StopAsync();
         await cluster.AssertHoldsAsync(load.Acknowledged);
 
@@ -127,13 +124,13 @@ public sealed class MembershipTests
             MemberRemoveResponse.Parser,
             Unhealthy
         );
-        await joiner.Process.WaitForExitAsync(Timeouts.Long);
+        await joiner.Process.WaitForExitAsync(Timeouts.Longer);
         joiner.Process.ExitCode.Should().Be(0);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
 
         // A removed member that restarts with its old data is refused again (C1).
         joiner.Start();
-        await joiner.Process.WaitForExitAsync(Timeouts.Long);
+        await joiner.Process.WaitForExitAsync(Timeouts.Longer);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
         (await channel.MembersAsync()).Members.Should().HaveCount(3);
     }
@@ -149,7 +146,7 @@ public sealed class MembershipTests
         await lost.KillAsync();
         Directory.Delete(cluster.Folder("m3"), recursive: true);
         lost.Start();
-        await lost.Process.WaitForExitAsync(Timeouts.Long);
+        await lost.Process.WaitForExitAsync(Timeouts.Longer);
         lost.Process.ExitCode.Should().Be(1);
         lost.Process.Errors.Should().Contain("has already been bootstrapped");
         using var channel = cluster.Connect(cluster.Members.Take(2));

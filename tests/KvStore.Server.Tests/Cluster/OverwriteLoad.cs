@@ -1,10 +1,10 @@
-using KvStore.Testing;
 using System.Diagnostics;
 using System.Globalization;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
@@ -17,8 +17,8 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
     private const int ValueBytes = 20_000;
     private const int Writers = 16;
 
-    private static readonly TimeSpan CompactInterval = TimeSpan.FromSeconds(5);
-    private static readonly CallOptions Patient = new() { Timeout = TimeSpan.FromMinutes(1) };
+    private static readonly TimeSpan _compactInterval = TimeSpan.FromSeconds(5);
+    private static readonly CallOptions _patient = new() { Timeout = TimeSpan.FromMinutes(1) };
 
     private readonly int _keys = (int)(storeBytes / ValueBytes);
     private readonly CancellationTokenSource _stop = new();
@@ -112,13 +112,13 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
     private async Task CompactAsync()
     {
         var old = Revision;
-        await Task.Delay(CompactInterval, _stop.Token);
+        await Task.Delay(_compactInterval, _stop.Token);
         if (Revision > old)
             await channel.UnaryAsync(
                 GrpcPaths.Compact,
                 new CompactionRequest { Revision = old },
                 CompactionResponse.Parser,
-                Patient
+                _patient
             );
     }
 
@@ -131,7 +131,7 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
             Key = ByteString.CopyFromUtf8(string.Create(CultureInfo.InvariantCulture, $"bulk/{key:d7}")),
             Value = UnsafeByteOperations.UnsafeWrap(value),
         };
-        var answer = await channel.UnaryAsync(GrpcPaths.Put, request, PutResponse.Parser, Patient);
+        var answer = await channel.UnaryAsync(GrpcPaths.Put, request, PutResponse.Parser, _patient);
         Interlocked.Exchange(ref _revision, answer.Header.Revision);
     }
 }

@@ -47,13 +47,13 @@ public sealed class PausedLeaderTests
 
         await over.CancelAsync();
         await Task.WhenAll(readers);
-        (await toOthers.GetAsync("counter", Timeouts.Long)).Header.RaftTerm.Should().BeGreaterThan(term);
+        (await toOthers.GetAsync("counter", Timeouts.Longer)).Header.RaftTerm.Should().BeGreaterThan(term);
     }
 
     /// <summary>Increments the counter until it has grown by Counted and the condition holds.</summary>
     private async Task CountAsync(GrpcChannel channel, Func<bool> isEnough)
     {
-        using var limit = new CancellationTokenSource(Timeouts.Long);
+        using var limit = new CancellationTokenSource(Timeouts.Longer);
         var goal = Interlocked.Read(ref _acknowledged) + Counted;
         for (var next = goal - Counted + 1; Interlocked.Read(ref _acknowledged) < goal || !isEnough(); next++)
         {
@@ -84,7 +84,7 @@ public sealed class PausedLeaderTests
             RangeResponse answer;
             try
             {
-                answer = await channel.GetAsync("counter", Timeouts.Long);
+                answer = await channel.GetAsync("counter", Timeouts.Longer);
             }
             catch (GrpcException)
             {

@@ -9,7 +9,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class RefusalTests
 {
-
     [Fact]
     public async Task ClientWithoutCertificate_IsRefusedAndLogged()
     {
@@ -65,6 +64,6 @@ public sealed class RefusalTests
             GrpcPaths.Status,
             new StatusRequest(),
             StatusResponse.Parser,
-            new CallOptions { Timeout = Timeouts.Brief }
+            new CallOptions { Timeout = Timeouts.Shortest }
         );
 }

@@ -21,7 +21,7 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
     /// <summary>A kill comes after a random number of puts, up to about as many as a whole replacement takes.</summary>
     private const int KilledAfterPutsMax = 500;
 
-    private static readonly TimeSpan GapMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _gapMax = TimeSpan.FromSeconds(3);
 
     [Fact]
     public async Task SomebodyKilledDuringAReplacement_EndsWithThreeMembersThatHoldEverything()
@@ -44,13 +44,13 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
                 string.Create(CultureInfo.InvariantCulture, $"{round:d3}/")
             );
             load.Start();
-            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Medium);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Usual);
             load.TakeLongestGap();
             var began = Stopwatch.GetTimestamp();
             using var replacement = new Replacement(cluster, old, await cluster.MakeJoinerAsync());
             var story = await replacement.RunAsync(victim, load, chance.Next(KilledAfterPutsMax));
             var took = Stopwatch.GetElapsedTime(began);
-            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Medium);
+            await load.UntilAcknowledgedAsync(PutsBetween, Timeouts.Usual);
             var gap = load.TakeLongestGap();
             await load.StopAsync();
             output.WriteLine(
@@ -59,7 +59,7 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
                     $"round {round + 1}: {old.Name} replaced in {took.TotalMilliseconds:f0} ms, {story}; longest gap {gap.TotalMilliseconds:f0} ms, {load.Acknowledged.Count} acknowledged, {load.Failures} with unknown outcome"
                 )
             );
-            gap.Should().BeLessThanOrEqualTo(GapMax, $"round {round + 1}: no put was acknowledged for {gap}");
+            gap.Should().BeLessThanOrEqualTo(_gapMax, $"round {round + 1}: no put was acknowledged for {gap}");
             await AssertThreeVotersAsync(cluster);
             foreach (var (key, revision) in load.Acknowledged)
                 acknowledged.Add(key, revision);
@@ -71,7 +71,7 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
         foreach (var member in replaced)
         {
             // Every replaced member exits by itself, even if it was killed and restarted with its old data (C1).
-            await member.Process.WaitForExitAsync(Timeouts.Medium);
+            await member.Process.WaitForExitAsync(Timeouts.Usual);
             member.Process.ExitCode.Should().Be(0);
         }
 

@@ -16,7 +16,7 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
     /// <summary>
     /// Held while the new member is killed or started, so that only the task that killed the member restarts it.
     /// </summary>
-    private readonly SemaphoreSlim _joinerTurn = new(1);
+    private readonly SemaphoreSlim _joinerPermit = new(1);
 
     private ChildProcess? _command;
     private int _commands;
@@ -56,17 +56,17 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
         );
     }
 
-    public void Dispose() => _joinerTurn.Dispose();
+    public void Dispose() => _joinerPermit.Dispose();
 
     private async Task<(int ExitCode, string Text)> CommandAsync(string[] words)
     {
         _commands++;
         using var command = cluster.Ctl().Start(words);
         _command = command;
-        await Until.TrueAsync(HasEndedAsync, Timeouts.Medium, interval: TimeSpan.FromMilliseconds(20), details: () =>
+        await Until.TrueAsync(HasEndedAsync, Timeouts.Usual, interval: TimeSpan.FromMilliseconds(20), details: () =>
             DescribeHang(command)
         );
-        await command.WaitForExitAsync(Timeouts.Medium);
+        await command.WaitForExitAsync(Timeouts.Usual);
         _command = null;
         return (command.ExitCode, command.Output + command.Errors);
 
@@ -74,7 +74,7 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
         {
             if (command.HasExited)
                 return true;
-            if (!await _joinerTurn.WaitAsync(Timeouts.Medium))
+            if (!await _joinerPermit.WaitAsync(Timeouts.Usual))
                 Assert.Fail(DescribeHang(command));
             if (
                 !joiner.WasStarted
@@ -86,7 +86,7 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
                 _joinerStarted.TrySetResult();
             }
 
-            _joinerTurn.Release();
+            _joinerPermit.Release();
             return false;
         }
     }
@@ -102,17 +102,17 @@ internal sealed class Replacement(ProcessCluster cluster, ServerProcess old, Ser
     private async Task<string> KillAsync(ReplacementVictim victim, PutLoad load, int afterPuts)
     {
         if (victim == ReplacementVictim.New)
-            await _joinerStarted.Task.WaitAsync(Timeouts.Medium);
-        await load.UntilAcknowledgedAsync(afterPuts, Timeouts.Medium);
+            await _joinerStarted.Task.WaitAsync(Timeouts.Usual);
+        await load.UntilAcknowledgedAsync(afterPuts, Timeouts.Usual);
         switch (victim)
         {
             case ReplacementVictim.Command when _command is { } running:
                 running.Signal(ChildProcess.SignalKill);
                 return "the command";
             case ReplacementVictim.New:
-                await _joinerTurn.WaitAsync();
+                await _joinerPermit.WaitAsync();
                 await RestartAsync(joiner);
-                _joinerTurn.Release();
+                _joinerPermit.Release();
                 return "the new one";
             case ReplacementVictim.Old:
                 await RestartAsync(old);

@@ -15,7 +15,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class StartingMemberTests
 {
-    private static readonly Metadata WantsLeader = new() { { "hasleader", "true" } };
+    private static readonly Metadata _wantsLeader = new() { { "hasleader", "true" } };
 
     /// <summary>
     /// A client whose watch requires a leader reconnects as soon as the member accepts it. It must never get "no
@@ -27,7 +27,7 @@ public sealed class StartingMemberTests
         using var cluster = await ProcessCluster.StartWithTlsAsync(3);
         foreach (var member in cluster.Members)
         {
-            using var limit = new CancellationTokenSource(Timeouts.Medium);
+            using var limit = new CancellationTokenSource(Timeouts.Usual);
             var (channel, watch) = await WatchAsync(cluster, member, limit.Token);
             await member.TerminateAsync();
             await Awaiting(async () => (await watch.MoveNextAsync(limit.Token)).Should().BeTrue())
@@ -67,7 +67,7 @@ public sealed class StartingMemberTests
         alone.Process.Errors.Should().NotContain("ready to serve");
 
         second.Start();
-        await alone.UntilReadyAsync(Timeouts.Medium);
+        await alone.UntilReadyAsync(Timeouts.Usual);
         (await ConnectAsync(alone)).Should().Be(SocketError.Success);
         await UntilAnsweredAsync(http, new Uri(metrics + "/health"), HttpStatusCode.OK);
 
@@ -99,7 +99,7 @@ public sealed class StartingMemberTests
             var watch = channel.Duplex<WatchRequest, WatchResponse>(
                 GrpcPaths.Watch,
                 WatchResponse.Parser,
-                new CallOptions { Headers = WantsLeader },
+                new CallOptions { Headers = _wantsLeader },
                 limit
             );
             try
@@ -128,7 +128,7 @@ public sealed class StartingMemberTests
 
     private static async Task UntilAnsweredAsync(HttpClient http, Uri url, HttpStatusCode status)
     {
-        using var limit = new CancellationTokenSource(Timeouts.Medium);
+        using var limit = new CancellationTokenSource(Timeouts.Usual);
         await Until.TrueAsync(IsAnsweredAsync, interval: TimeSpan.FromMilliseconds(20), cancellationToken: limit.Token);
 
         async Task<bool> IsAnsweredAsync()

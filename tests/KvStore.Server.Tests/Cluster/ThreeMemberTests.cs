@@ -6,7 +6,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ThreeMemberTests
 {
-
     [Fact]
     public async Task Leader_KilledUnderLoad_Returns_AndNothingAcknowledgedIsLost()
     {
@@ -19,11 +18,11 @@ public sealed class ThreeMemberTests
         using var channel = cluster.Connect(cluster.Members);
         using var load = new PutLoad(channel, writers: 20, putsPerSecond: 400);
         load.Start();
-        await load.UntilAcknowledgedAsync(300, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(300, Timeouts.Longer);
 
         var leader = await cluster.LeaderAsync();
         await leader.KillAsync();
-        await load.UntilAcknowledgedAsync(300, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(300, Timeouts.Longer);
         leader.Start();
         await leader.UntilReadyAsync();
 

@@ -15,7 +15,7 @@ public sealed class WrongDataTests : IDisposable
 {
     private const string HasHistory = "the cluster's history has an ID";
 
-    private static readonly RangeRequest Serializable = new()
+    private static readonly RangeRequest _serializable = new()
     {
         Key = ByteString.CopyFromUtf8("k"),
         Serializable = true,
@@ -163,7 +163,7 @@ public sealed class WrongDataTests : IDisposable
         await removed.TerminateAsync();
         await RemoveAsync(id);
         removed.Start();
-        await removed.Process.WaitForExitAsync(Timeouts.Medium);
+        await removed.Process.WaitForExitAsync(Timeouts.Usual);
         await KillAsync(_members[..2]);
 
         await AssertRemovedAsync(removed);
@@ -355,18 +355,12 @@ public sealed class WrongDataTests : IDisposable
 
         (await StatusAsync(survivor)).Errors.Should().Equal("etcdserver: no leader");
         using var channel = Connect(survivor);
-        (await channel.UnaryAsync(GrpcPaths.Range, Serializable, RangeResponse.Parser))
+        (await channel.UnaryAsync(GrpcPaths.Range, _serializable, RangeResponse.Parser))
             .Kvs.Single()
             .Value.ToStringUtf8()
             .Should()
             .Be("kept");
-        (
-            await channel.UnaryAsync(
-                GrpcPaths.MemberList,
-                new MemberListRequest(),
-                MemberListResponse.Parser
-            )
-        )
+        (await channel.UnaryAsync(GrpcPaths.MemberList, new MemberListRequest(), MemberListResponse.Parser))
             .Members.Should()
             .HaveCount(3);
         (await channel.UnaryAsync(GrpcPaths.HashKv, new HashKVRequest(), HashKVResponse.Parser))
@@ -401,7 +395,7 @@ public sealed class WrongDataTests : IDisposable
         var leader = await Until.ResultAsync(
             async () => (await StatusAsync(_members[0])).Leader,
             id => id != named && id != 0,
-            Timeouts.Medium,
+            Timeouts.Usual,
             interval: TimeSpan.FromMilliseconds(20)
         );
 
@@ -437,7 +431,7 @@ public sealed class WrongDataTests : IDisposable
     private static async Task AssertRemovedAsync(ServerProcess member)
     {
         member.Start();
-        await member.Process.WaitForExitAsync(Timeouts.Medium);
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
         member.Process.ExitCode.Should().Be(0);
         member.Process.Errors.Should().Contain("permanently removed").And.NotContain("opened the member");
         member.Process.Errors.Should().NotContain("member trust");
@@ -445,7 +439,7 @@ public sealed class WrongDataTests : IDisposable
 
     private static async Task AssertStopsAsync(ServerProcess member, string reason)
     {
-        await member.Process.WaitForExitAsync(Timeouts.Medium);
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
         member.Process.ExitCode.Should().Be(1);
         member.Process.Errors.Should().Contain(reason).And.NotContain("ready to serve");
     }
@@ -454,7 +448,7 @@ public sealed class WrongDataTests : IDisposable
     {
         using var channel = Connect(member);
         (
-            await Awaiting(() => channel.UnaryAsync(GrpcPaths.Range, Serializable, RangeResponse.Parser))
+            await Awaiting(() => channel.UnaryAsync(GrpcPaths.Range, _serializable, RangeResponse.Parser))
                 .Should()
                 .ThrowExactlyAsync<GrpcException>()
         ).WithMessage("etcdserver: no leader");
@@ -478,13 +472,13 @@ public sealed class WrongDataTests : IDisposable
             ]);
 
     private static GrpcChannel Connect(ServerProcess member) =>
-        new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Timeouts.Medium });
+        new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Timeouts.Usual });
 
     /// <summary>A busy machine may cause an election, so the put is retried.</summary>
     private static async Task PutAsync(ServerProcess member, string value)
     {
         using var channel = Connect(member);
-        var put = new PutRequest { Key = Serializable.Key, Value = ByteString.CopyFromUtf8(value) };
+        var put = new PutRequest { Key = _serializable.Key, Value = ByteString.CopyFromUtf8(value) };
         await channel.UnaryAsync(
             GrpcPaths.Put,
             put,
@@ -496,7 +490,7 @@ public sealed class WrongDataTests : IDisposable
     private static async Task<string> GetAsync(ServerProcess member)
     {
         using var channel = Connect(member);
-        var range = new RangeRequest { Key = Serializable.Key };
+        var range = new RangeRequest { Key = _serializable.Key };
         var answer = await channel.UnaryAsync(
             GrpcPaths.Range,
             range,

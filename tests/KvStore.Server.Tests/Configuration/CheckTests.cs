@@ -11,7 +11,7 @@ public sealed class CheckTests : IDisposable
     private readonly TestFolder _folder = new();
     private readonly int[] _ports = FreePorts.Take(2);
 
-    private string Sound =>
+    private string ValidSettings =>
         FormattableString.Invariant(
             $"""
             ETCD_DATA_DIR={_folder.Path}/data
@@ -61,7 +61,7 @@ public sealed class CheckTests : IDisposable
     [InlineData("ETCD_AUDIT_LOG=HERE", 1, "error: --audit-log: HERE is a directory")]
     [InlineData("ETCD_CONFIG_FILE=HERE/env", 1, "error: --config-file: HERE/env: line 1")]
     [InlineData("ETCD_LISTEN_METRICS_URLS=unix://HERE/socket", 0, "ok: ")]
-    public void Setting_IsJudged_AndNothingIsCreated(string line, int exitCode, string finding)
+    public void Setting_IsChecked_AndNothingIsCreated(string line, int exitCode, string finding)
     {
         var (code, output) = Check(line);
         output.Should().Contain(finding.Replace("HERE", _folder.Path, StringComparison.Ordinal));
@@ -76,7 +76,7 @@ public sealed class CheckTests : IDisposable
             await TestCertificates.MakeAsync(_folder.Path, what.Split(' '));
         await TestCertificates.MakeAsync(_folder.Combine("other"), "ca");
         string Tls(string client, string peer) =>
-            Sound.Replace("http:", "https:", StringComparison.Ordinal)
+            ValidSettings.Replace("http:", "https:", StringComparison.Ordinal)
             + $"""
                 ETCD_CERT_FILE=HERE/{client}.crt
                 ETCD_KEY_FILE=HERE/{client}.key
@@ -169,7 +169,7 @@ public sealed class CheckTests : IDisposable
     {
         File.WriteAllText(
             _folder.Combine("env"),
-            Sound + lines.Replace("HERE", _folder.Path, StringComparison.Ordinal) + "\n"
+            ValidSettings + lines.Replace("HERE", _folder.Path, StringComparison.Ordinal) + "\n"
         );
         using var output = new StringWriter();
         // With --env-file, the process's own environment variables are ignored.

@@ -73,7 +73,7 @@ public sealed class ConfigFileTests : IDisposable
     [InlineData("")]
     [InlineData("# nothing\n")]
     [InlineData("null")]
-    public void Nothing_MeansTheDefaults(string content) =>
+    public void EmptyFile_GivesTheDefaults(string content) =>
         Read(["--config-file", Write(content)]).Name.Should().Be("default");
 
     [Fact]

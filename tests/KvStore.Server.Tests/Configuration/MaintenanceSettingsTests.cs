@@ -28,7 +28,7 @@ public sealed class MaintenanceSettingsTests
     [InlineData("periodic", "99999999999999")]
     [InlineData("revision", "-5")]
     [InlineData("revision", "-10m")]
-    public void Retention_ThatMeansNothing_IsRefused(string mode, string retention)
+    public void Retention_ThatIsInvalid_IsRefused(string mode, string retention)
     {
         var refused = Invoking(() => Read($"--auto-compaction-mode={mode}", $"--auto-compaction-retention={retention}"))
             .Should()

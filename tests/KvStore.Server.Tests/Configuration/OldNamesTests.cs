@@ -78,7 +78,7 @@ public sealed partial class OldNamesTests
     }
 
     [Fact]
-    public async Task EveryFlagOfTheProgramBeside_IsKnown()
+    public async Task EveryFlagOfTheInstalledEtcd_IsKnown()
     {
         var names = await NamesOfEtcdAsync();
         names.Count.Should().BeGreaterThan(100, "the help text was read");
@@ -90,7 +90,7 @@ public sealed partial class OldNamesTests
 
     /// <summary>The flags of the v2 API have no row in flags.txt, because etcd 3.6 removed them.</summary>
     [Fact]
-    public async Task EveryFlagOfTheProgramBeside_IsARowOfTheContract()
+    public async Task EveryFlagOfTheInstalledEtcd_IsARowOfTheContract()
     {
         var rows = ContractTable
             .Read("flags.txt")

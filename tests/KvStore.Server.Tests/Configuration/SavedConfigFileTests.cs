@@ -314,7 +314,7 @@ public sealed class SavedConfigFileTests : IDisposable
 
     /// <summary>A directory that exists is used under its exact name, however odd that name is.</summary>
     [Fact]
-    public void DataDirectory_WithAnOddNameThatExists_IsThatOne()
+    public void DataDirectory_WithAnOddNameThatExists_IsUsed()
     {
         var odd = Directory.CreateDirectory(_folder.Combine("“Mu\u0308ller” – 1")).FullName;
         Read(text => Utf8(text.Replace(_folder.Combine("Müller"), odd, StringComparison.Ordinal)))

@@ -79,7 +79,7 @@ public sealed class TypedValueTests
     /// If the quotation marks were once taken literally, the member's data is in a directory whose name includes them.
     /// </summary>
     [Fact]
-    public void Variable_ThatNamesADirectoryWithTheMarks_IsThatDirectory() =>
+    public void Variable_ThatNamesADirectoryWithQuotes_IsThatDirectory() =>
         AssertIsThatDirectory($"\"kvstore-test-{Guid.NewGuid()}\"");
 
     [Fact]

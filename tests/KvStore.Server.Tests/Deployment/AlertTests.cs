@@ -9,19 +9,19 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed partial class AlertTests
 {
-    private static readonly string Guide = File.ReadAllText(Path.Combine(Checkout.Root, "docs/troubleshoot/index.md"));
-    private static readonly string Rules = File.ReadAllText(
+    private static readonly string _guide = File.ReadAllText(Path.Combine(Checkout.Root, "docs/troubleshoot/index.md"));
+    private static readonly string _rules = File.ReadAllText(
         Path.Combine(Checkout.Root, "deploy/monitoring/alerts.yml")
     );
 
     [Fact]
     public void EveryAlert_NamesItsPartOfTheGuide()
     {
-        var alerts = Alert().Matches(Rules).Select(match => match.Groups[1].Value).ToArray();
-        var runbooks = Runbook().Matches(Rules).Select(match => match.Groups[1].Value).ToArray();
+        var alerts = Alert().Matches(_rules).Select(match => match.Groups[1].Value).ToArray();
+        var runbooks = Runbook().Matches(_rules).Select(match => match.Groups[1].Value).ToArray();
         alerts.Should().NotBeEmpty();
         runbooks.Should().Equal(alerts.Select(AnchorOf));
-        var described = Guide[Guide.IndexOf("\n## Alerts\n", StringComparison.Ordinal)..];
+        var described = _guide[_guide.IndexOf("\n## Alerts\n", StringComparison.Ordinal)..];
         SubHeading().Matches(described).Select(match => match.Groups[1].Value).Should().Equal(alerts);
     }
 
@@ -67,10 +67,10 @@ public sealed partial class AlertTests
     public void LinksInsideTheGuide_LeadToHeadings()
     {
         var anchors = Heading()
-            .Matches(Guide)
+            .Matches(_guide)
             .Select(match => AnchorOf(match.Groups[1].Value))
             .ToHashSet(StringComparer.Ordinal);
-        Link().Matches(Guide).Select(match => match.Groups[1].Value).Except(anchors).Should().BeEmpty();
+        Link().Matches(_guide).Select(match => match.Groups[1].Value).Except(anchors).Should().BeEmpty();
     }
 
     // Makes a heading's anchor as GitHub does: lower case, hyphens for spaces, and no other punctuation.

@@ -10,7 +10,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed partial class DeploymentTests(SharedHttpMember shared)
 {
-    private static readonly string Folder = Path.Combine(Checkout.Root, "deploy");
+    private static readonly string _folder = Path.Combine(Checkout.Root, "deploy");
 
     public static TheoryData<string> FilesOfSettings { get; } =
     ["docker/Dockerfile", "compose/compose.yaml", "kubernetes/statefulset.yaml", "systemd/kvstore.env"];
@@ -20,7 +20,7 @@ public sealed partial class DeploymentTests(SharedHttpMember shared)
     public void Settings_AreFlagsWithEffect(string file)
     {
         var names = Variable()
-            .Matches(File.ReadAllText(Path.Combine(Folder, file)))
+            .Matches(File.ReadAllText(Path.Combine(_folder, file)))
             .Select(match => match.Groups[1].Value)
             .Distinct()
             .ToArray();
@@ -40,8 +40,8 @@ public sealed partial class DeploymentTests(SharedHttpMember shared)
         var text = await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics"));
         var exposed = Exposed().Matches(text).Select(match => match.Groups[1].Value).ToHashSet(StringComparer.Ordinal);
 
-        var queries = Queries(await File.ReadAllTextAsync(Path.Combine(Folder, "monitoring", "dashboard.json")))
-            .Append(await File.ReadAllTextAsync(Path.Combine(Folder, "monitoring", "alerts.yml")));
+        var queries = Queries(await File.ReadAllTextAsync(Path.Combine(_folder, "monitoring", "dashboard.json")))
+            .Append(await File.ReadAllTextAsync(Path.Combine(_folder, "monitoring", "alerts.yml")));
         var named = queries
             .SelectMany(query => Metric().Matches(query).Select(match => Suffix().Replace(match.Value, "")))
             .Distinct()

@@ -10,7 +10,7 @@ namespace KvStore.Server.Tests;
 /// </summary>
 internal sealed class FakeKubernetesApi : IAsyncDisposable
 {
-    private static readonly Dictionary<string, string[]> Kinds = new()
+    private static readonly Dictionary<string, string[]> _kinds = new()
     {
         ["v1"] = ["ConfigMap", "Node", "PersistentVolumeClaim", "Pod", "Secret", "Service"],
         ["apps/v1"] = ["StatefulSet"],
@@ -66,8 +66,8 @@ internal sealed class FakeKubernetesApi : IAsyncDisposable
                 minor = "30",
                 gitVersion = "v1.30.0",
             },
-            ["api"] => new { versions = Kinds.Keys.Take(1) },
-            ["apis"] => new { groups = Kinds.Keys.Skip(1).Select(Group) },
+            ["api"] => new { versions = _kinds.Keys.Take(1) },
+            ["apis"] => new { groups = _kinds.Keys.Skip(1).Select(Group) },
             ["api", "v1"] => Resources("v1"),
             ["apis", var group, "v1"] => Resources(group + "/v1"),
             [.., "namespaces", _, var resource] => ListOf(resource),
@@ -85,7 +85,7 @@ internal sealed class FakeKubernetesApi : IAsyncDisposable
         new
         {
             groupVersion,
-            resources = Kinds[groupVersion]
+            resources = _kinds[groupVersion]
                 .Select(static kind => new
                 {
                     name = ResourceOf(kind),
@@ -97,7 +97,7 @@ internal sealed class FakeKubernetesApi : IAsyncDisposable
     private JsonObject ListOf(string resource)
     {
         var matches =
-            from version in Kinds
+            from version in _kinds
             from name in version.Value
             where ResourceOf(name) == resource
             select (version.Key, name);

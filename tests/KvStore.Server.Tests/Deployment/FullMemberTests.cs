@@ -19,8 +19,8 @@ public sealed class FullMemberTests
     /// </summary>
     private const int StepMinutes = 30;
 
-    private static readonly string RulesPath = Path.Combine(Checkout.Root, "deploy/monitoring/alerts.yml");
-    private static readonly string Rules = File.ReadAllText(RulesPath);
+    private static readonly string _rulesPath = Path.Combine(Checkout.Root, "deploy/monitoring/alerts.yml");
+    private static readonly string _rules = File.ReadAllText(_rulesPath);
 
     [Fact]
     public async Task Quota_Figures_AndAlerts_AgreeUntilTheSpaceIsBack()
@@ -159,7 +159,7 @@ public sealed class FullMemberTests
     private static string AlertTest((MetricsPage Page, string[] Alerts)[] steps)
     {
         var text = new StringBuilder(
-            $"rule_files: ['{RulesPath}']\nevaluation_interval: 1m\ntests:\n- interval: 1m\n  input_series:\n"
+            $"rule_files: ['{_rulesPath}']\nevaluation_interval: 1m\ntests:\n- interval: 1m\n  input_series:\n"
         );
         foreach (
             var sample in steps
@@ -200,7 +200,7 @@ public sealed class FullMemberTests
     /// Skips samples that would only slow promtool down: metrics that no rule uses, and gRPC counters that stay zero.
     /// </summary>
     private static bool MattersTo((MetricsPage Page, string[] Alerts)[] steps, string sample) =>
-        Rules.Contains(sample.Split('{')[0], StringComparison.Ordinal)
+        _rules.Contains(sample.Split('{')[0], StringComparison.Ordinal)
         && (!sample.StartsWith("grpc_", StringComparison.Ordinal) || steps.Any(step => step.Page[sample] > 0));
 
     private static string Labelled(string sample, string labels) =>

@@ -12,7 +12,7 @@ internal static class HelmChart
     /// </summary>
     public const string NoKeys = "tls.source=cert-manager,tls.issuer.name=ca";
 
-    private static readonly string Folder = Path.Combine(Checkout.Root, "deploy/helm/kvstore");
+    private static readonly string _folder = Path.Combine(Checkout.Root, "deploy/helm/kvstore");
 
     public static string Helm
     {
@@ -52,7 +52,7 @@ internal static class HelmChart
         ((YamlSequenceNode)list).Select(static item => item.ToString());
 
     public static Task<ProcessResult> TemplateAsync(string release, params string[] options) =>
-        ChildProcess.RunAsync(Helm, ["template", release, Folder, "--namespace=prod", .. options]);
+        ChildProcess.RunAsync(Helm, ["template", release, _folder, "--namespace=prod", .. options]);
 
     /// <summary>Renders the chart, and returns its objects by "Kind/name".</summary>
     public static async Task<Dictionary<string, YamlMappingNode>> RenderAsync(string release, params string[] options)
@@ -77,7 +77,7 @@ internal static class HelmChart
             [
                 "install",
                 "kvstore",
-                Folder,
+                _folder,
                 "--namespace=prod",
                 values,
                 "--dry-run=server",

@@ -12,7 +12,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class HelmChartTests
 {
-    private static readonly string Everything =
+    private static readonly string _everything =
         "--values=" + Path.Combine(Checkout.Root, "tests/KvStore.Server.Tests/Deployment/helm-values.yaml");
 
     [Fact]
@@ -32,7 +32,7 @@ public sealed class HelmChartTests
     [Fact]
     public async Task Values_ArriveAsTheyAreWritten_InEveryPart()
     {
-        var (objects, _) = await InstallAsync(Everything);
+        var (objects, _) = await InstallAsync(_everything);
         var settings = Flags(objects["StatefulSet/kvstore"]);
         settings
             .Should()
@@ -94,7 +94,7 @@ public sealed class HelmChartTests
     [Fact]
     public async Task CaOfTheArchive_IsMountedWhereMembersLookForIt_WithoutItsKey()
     {
-        var pod = (await RenderAsync("kvstore", Everything))["StatefulSet/kvstore"]["spec"]["template"]["spec"];
+        var pod = (await RenderAsync("kvstore", _everything))["StatefulSet/kvstore"]["spec"]["template"]["spec"];
         Named(pod["containers"][0]["volumeMounts"], "archive-ca")["mountPath"]
             .ToString()
             .Should()
@@ -108,7 +108,7 @@ public sealed class HelmChartTests
     [Fact]
     public async Task ValuesForPods_ReachMembersAndJobs_AndLeaveTheSelectors()
     {
-        var (objects, _) = await InstallAsync(Everything);
+        var (objects, _) = await InstallAsync(_everything);
         var (set, backup) = (
             objects["StatefulSet/kvstore"]["spec"],
             objects["CronJob/kvstore-backup"]["spec"]["jobTemplate"]["spec"]
@@ -184,7 +184,7 @@ public sealed class HelmChartTests
     [Fact]
     public async Task NetworkPolicy_AdmitsOnlyMembersToThePeerPort_AndTheJobsAsClients()
     {
-        var (objects, _) = await InstallAsync(Everything);
+        var (objects, _) = await InstallAsync(_everything);
         string[] Admitted(string port) =>
             [
                 .. ((YamlSequenceNode)objects["NetworkPolicy/kvstore"]["spec"]["ingress"])

@@ -10,7 +10,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class KubernetesTests(SharedHttpMember shared)
 {
-    private static readonly string Folder = Path.Combine(Checkout.Root, "deploy/kubernetes");
+    private static readonly string _folder = Path.Combine(Checkout.Root, "deploy/kubernetes");
 
     [Fact]
     public void Manifests_AreThoseOfTheKustomization()
@@ -19,7 +19,7 @@ public sealed class KubernetesTests(SharedHttpMember shared)
             .Select(node => node.ToString())
             .Order(StringComparer.Ordinal);
         var there = Directory
-            .EnumerateFiles(Folder, "*.yaml")
+            .EnumerateFiles(_folder, "*.yaml")
             .Select(file => Path.GetFileName(file))
             .Where(name => name != "kustomization.yaml");
         listed.Should().Equal(there.Order(StringComparer.Ordinal));
@@ -175,7 +175,7 @@ public sealed class KubernetesTests(SharedHttpMember shared)
     private static IEnumerable<YamlNode> Documents(string file)
     {
         var stream = new YamlStream();
-        using var reader = new StreamReader(Path.Combine(Folder, file));
+        using var reader = new StreamReader(Path.Combine(_folder, file));
         stream.Load(reader);
         return stream.Documents.Select(document => document.RootNode);
     }

@@ -9,7 +9,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed partial class PeerPortTests
 {
-    private static readonly string[] FilesOfSettings =
+    private static readonly string[] _filesOfSettings =
     [
         "systemd/kvstore.env",
         "kubernetes/settings.yaml",
@@ -20,7 +20,7 @@ public sealed partial class PeerPortTests
     [Fact]
     public async Task ShippedSettings_RefuseAClientsCertificate_AndMembersConnect()
     {
-        var names = FilesOfSettings.Select(file =>
+        var names = _filesOfSettings.Select(file =>
             AllowedName().Match(File.ReadAllText(Path.Combine(Checkout.Root, "deploy", file))).Groups[1].Value
         );
         var name = names.Distinct().Should().ContainSingle().Which;

@@ -17,12 +17,12 @@ public sealed class SystemdUnitTests
     /// </summary>
     private const int ExposureMax = 20;
 
-    private static readonly string Unit = Path.Combine(Checkout.Root, "deploy/systemd/kvstore.service");
+    private static readonly string _unit = Path.Combine(Checkout.Root, "deploy/systemd/kvstore.service");
 
     [Fact]
     public void KeyLines_AreThere()
     {
-        var lines = File.ReadAllLines(Unit);
+        var lines = File.ReadAllLines(_unit);
         string[] needed =
         [
             "Type=notify",
@@ -51,7 +51,7 @@ public sealed class SystemdUnitTests
         var unit = folder.Combine("kvstore.service");
         await File.WriteAllTextAsync(
             unit,
-            (await File.ReadAllTextAsync(Unit)).Replace(
+            (await File.ReadAllTextAsync(_unit)).Replace(
                 "ExecStart=kvstore",
                 "ExecStart=" + Checkout.Server,
                 StringComparison.Ordinal

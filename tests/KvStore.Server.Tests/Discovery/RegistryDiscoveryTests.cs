@@ -47,7 +47,7 @@ public sealed class RegistryDiscoveryTests
                 );
 
             members[3].Start();
-            await members[3].Process.WaitForExitAsync(Timeouts.Long);
+            await members[3].Process.WaitForExitAsync(Timeouts.Longer);
             members[3].Process.ExitCode.Should().Be(1);
             members[3].Process.Errors.Should().Contain("failed to join discovery cluster (discovery: cluster is full)");
 
@@ -65,7 +65,7 @@ public sealed class RegistryDiscoveryTests
     }
 
     [Fact]
-    public async Task SizeThatIsNone_EndsTheStart()
+    public async Task MissingOrInvalidSize_EndsTheStart()
     {
         // TOB-014: the cluster size from the discovery service must be validated.
         using var folder = new TestFolder();
@@ -84,7 +84,7 @@ public sealed class RegistryDiscoveryTests
                 await registry.Kv.PutAsync(Folder + "_config/size", size);
             using var member = Member(folder, "m" + size, service);
             member.Start();
-            await member.Process.WaitForExitAsync(Timeouts.Long);
+            await member.Process.WaitForExitAsync(Timeouts.Longer);
             (size, member.Process.ExitCode).Should().Be((size, 1));
             member.Process.Errors.Should().Contain($"failed to join discovery cluster ({reason})");
         }
@@ -121,7 +121,7 @@ public sealed class RegistryDiscoveryTests
 
         using var stranger = Member(folder, "m1", service);
         stranger.Start();
-        await UntilSaidAsync(stranger, "retry connecting to discovery service");
+        await UntilLogContainsAsync(stranger, "retry connecting to discovery service");
         await stranger.KillAsync();
         using var member = stranger.With("--discovery-user", "finder", "--discovery-password", "secret");
         member.Start();
@@ -171,7 +171,7 @@ public sealed class RegistryDiscoveryTests
         await service.KillAsync();
         using var member = Member(folder, "m1", service);
         member.Start();
-        await UntilSaidAsync(member, "retry connecting to discovery service");
+        await UntilLogContainsAsync(member, "retry connecting to discovery service");
         service.Start();
         await member.UntilReadyAsync();
     }
@@ -219,10 +219,10 @@ public sealed class RegistryDiscoveryTests
         );
     }
 
-    private static Task UntilSaidAsync(ServerProcess member, string words) =>
+    private static Task UntilLogContainsAsync(ServerProcess member, string words) =>
         Until.TrueAsync(
             () => member.Process.Errors.Contains(words, StringComparison.Ordinal),
-            Timeouts.Long,
+            Timeouts.Longer,
             TimeSpan.FromMilliseconds(20)
         );
 }

@@ -55,7 +55,7 @@ public sealed class SearchListTests
     /// The name server refuses both attempts for the first search domain, so the lookup must go on to the next domain.
     /// </summary>
     [Fact]
-    public async Task Domain_ThatTheServerRefuses_IsNotTheLast()
+    public async Task Domain_ThatTheServerRefuses_IsSkipped()
     {
         using var names = new NameServer { RefusedFirst = 2 };
         names.Add("_etcd-server._tcp.etcd.svc.cluster.local", ("127.0.0.1", 2380));

@@ -9,7 +9,6 @@ namespace KvStore.Server.Tests;
 /// <summary>Bootstrap from DNS, against a name server of the test's own.</summary>
 public sealed class SrvDiscoveryTests : IDisposable
 {
-
     private const string Refused =
         "no name server answers for _etcd-server._tcp.example.com: the name server answered with code 2";
 
@@ -27,7 +26,7 @@ public sealed class SrvDiscoveryTests : IDisposable
     public async Task Records_ByUdp_AreRead()
     {
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 2380), ("b.example.com", 7));
-        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Timeouts.Brief))
+        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Timeouts.Shortest))
             .Should()
             .Equal(
                 new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1),
@@ -40,14 +39,14 @@ public sealed class SrvDiscoveryTests : IDisposable
     {
         _names.CutsDatagrams = true;
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 2380));
-        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Timeouts.Brief))
+        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Timeouts.Shortest))
             .Should()
             .Equal(new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1));
     }
 
     [Fact]
     public async Task Name_ThatDoesNotExist_HasNoRecords() =>
-        (await Lookup.FindAsync("_etcd-server._tcp.nowhere", CancellationToken.None).WaitAsync(Timeouts.Brief))
+        (await Lookup.FindAsync("_etcd-server._tcp.nowhere", CancellationToken.None).WaitAsync(Timeouts.Shortest))
             .Should()
             .BeEmpty();
 
@@ -114,7 +113,7 @@ public sealed class SrvDiscoveryTests : IDisposable
         using var refusing = new NameServer { RefusedFirst = int.MaxValue };
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 1));
         var lookup = new DnsServiceLookup([refusing.Endpoint, _names.Endpoint]);
-        (await lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Timeouts.Brief))
+        (await lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Timeouts.Shortest))
             .Should()
             .Equal(new SrvRecord("a.example.com", 1, Priority: 1, Weight: 1));
         (refusing.Asked, _names.Asked).Should().Be((1, 1));
@@ -134,7 +133,7 @@ public sealed class SrvDiscoveryTests : IDisposable
     }
 
     [Fact]
-    public async Task NameServer_ThatRefusesOn_EndsTheStartInTime()
+    public async Task NameServer_ThatKeepsRefusing_EndsTheStartInTime()
     {
         _names.RefusedFirst = int.MaxValue;
         var exception = (await Awaiting(() => FindAsync()).Should().ThrowExactlyAsync<StartException>()).Which;
@@ -155,7 +154,7 @@ public sealed class SrvDiscoveryTests : IDisposable
         );
         return new SrvDiscovery(Lookup, _logger, new SkippedPauses())
             .FindAsync(options, options.DiscoveryDomain!, CancellationToken.None)
-            .WaitAsync(Timeouts.Brief);
+            .WaitAsync(Timeouts.Shortest);
     }
 
     private sealed class Lines : ILogEventSink

@@ -13,9 +13,8 @@ public sealed class DescriptorTests(ITestOutputHelper output)
     /// <summary>The member's hard limit of open files. The soft limit starts lower, and the member raises it.</summary>
     private const int Limit = 1024;
 
-
     [Fact]
-    public async Task MoreConnectionsThanDescriptors_AreClosedAndSaid_AndTheOthersServed()
+    public async Task ExcessConnections_AreClosedAndLogged_WhileOpenOnesAreServed()
     {
         using var folder = new TestFolder();
         using var http = new HttpClient();
@@ -66,7 +65,7 @@ public sealed class DescriptorTests(ITestOutputHelper output)
         line.Should().Contain("raise the open-files limit");
 
         // The closed connections freed file descriptors for new clients.
-        using var limit = new CancellationTokenSource(Timeouts.Long);
+        using var limit = new CancellationTokenSource(Timeouts.Longer);
         while (true)
         {
             using var late = await Http2Wire.TryConnectAsync(member.ClientPort);
@@ -82,7 +81,7 @@ public sealed class DescriptorTests(ITestOutputHelper output)
         using var folder = new TestFolder();
         using var member = Limited(folder, soft: 256, hard: 512);
         member.Start();
-        await member.Process.WaitForExitAsync(Timeouts.Long);
+        await member.Process.WaitForExitAsync(Timeouts.Longer);
         member.Process.ExitCode.Should().Be(1);
         member.Process.Errors.Should().Contain("the open-files limit of 512 is too low");
     }

@@ -32,7 +32,7 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     private const long GrownBytesOfDroppedMax = 150L << 20;
 
     /// <summary>The most processor time that an idle server may use in a quarter of a second.</summary>
-    private static readonly TimeSpan IdleMax = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _idleMax = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The call timeout of etcd's clients.</summary>
     private static readonly TimeSpan _slowestCallMax = TimeSpan.FromSeconds(5);
@@ -116,7 +116,7 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     {
         using var quarter = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
         var used = TimeSpan.MaxValue;
-        for (var i = 0; i < 40 && used > IdleMax; i++)
+        for (var i = 0; i < 40 && used > _idleMax; i++)
         {
             var before = member.Figures.Processor;
             await quarter.WaitForNextTickAsync();
@@ -126,6 +126,6 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
         output.WriteLine(
             $"afterwards {used.TotalMilliseconds:0} ms of processor in a quarter of a second, {member.Figures.Descriptors} descriptors, {member.Figures.ResidentBytes >> 20} MiB"
         );
-        used.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(IdleMax);
+        used.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(_idleMax);
     }
 }

@@ -12,9 +12,9 @@ internal static class Floods
     /// <summary>
     /// Limits of processor time, in microseconds. A dropped frame costs one or two, and a started call costs tens.
     /// </summary>
-    private const double Cheap = 20;
+    private const double FrameMicrosMax = 20;
 
-    private const double OfACall = 200;
+    private const double CallMicrosMax = 200;
 
     private static readonly byte[] _openRange = Http2Wire.Head(FloodedMember.Range);
     private static readonly byte[] _filler =
@@ -49,50 +49,58 @@ internal static class Floods
             // CVE-2023-44487: the client opens streams and resets them at once.
             ["RapidReset"] = new(
                 5000,
-                OfACall,
+                CallMicrosMax,
                 turn => [.. Open(turn), .. Http2Wire.Frame(Http2Frame.ResetStream, 0, Stream(turn), [0, 0, 0, 8])],
                 Fills: true
             ),
             // Like RapidReset, but a window update of zero makes the server reset each stream.
-            ["MadeYouReset"] = new(5000, OfACall, turn =>
+            ["MadeYouReset"] = new(5000, CallMicrosMax, turn =>
                 [.. Open(turn), .. Http2Wire.Frame(Http2Frame.WindowUpdate, 0, Stream(turn), [0, 0, 0, 0])]
             ),
             // CVE-2023-45288: endless CONTINUATION frames, with and without header fields.
             ["Continuation"] = Flood.Of(
                 500,
-                OfACall,
+                CallMicrosMax,
                 Http2Wire.Frame(Http2Frame.Headers, 0, 1, _openRange),
                 Http2Wire.Frame(Http2Frame.Continuation, 0, 1, _filler)
             ),
             ["EmptyContinuation"] = Flood.Of(
                 Many,
-                Cheap,
+                FrameMicrosMax,
                 Http2Wire.Frame(Http2Frame.Headers, 0, 1, _openRange),
                 Http2Wire.Frame(Http2Frame.Continuation, 0, 1, [])
             ),
-            ["HeaderBomb"] = new(500, 10 * OfACall, turn =>
+            ["HeaderBomb"] = new(500, 10 * CallMicrosMax, turn =>
                 Http2Wire.Frame(Http2Frame.Headers, Http2Frame.EndHeaders | Http2Frame.EndStream, Stream(turn), _bomb)
             ),
-            ["Settings"] = Flood.Of(Many, Cheap, Http2Wire.Frame(Http2Frame.Settings, 0, 0, [0, 4, 0, 1, 0, 0])),
-            ["Pings"] = Flood.Of(Many, Cheap, Http2Wire.Frame(Http2Frame.Ping, 0, 0, new byte[8])),
+            ["Settings"] = Flood.Of(
+                Many,
+                FrameMicrosMax,
+                Http2Wire.Frame(Http2Frame.Settings, 0, 0, [0, 4, 0, 1, 0, 0])
+            ),
+            ["Pings"] = Flood.Of(Many, FrameMicrosMax, Http2Wire.Frame(Http2Frame.Ping, 0, 0, new byte[8])),
             ["Pongs"] = Flood.Of(
                 Many,
-                Cheap,
+                FrameMicrosMax,
                 Http2Wire.Frame(Http2Frame.Ping, Http2Frame.Acknowledged, 0, new byte[8])
             ),
-            ["Priorities"] = new(Many, Cheap, turn => Http2Wire.Frame(2, 0, Stream(turn), new byte[5])),
-            ["WindowUpdates"] = Flood.Of(Many, Cheap, Http2Wire.Frame(Http2Frame.WindowUpdate, 0, 0, [0, 0, 0, 1])),
+            ["Priorities"] = new(Many, FrameMicrosMax, turn => Http2Wire.Frame(2, 0, Stream(turn), new byte[5])),
+            ["WindowUpdates"] = Flood.Of(
+                Many,
+                FrameMicrosMax,
+                Http2Wire.Frame(Http2Frame.WindowUpdate, 0, 0, [0, 0, 0, 1])
+            ),
             ["EmptyData"] = Flood.Of(
                 Many,
-                Cheap,
+                FrameMicrosMax,
                 Http2Wire.Frame(Http2Frame.Headers, Http2Frame.EndHeaders, 1, Http2Wire.Head(FloodedMember.Put)),
                 Http2Wire.Frame(Http2Frame.Data, 0, 1, [])
             ),
-            ["UnknownFrames"] = Flood.Of(Many, Cheap, Http2Wire.Frame(0x77, 0, 0, new byte[100])),
+            ["UnknownFrames"] = Flood.Of(Many, FrameMicrosMax, Http2Wire.Frame(0x77, 0, 0, new byte[100])),
             // 15,000 calls whose answers of 16 KB cannot be sent, because the client's flow-control windows are zero.
             ["AnswersNobodyTakes"] = new(
                 500,
-                2 * OfACall,
+                2 * CallMicrosMax,
                 turn =>
                     turn == 0
                         ? Http2Wire.Frame(Http2Frame.Settings, 0, 0, [0, 4, 0, 0, 0, 0])
@@ -102,7 +110,7 @@ internal static class Floods
             // 15,000 calls that announce a message of 64 KB, and stop after 1 KB.
             ["RequestsThatNeverEnd"] = new(
                 500,
-                2 * OfACall,
+                2 * CallMicrosMax,
                 turn =>
                     [
                         .. Open(turn),

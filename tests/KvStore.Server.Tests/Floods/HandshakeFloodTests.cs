@@ -22,9 +22,8 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
     /// <summary>The number of a member's descriptors that are not connections varies slightly.</summary>
     private const int OtherDescriptors = 20;
 
-
     /// <summary>The first bytes of a ClientHello: 512 bytes are announced, and nothing more comes.</summary>
-    private static readonly byte[] Begun = [0x16, 3, 1, 2, 0, 1, 0, 1, 0xFC, 3, 3];
+    private static readonly byte[] _begun = [0x16, 3, 1, 2, 0, 1, 0, 1, 0xFC, 3, 3];
 
     [Fact]
     public async Task Handshakes_ThatNeverEnd_KeepNobodyOutAndAreClosed()
@@ -49,7 +48,7 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
                     byte[] said = (i % 3) switch
                     {
                         0 => [],
-                        1 => Begun,
+                        1 => _begun,
                         _ => noise,
                     };
                     try
@@ -97,7 +96,7 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
 
     private static async Task PutAsync(ProcessCluster cluster)
     {
-        using var limit = new CancellationTokenSource(Timeouts.Long);
+        using var limit = new CancellationTokenSource(Timeouts.Longer);
         using var client = new KvClient(
             new KvClientOptions { Endpoints = [cluster.Url(cluster.Members[0])], Tls = cluster.ClientTls() }
         );
@@ -107,7 +106,7 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
     private static Task UntilClosedAsync(ServerProcess member, int descriptors) =>
         Until.TrueAsync(
             () => ProcessFigures.Of(member.Process.Id).Descriptors <= descriptors,
-            Timeouts.Long,
+            Timeouts.Longer,
             TimeSpan.FromMilliseconds(100)
         );
 }

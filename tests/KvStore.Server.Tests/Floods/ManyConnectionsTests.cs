@@ -17,7 +17,7 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
     private const int AtOnce = 100;
 
     /// <summary>Descriptors that this process and the member need beside connections (DescriptorBudget).</summary>
-    private const int Besides = 2500;
+    private const int OtherDescriptors = 2500;
 
     /// <summary>
     /// The memory limit for a connection with its HTTP/2 state. Measured: 30 to 40 KiB resident, with windows and
@@ -25,13 +25,12 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
     /// </summary>
     private const long BytesPerConnection = 80 * 1024;
 
-
     [Fact]
     public async Task TenThousand_EachIsAnswered_WatchersHear_AndMemoryComesBack()
     {
         using var member = await FloodedMember.StartAsync();
         var before = member.Figures;
-        var wires = new Http2Wire[Math.Min(10_000, ProcessFigures.DescriptorLimit - Besides)];
+        var wires = new Http2Wire[Math.Min(10_000, ProcessFigures.DescriptorLimit - OtherDescriptors)];
         var slowest = await OpenAsync(member, wires);
         await WatchAsync(wires);
         var open = member.Figures;
@@ -126,7 +125,7 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
         var waited = Stopwatch.StartNew();
         var goal = before.ResidentBytes + (open.ResidentBytes - before.ResidentBytes) / 4;
         var now = member.Figures;
-        await Until.TrueAsync(IsGivenBack, Timeouts.Medium, interval: TimeSpan.FromMilliseconds(100), details: Details);
+        await Until.TrueAsync(IsGivenBack, Timeouts.Usual, interval: TimeSpan.FromMilliseconds(100), details: Details);
         output.WriteLine(
             $"{now.ResidentBytes >> 20} MiB {waited.Elapsed.TotalSeconds:0.0} s after the last was closed"
         );

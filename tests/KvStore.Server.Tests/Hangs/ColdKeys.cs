@@ -1,7 +1,7 @@
-using KvStore.Testing;
 using System.Security.Cryptography;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
@@ -25,11 +25,7 @@ internal static class ColdKeys
         foreach (var member in members)
         {
             await member.GetAsync("absent");
-            await member.UnaryAsync(
-                GrpcPaths.Defragment,
-                new DefragmentRequest(),
-                DefragmentResponse.Parser
-            );
+            await member.UnaryAsync(GrpcPaths.Defragment, new DefragmentRequest(), DefragmentResponse.Parser);
         }
     }
 }

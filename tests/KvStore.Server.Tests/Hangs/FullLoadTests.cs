@@ -1,8 +1,8 @@
-using KvStore.Testing;
 using System.Globalization;
 using Google.Protobuf;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
@@ -17,7 +17,7 @@ public sealed class FullLoadTests(ITestOutputHelper output)
     private const int Keys = 200_000;
 
     /// <summary>Regular compaction keeps the store below its quota, and adds sweeps and merges to the load.</summary>
-    private static readonly TimeSpan CompactInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _compactInterval = TimeSpan.FromSeconds(10);
 
     private long _answers;
 
@@ -78,7 +78,7 @@ public sealed class FullLoadTests(ITestOutputHelper output)
 
     private static async Task CompactAsync(GrpcChannel channel, CancellationToken until)
     {
-        using var pace = new PeriodicTimer(CompactInterval);
+        using var pace = new PeriodicTimer(_compactInterval);
         using var ending = until.Register(pace.Dispose);
         while (await pace.WaitForNextTickAsync(CancellationToken.None))
         {

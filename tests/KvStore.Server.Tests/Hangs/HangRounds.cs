@@ -10,8 +10,7 @@ namespace KvStore.Server.Tests;
 /// </summary>
 internal sealed class HangRounds(ITestOutputHelper output)
 {
-    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(3);
-
+    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(3);
 
     private readonly Dictionary<string, long> _acknowledged = new(StringComparer.Ordinal);
     private readonly List<string> _faults = [];
@@ -53,7 +52,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
             }
 
             var last = await cluster.AssertAgreeAsync();
-            using var timeout = new CancellationTokenSource(Timeouts.Long);
+            using var timeout = new CancellationTokenSource(Timeouts.Longer);
             await Task.WhenAll(watchers.Values.Select(watcher => watcher.UntilSeenAsync(last, timeout.Token)));
         }
         finally
@@ -92,8 +91,8 @@ internal sealed class HangRounds(ITestOutputHelper output)
         // Keep the clients running while the member recovers, because its recovery must not delay them either.
         await cluster.UntilSoundAsync();
         await over.CancelAsync();
-        await running.WaitAsync(Timeouts.Long);
-        Judge($"the {part} of {victim.Name} ({role}) hangs", clients.Where(client => client.Member != victim));
+        await running.WaitAsync(Timeouts.Longer);
+        CheckClients($"the {part} of {victim.Name} ({role}) hangs", clients.Where(client => client.Member != victim));
         foreach (var (key, revision) in clients.SelectMany(static client => client.Acknowledged))
             _acknowledged[key] = revision;
     }
@@ -133,7 +132,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
         }
     }
 
-    private void Judge(string round, IEnumerable<MemberClient> clients)
+    private void CheckClients(string round, IEnumerable<MemberClient> clients)
     {
         foreach (var client in clients)
         {
@@ -143,7 +142,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
             var line =
                 $"{round}: at {client.Member.Name}, {string.Join(", ", waits)}; refused: {string.Join(", ", client.Refusals)}";
             output.WriteLine(line);
-            if (client.Longest.Values.Max() > WaitMax)
+            if (client.Longest.Values.Max() > _waitMax)
                 _faults.Add(line);
             if (client.HasLostLease)
                 _faults.Add($"{round}: the client of {client.Member.Name} lost its lease");
@@ -158,9 +157,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
             RangeEnd = ByteString.CopyFromUtf8("writer0"),
             KeysOnly = true,
         };
-        var stored = (
-            await member.Channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser)
-        ).Kvs.ToDictionary(
+        var stored = (await member.Channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser)).Kvs.ToDictionary(
             static pair => pair.Key.ToStringUtf8(),
             static pair => pair.ModRevision,
             StringComparer.Ordinal

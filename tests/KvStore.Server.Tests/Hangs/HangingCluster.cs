@@ -7,7 +7,7 @@ namespace KvStore.Server.Tests;
 /// <summary>A <see cref="ProcessCluster"/> with hanging disks, and channels that repeat no call.</summary>
 internal sealed class HangingCluster : IDisposable
 {
-    private static readonly CallOptions Patient = new() { Timeout = Timeouts.Medium };
+    private static readonly CallOptions _patient = new() { Timeout = Timeouts.Usual };
 
     private readonly ProcessCluster _cluster;
     private readonly List<HangingMember> _members = [];
@@ -30,7 +30,12 @@ internal sealed class HangingCluster : IDisposable
     /// <summary>Waits until all members name the same leader and report no error.</summary>
     public async Task<(HangingMember Leader, ulong Term)> UntilSoundAsync()
     {
-        var all = await Until.ResultAsync(AskAllAsync, AreSound, Timeouts.Medium, interval: TimeSpan.FromMilliseconds(50));
+        var all = await Until.ResultAsync(
+            AskAllAsync,
+            AreSound,
+            Timeouts.Usual,
+            interval: TimeSpan.FromMilliseconds(50)
+        );
         return (
             _members[Array.FindIndex(all, static status => status.Header.MemberId == status.Leader)],
             all[0].RaftTerm
@@ -39,12 +44,7 @@ internal sealed class HangingCluster : IDisposable
         async Task<StatusResponse[]> AskAllAsync() =>
             await Task.WhenAll(
                 _members.Select(static member =>
-                    member.Channel.UnaryAsync(
-                        GrpcPaths.Status,
-                        new StatusRequest(),
-                        StatusResponse.Parser,
-                        Patient
-                    )
+                    member.Channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser, _patient)
                 )
             );
 
@@ -62,7 +62,7 @@ internal sealed class HangingCluster : IDisposable
         var request = new HashKVRequest { Revision = revisions.Min(static answer => answer.Header.Revision) };
         var hashes = await Task.WhenAll(
             _members.Select(member =>
-                member.Channel.UnaryAsync(GrpcPaths.HashKv, request, HashKVResponse.Parser, Patient)
+                member.Channel.UnaryAsync(GrpcPaths.HashKv, request, HashKVResponse.Parser, _patient)
             )
         );
         hashes.Select(static hash => (hash.Hash, hash.CompactRevision)).Distinct().Should().ContainSingle();

@@ -14,7 +14,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class HangingKeyFileTests : IDisposable
 {
-
     private readonly TestFolder _folder = new();
     private readonly int _tlsPort = FreePorts.Take(1)[0];
 
@@ -36,7 +35,7 @@ public sealed class HangingKeyFileTests : IDisposable
             Enumerable.Range(0, Environment.ProcessorCount + 100).Select(_ => ShownCertificateAsync())
         );
         shown.Should().AllBe(first);
-        using var http = new HttpClient { Timeout = Timeouts.Short };
+        using var http = new HttpClient { Timeout = Timeouts.Shorter };
         (await MetricsPage.ReadAsync(http, member))[
             $"kvstore_certificate_expiration_timestamp_seconds{{file=\"{own}\"}}"
         ]
@@ -45,7 +44,7 @@ public sealed class HangingKeyFileTests : IDisposable
         (await member.IsHealthyAsync()).Should().BeTrue();
         await member.UntilLoggedAsync($"reading {own} hangs");
         var second = WriteCertificate(own);
-        await Until.TrueAsync(async () => await ShownCertificateAsync() == second, 2 * Timeouts.Short);
+        await Until.TrueAsync(async () => await ShownCertificateAsync() == second, 2 * Timeouts.Shorter);
     }
 
     [Fact]
@@ -73,7 +72,7 @@ public sealed class HangingKeyFileTests : IDisposable
                 CertificateFile = own,
                 KeyFile = own,
             },
-            ConnectTimeout = Timeouts.Short,
+            ConnectTimeout = Timeouts.Shorter,
         };
         using var connected = new GrpcChannel(TlsUrl, tls);
         await connected.PutAsync("k", "before");
@@ -85,7 +84,7 @@ public sealed class HangingKeyFileTests : IDisposable
         await connected.PutAsync("k", "meanwhile");
         File.Delete(list);
         await File.WriteAllTextAsync(list, RevocationLists.Empty);
-        await Until.TrueAsync(() => CanConnectAsync(tls), 2 * Timeouts.Short);
+        await Until.TrueAsync(() => CanConnectAsync(tls), 2 * Timeouts.Shorter);
     }
 
     [Fact]
@@ -105,9 +104,9 @@ public sealed class HangingKeyFileTests : IDisposable
         await returns.KillAsync();
         returns.Start();
 
-        await returns.UntilReadyAsync(Timeouts.Short);
+        await returns.UntilReadyAsync(Timeouts.Shorter);
         using var channel = cluster.Connect(stays);
-        (await channel.GetAsync("k", Timeouts.Short)).Count.Should().Be(0);
+        (await channel.GetAsync("k", Timeouts.Shorter)).Count.Should().Be(0);
     }
 
     [Fact]
@@ -147,7 +146,7 @@ public sealed class HangingKeyFileTests : IDisposable
         await HangingDisk.HangOpeningAsync(ofProxy);
 
         var puts = await Task.WhenAll(
-            Enumerable.Range(0, 100).Select(_ => channel.PutAsync("k", "meanwhile", Timeouts.Short))
+            Enumerable.Range(0, 100).Select(_ => channel.PutAsync("k", "meanwhile", Timeouts.Shorter))
         );
         puts.Max(static put => put.Header.Revision).Should().Be(102);
     }
@@ -186,7 +185,7 @@ public sealed class HangingKeyFileTests : IDisposable
 
     private async Task<string> ShownCertificateAsync()
     {
-        using var timeout = new CancellationTokenSource(Timeouts.Short);
+        using var timeout = new CancellationTokenSource(Timeouts.Shorter);
         using var client = new TcpClient();
         await client.ConnectAsync("127.0.0.1", _tlsPort, timeout.Token);
         await using var ssl = new SslStream(client.GetStream());
@@ -206,7 +205,7 @@ public sealed class HangingKeyFileTests : IDisposable
         using var channel = new GrpcChannel(TlsUrl, options with { RepeatsMax = 0 });
         try
         {
-            await channel.GetAsync("k", Timeouts.Short);
+            await channel.GetAsync("k", Timeouts.Shorter);
             return true;
         }
         catch (GrpcException)

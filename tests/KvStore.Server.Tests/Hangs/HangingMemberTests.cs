@@ -11,11 +11,11 @@ namespace KvStore.Server.Tests;
 public sealed class HangingMemberTests(ITestOutputHelper output)
 {
     /// <summary>The hang outlasts both a lease's TTL and the longest wait that is allowed for a client.</summary>
-    private static readonly TimeSpan ShortHang = TimeSpan.FromSeconds(3.5);
+    private static readonly TimeSpan _shortHang = TimeSpan.FromSeconds(3.5);
 
     [Fact]
     public Task Leader_Hangs_ClientsOfTheOthersGoOn() =>
-        new HangRounds(output).RunAsync(members: 3, ShortHang, isEveryMember: false);
+        new HangRounds(output).RunAsync(members: 3, _shortHang, isEveryMember: false);
 
     [Theory]
     [InlineData(1)]

@@ -13,7 +13,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class HangingStoreTests
 {
-
     [Fact]
     public async Task HundredsOfReads_BlockNothingThatDoesNotNeedTheFiles()
     {
@@ -26,8 +25,8 @@ public sealed class HangingStoreTests
         member.Start();
         await member.UntilReadyAsync();
         using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions { RepeatsMax = 0 });
-        using var http = new HttpClient { Timeout = Timeouts.Brief };
-        var patient = new CallOptions { Timeout = Timeouts.Brief };
+        using var http = new HttpClient { Timeout = Timeouts.Shortest };
+        var patient = new CallOptions { Timeout = Timeouts.Shortest };
         await ColdKeys.WriteAsync(Keys, channel);
         var lease = await channel.UnaryAsync(
             GrpcPaths.LeaseGrant,
@@ -42,41 +41,25 @@ public sealed class HangingStoreTests
             .ToArray();
         await disk.UntilHeldAsync(Environment.ProcessorCount + 48);
 
-        await channel.PutAsync("fresh", "in memory", Timeouts.Brief);
-        (await channel.GetAsync("fresh", Timeouts.Brief)).Kvs.Single().Value.ToStringUtf8().Should().Be("in memory");
+        await channel.PutAsync("fresh", "in memory", Timeouts.Shortest);
+        (await channel.GetAsync("fresh", Timeouts.Shortest)).Kvs.Single().Value.ToStringUtf8().Should().Be("in memory");
         var all = new RangeRequest
         {
             Key = ByteString.CopyFromUtf8("cold/"),
             RangeEnd = ByteString.CopyFromUtf8("cold0"),
             CountOnly = true,
         };
-        (await channel.UnaryAsync(GrpcPaths.Range, all, RangeResponse.Parser, patient))
-            .Count.Should()
-            .Be(Keys);
+        (await channel.UnaryAsync(GrpcPaths.Range, all, RangeResponse.Parser, patient)).Count.Should().Be(Keys);
         var renewal = new LeaseKeepAliveRequest { ID = lease.ID };
-        (
-            await channel.UnaryAsync(
-                GrpcPaths.LeaseKeepAlive,
-                renewal,
-                LeaseKeepAliveResponse.Parser,
-                patient
-            )
-        )
+        (await channel.UnaryAsync(GrpcPaths.LeaseKeepAlive, renewal, LeaseKeepAliveResponse.Parser, patient))
             .TTL.Should()
             .Be(600);
-        (
-            await channel.UnaryAsync(
-                GrpcPaths.Status,
-                new StatusRequest(),
-                StatusResponse.Parser,
-                patient
-            )
-        )
+        (await channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser, patient))
             .Leader.Should()
             .NotBe(0);
         (await MetricsPage.ReadAsync(http, member))["kvstore_store_files_size_in_bytes"].Should().BePositive();
         // /readyz reads a random key, and passes if that key is still in memory. So only some checks fail.
-        using var timeout = new CancellationTokenSource(Timeouts.Brief);
+        using var timeout = new CancellationTokenSource(Timeouts.Shortest);
         while (await ReadinessAsync(http, member) == HttpStatusCode.OK)
             timeout.Token.ThrowIfCancellationRequested();
         (await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => ReadinessAsync(http, member))))
@@ -102,9 +85,7 @@ public sealed class HangingStoreTests
         try
         {
             var answer = isStream
-                ? (
-                    await channel.UnaryAsync(GrpcPaths.RangeStream, request, RangeStreamResponse.Parser)
-                ).RangeResponse
+                ? (await channel.UnaryAsync(GrpcPaths.RangeStream, request, RangeStreamResponse.Parser)).RangeResponse
                 : await channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser);
             return answer.Kvs is [{ Value.Length: 32_000 }] ? "read" : "a wrong answer";
         }

@@ -1,9 +1,9 @@
-using KvStore.Testing;
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
@@ -18,7 +18,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     /// <summary>etcd's clients renew after a third of the time to live.</summary>
     public static readonly TimeSpan RenewInterval = TimeSpan.FromSeconds(LeaseSeconds / 3.0);
 
-    private static readonly TimeSpan CallInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _callInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly ConcurrentDictionary<string, TimeSpan> _longest = new(StringComparer.Ordinal);
     private long _lease;
@@ -54,8 +54,8 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     public Task RunAsync(CancellationToken until) =>
         Task.WhenAll(
             RepeatAsync(RenewInterval, RenewAsync, until),
-            RepeatAsync(CallInterval, WriteAsync, until),
-            RepeatAsync(CallInterval, ReadAsync, until)
+            RepeatAsync(_callInterval, WriteAsync, until),
+            RepeatAsync(_callInterval, ReadAsync, until)
         );
 
     private static async Task RepeatAsync(TimeSpan interval, Func<Task> work, CancellationToken until)
@@ -84,7 +84,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
         Acknowledged[key] = revision;
         await TimeAsync("event", async () =>
         {
-            using var timeout = new CancellationTokenSource(Timeouts.Medium);
+            using var timeout = new CancellationTokenSource(Timeouts.Usual);
             await watcher.UntilSeenAsync(revision, timeout.Token);
             return revision;
         });
@@ -99,7 +99,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     private async Task<T> TimeAsync<T>(string kind, Func<Task<T>> call)
     {
         var began = Stopwatch.GetTimestamp();
-        using var pause = new PeriodicTimer(CallInterval);
+        using var pause = new PeriodicTimer(_callInterval);
         while (true)
         {
             try

@@ -11,13 +11,13 @@ public sealed class StopLimitTests
 {
     private const string TooLate = "could not stop in time, so the process ends now";
 
-    private static readonly TimeSpan Stated = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _stated = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// Extra time for scheduling delays on a busy machine. It hides no fault: without the stop limit, the process never
     /// exits.
     /// </summary>
-    private static readonly TimeSpan Slack = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _slack = TimeSpan.FromSeconds(2);
 
     // The three cases share one test, so that they wait for the stop limit at the same time.
     [Fact]
@@ -80,7 +80,7 @@ public sealed class StopLimitTests
     public void Supervisor_WaitsLongerThanTheLimit(string file, string setting)
     {
         var seconds = Regex.Match(File.ReadAllText(Path.Combine(Checkout.Root, file)), setting).Groups[1].Value;
-        TimeSpan.FromSeconds(int.Parse(seconds, CultureInfo.InvariantCulture)).Should().BeGreaterThan(Stated);
+        TimeSpan.FromSeconds(int.Parse(seconds, CultureInfo.InvariantCulture)).Should().BeGreaterThan(_stated);
     }
 
     private static async Task MemberWithHangingLogAsync()
@@ -151,7 +151,7 @@ public sealed class StopLimitTests
     private static async Task<int> TerminateAsync(ServerProcess process)
     {
         process.Process.Signal(ChildProcess.SignalTerminate);
-        await process.Process.WaitForExitAsync(Stated + Slack);
+        await process.Process.WaitForExitAsync(_stated + _slack);
         return process.Process.ExitCode;
     }
 }

@@ -13,7 +13,7 @@ public sealed class AuthSetupTests
 
     /// <summary>Anybody can guess passwords, so failed logins must show in the log without flooding it.</summary>
     [Fact]
-    public void RefusedLogIns_AreToldAtAPace()
+    public void RefusedLogIns_AreLoggedAtALimitedRate()
     {
         var options = ServerOptionsReader.Read(
             Settings.Join(ServerCommandLine.Read([]), new Dictionary<string, string>())
@@ -29,7 +29,7 @@ public sealed class AuthSetupTests
     [Theory]
     [InlineData(128, 1)]
     [InlineData(1024, 0)]
-    public void SimpleTokens_AreEvictedOnlyBeyondTheBudget_AndThatIsTold(long mebibytes, int evictions)
+    public void SimpleTokens_AreEvictedOnlyBeyondTheBudget_AndThatIsLogged(long mebibytes, int evictions)
     {
         var settings = Settings.Join(ServerCommandLine.Read([]), new Dictionary<string, string>());
         var memory = new MemoryBudget { Bytes = mebibytes << 20, IsLimited = true };

@@ -8,16 +8,16 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class CertificateExpiryTests
 {
-    private static readonly DateTimeOffset Now = DateTimeOffset.UtcNow;
+    private static readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
 
     [Fact]
     public async Task Certificate_IsLoggedFrom30DaysBeforeItsEnd_UntilItIsReplaced()
     {
         using var folder = new TestFolder();
-        var file = Write(folder.Combine("own.pem"), Now.AddDays(31));
+        var file = Write(folder.Combine("own.pem"), _now.AddDays(31));
         var lines = new LoggedLines();
         var time = new RecordingFakeTime();
-        time.SetUtcNow(Now);
+        time.SetUtcNow(_now);
         using var logger = lines.CreateLogger();
         var expiry = new CertificateExpiry(
             [(file, new TlsMaterialSource(new TlsFiles(file, file, null, null)))],
@@ -30,7 +30,7 @@ public sealed class CertificateExpiryTests
         void CheckOnceOnDay(int day)
         {
             // AdjustTime skips the checks of the hours in between.
-            time.AdjustTime(Now.AddDays(day) - hour);
+            time.AdjustTime(_now.AddDays(day) - hour);
             time.Advance(hour);
         }
 
@@ -46,7 +46,7 @@ public sealed class CertificateExpiryTests
         CheckOnceOnDay(32);
         await expiry.Logged;
         lines.Take().Should().ContainSingle().Which.Should().ContainAll("\"error\"", "has expired", file);
-        File.SetLastWriteTimeUtc(Write(file, Now.AddDays(365)), Now.AddDays(32).UtcDateTime);
+        File.SetLastWriteTimeUtc(Write(file, _now.AddDays(365)), _now.AddDays(32).UtcDateTime);
         CheckOnceOnDay(33);
         await expiry.Logged;
         lines.Take().Should().BeEmpty();
@@ -56,8 +56,8 @@ public sealed class CertificateExpiryTests
     public async Task Member_LogsAndPublishesItsCertificatesAndCAs()
     {
         using var folder = new TestFolder();
-        var own = Write(folder.Combine("own.pem"), Now.AddDays(-1));
-        var authorities = Write(folder.Combine("ca.pem"), Now.AddDays(365), Now.AddDays(10));
+        var own = Write(folder.Combine("own.pem"), _now.AddDays(-1));
+        var authorities = Write(folder.Combine("ca.pem"), _now.AddDays(365), _now.AddDays(10));
         using var member = ServerProcess.OneMember(
             Checkout.Server,
             folder.Combine("data"),
@@ -89,18 +89,18 @@ public sealed class CertificateExpiryTests
         var page = await MetricsPage.ReadAsync(http, member);
         page[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{own}\"}}"]
             .Should()
-            .Be(Now.AddDays(-1).ToUnixTimeSeconds());
+            .Be(_now.AddDays(-1).ToUnixTimeSeconds());
         page[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{authorities}\"}}"]
             .Should()
-            .Be(Now.AddDays(10).ToUnixTimeSeconds());
+            .Be(_now.AddDays(10).ToUnixTimeSeconds());
     }
 
     [Fact]
     public void Listener_ThatReloadsItsFiles_LogsTheirEndAtOnce()
     {
         using var folder = new TestFolder();
-        var own = Write(folder.Combine("own.pem"), Now.AddDays(365));
-        var authorities = Write(folder.Combine("ca.pem"), Now.AddDays(365));
+        var own = Write(folder.Combine("own.pem"), _now.AddDays(365));
+        var authorities = Write(folder.Combine("ca.pem"), _now.AddDays(365));
         var lines = new LoggedLines();
         using var logger = lines.CreateLogger();
         const string Url = "https://127.0.0.1:2379";
@@ -127,8 +127,8 @@ public sealed class CertificateExpiryTests
             listener.OnReplaced
         );
         source.Current();
-        File.SetLastWriteTimeUtc(Write(own, Now.AddDays(-1)), Now.AddDays(1).UtcDateTime);
-        Write(authorities, Now.AddDays(365), Now.AddDays(10));
+        File.SetLastWriteTimeUtc(Write(own, _now.AddDays(-1)), _now.AddDays(1).UtcDateTime);
+        Write(authorities, _now.AddDays(365), _now.AddDays(10));
         source.Current();
         lines
             .Take()
@@ -151,7 +151,7 @@ public sealed class CertificateExpiryTests
                 $"CN={Path.GetFileName(path)}",
                 key,
                 HashAlgorithmName.SHA256
-            ).CreateSelfSigned(Now.AddDays(-2), end);
+            ).CreateSelfSigned(_now.AddDays(-2), end);
             File.AppendAllLines(path, [certificate.ExportCertificatePem()]);
         }
 

@@ -11,7 +11,6 @@ namespace KvStore.Server.Tests;
 /// <summary>Tests when and how the server closes client connections.</summary>
 public sealed class ConnectionEndTests : IAsyncLifetime
 {
-
     private readonly ListenSockets _sockets = new(
         sharesPorts: false,
         new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
@@ -57,7 +56,7 @@ public sealed class ConnectionEndTests : IAsyncLifetime
         using var client = await OpenCallAsync();
         client.Client.Shutdown(SocketShutdown.Send);
         var buffer = new byte[4096];
-        while (await client.Client.ReceiveAsync(buffer).WaitAsync(Timeouts.Brief) > 0)
+        while (await client.Client.ReceiveAsync(buffer).WaitAsync(Timeouts.Shortest) > 0)
         {
             // Discard the server's remaining bytes.
         }
@@ -68,7 +67,7 @@ public sealed class ConnectionEndTests : IAsyncLifetime
     public async Task ConnectionOfAClient_IsProbedByTheKernel()
     {
         using var client = await OpenCallAsync();
-        var socket = await _begun.Task.WaitAsync(Timeouts.Brief);
+        var socket = await _begun.Task.WaitAsync(Timeouts.Shortest);
         Assert.NotEqual(0, socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive));
         Assert.Equal(30, socket.GetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime));
     }
@@ -91,7 +90,7 @@ public sealed class ConnectionEndTests : IAsyncLifetime
         await client
             .GetStream()
             .WriteAsync((byte[])[.. Http2Wire.Hello, .. Http2Wire.Call(1, "/watch", [], isLast: false)]);
-        await _begun.Task.WaitAsync(Timeouts.Brief);
+        await _begun.Task.WaitAsync(Timeouts.Shortest);
         return client;
     }
 }

@@ -14,7 +14,7 @@ public sealed class LatePeerNetworkTests
     /// A restarted member reports removed peers before the transport exists. The transport must still refuse them (C1).
     /// </summary>
     [Fact]
-    public void WhatWasSaidEarly_IsSaidToTheRealNetwork()
+    public void PeerChanges_BeforeAttach_AreReplayed()
     {
         _late.SetPeer(_stays, ["http://a:1"]);
         _late.SetPeer(_leaves, ["http://b:1"]);
@@ -24,7 +24,7 @@ public sealed class LatePeerNetworkTests
     }
 
     [Fact]
-    public void WhatIsSaidLater_GoesThrough()
+    public void PeerChanges_AfterAttach_AreForwarded()
     {
         _late.TrySend(_stays, PeerChannel.Control, default).Should().BeFalse();
         _late.Attach(_real);

@@ -1,8 +1,8 @@
-using KvStore.Testing;
 using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.StateMachine;
+using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
@@ -26,11 +26,11 @@ public sealed class ReadinessTests
         );
         ready.IsCompleted.Should().BeFalse();
         applied.SetResult(new Reply());
-        await ready.WaitAsync(Timeouts.Brief);
+        await ready.WaitAsync(Timeouts.Shortest);
     }
 
     [Fact]
-    public async Task Read_ThatFails_IsBegunAgain()
+    public async Task Read_ThatFails_IsRetried()
     {
         var reads = 0;
         await new Readiness(
@@ -38,7 +38,7 @@ public sealed class ReadinessTests
             () => new ValueTask<Reply>(++reads < 3 ? new Reply { Error = EtcdErrors.Timeout } : new Reply())
         )
             .WaitAsync(CancellationToken.None)
-            .WaitAsync(Timeouts.Brief);
+            .WaitAsync(Timeouts.Shortest);
         reads.Should().Be(3);
     }
 
@@ -58,7 +58,7 @@ public sealed class ReadinessTests
         {
             looksAtRead = looks;
             return new ValueTask<Reply>(new Reply());
-        }).WaitAsync(CancellationToken.None).WaitAsync(Timeouts.Brief);
+        }).WaitAsync(CancellationToken.None).WaitAsync(Timeouts.Shortest);
         looksAtRead.Should().Be(3);
     }
 
@@ -84,7 +84,7 @@ public sealed class ReadinessTests
                 TimeSpan.FromMilliseconds(20),
                 TimeProvider.System
             )
-            .WaitAsync(Timeouts.Brief);
+            .WaitAsync(Timeouts.Shortest);
         outcome.Should().Be(StartOutcome.NoLeader);
         looks.Should().BeGreaterThan(30);
     }
@@ -106,7 +106,7 @@ public sealed class ReadinessTests
                 TimeSpan.FromMilliseconds(20),
                 TimeProvider.System
             )
-            .WaitAsync(Timeouts.Brief);
+            .WaitAsync(Timeouts.Shortest);
 
         (outcome, looks).Should().Be((StartOutcome.TooFull, 5));
     }
@@ -120,6 +120,6 @@ public sealed class ReadinessTests
             () => new ValueTask<Reply>(new TaskCompletionSource<Reply>().Task)
         ).WaitAsync(stopping.Token);
         await stopping.CancelAsync();
-        await Awaiting(() => ready.WaitAsync(Timeouts.Brief)).Should().ThrowAsync<OperationCanceledException>();
+        await Awaiting(() => ready.WaitAsync(Timeouts.Shortest)).Should().ThrowAsync<OperationCanceledException>();
     }
 }

@@ -14,7 +14,6 @@ public sealed class HalfCloseTests : IAsyncLifetime
     /// <summary>The keys of the lock's queue, from "l/" to "l0".</summary>
     private const string Queue = """{"key":"bC8=","range_end":"bDA="}""";
 
-
     private readonly TestFolder _folder = new();
     private readonly ServerProcess _member;
 
@@ -42,7 +41,7 @@ public sealed class HalfCloseTests : IAsyncLifetime
         var request = "POST /v3/maintenance/status HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n";
         await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(request));
         using var answer = new StreamReader(client.GetStream());
-        (await answer.ReadLineAsync().WaitAsync(Timeouts.Short)).Should().Be("HTTP/1.1 200 OK");
+        (await answer.ReadLineAsync().WaitAsync(Timeouts.Shorter)).Should().Be("HTTP/1.1 200 OK");
     }
 
     [Fact]
@@ -66,7 +65,7 @@ public sealed class HalfCloseTests : IAsyncLifetime
         await ReadUntilAsync(events, "\"DELETE\"");
 
         watch.Client.Shutdown(SocketShutdown.Send);
-        (await events.ReadToEndAsync().WaitAsync(Timeouts.Short)).Should().NotContain("\"events\"");
+        (await events.ReadToEndAsync().WaitAsync(Timeouts.Shorter)).Should().NotContain("\"events\"");
     }
 
     private static async Task ReadUntilAsync(StreamReader lines, string text)
@@ -74,7 +73,7 @@ public sealed class HalfCloseTests : IAsyncLifetime
         string? line;
         do
         {
-            line = await lines.ReadLineAsync().WaitAsync(Timeouts.Short);
+            line = await lines.ReadLineAsync().WaitAsync(Timeouts.Shorter);
             Assert.NotNull(line);
         } while (!line.Contains(text, StringComparison.Ordinal));
     }
@@ -93,6 +92,6 @@ public sealed class HalfCloseTests : IAsyncLifetime
         using var client = await PostAsync(path, json);
         using var answer = new StreamReader(client.GetStream());
         client.Client.Shutdown(SocketShutdown.Send);
-        return await answer.ReadToEndAsync().WaitAsync(Timeouts.Short);
+        return await answer.ReadToEndAsync().WaitAsync(Timeouts.Shorter);
     }
 }

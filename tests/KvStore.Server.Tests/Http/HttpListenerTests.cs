@@ -37,20 +37,10 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
             .Should()
             .ThrowExactlyAsync<HttpRequestException>();
         using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions { RepeatsMax = 0 });
-        await channel.UnaryAsync(
-            GrpcPaths.Status,
-            new StatusRequest(),
-            StatusResponse.Parser,
-            new CallOptions()
-        );
+        await channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser, new CallOptions());
         using var wrong = new GrpcChannel(plain, new GrpcChannelOptions { RepeatsMax = 0 });
         await Awaiting(() =>
-                wrong.UnaryAsync(
-                    GrpcPaths.Status,
-                    new StatusRequest(),
-                    StatusResponse.Parser,
-                    new CallOptions()
-                )
+                wrong.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser, new CallOptions())
             )
             .Should()
             .ThrowExactlyAsync<GrpcException>();
@@ -73,12 +63,7 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
             "http://localhost:" + member.ClientPort.ToString(CultureInfo.InvariantCulture),
             new GrpcChannelOptions()
         );
-        await channel.UnaryAsync(
-            GrpcPaths.Status,
-            new StatusRequest(),
-            StatusResponse.Parser,
-            new CallOptions()
-        );
+        await channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser, new CallOptions());
     }
 
     [Theory]

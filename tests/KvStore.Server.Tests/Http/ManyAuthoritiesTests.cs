@@ -21,22 +21,21 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
     /// The limit of processor time per handshake. The measured time is 15 ms, or 160 ms if each handshake copies all
     /// CAs.
     /// </summary>
-    private static readonly TimeSpan EachMax = TimeSpan.FromMilliseconds(60);
-
+    private static readonly TimeSpan _eachMax = TimeSpan.FromMilliseconds(60);
 
     [Fact]
     public async Task Handshake_WithManyAuthorities_CostsLittle()
     {
         using var cluster = await ProcessCluster.StartWithTlsAsync(1);
         var member = cluster.Members[0];
-        await File.AppendAllTextAsync(Path.Combine(cluster.Certificates, "ca.crt"), Others());
+        await File.AppendAllTextAsync(Path.Combine(cluster.Certificates, "ca.crt"), ExtraAuthorities());
         // Warm up: the first handshake loads the CA file, and the following ones get the code compiled.
         await ShakeHandsAsync(cluster, Handshakes);
         var before = ProcessFigures.Of(member.Process.Id);
         await ShakeHandsAsync(cluster, Handshakes);
         var each = (ProcessFigures.Of(member.Process.Id).Processor - before.Processor) / Handshakes;
         output.WriteLine($"{each.TotalMilliseconds:0.0} ms of processor for each handshake");
-        each.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(EachMax);
+        each.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(_eachMax);
     }
 
     private static async Task ShakeHandsAsync(ProcessCluster cluster, int times)
@@ -47,7 +46,7 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
         {
             using var channel = new GrpcChannel(
                 cluster.Url(cluster.Members[0]),
-                new GrpcChannelOptions { Tls = tls, ConnectTimeout = Timeouts.Medium }
+                new GrpcChannelOptions { Tls = tls, ConnectTimeout = Timeouts.Usual }
             );
             await channel.UnaryAsync(
                 GrpcPaths.Status,
@@ -62,7 +61,7 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
     /// Returns copies of one CA under different names. Their signatures are invalid, but a trusted root's is never
     /// checked.
     /// </summary>
-    private static string Others()
+    private static string ExtraAuthorities()
     {
         const string Name = "authority-0000";
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

@@ -11,12 +11,11 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class MetricsTests
 {
-
     /// <summary>
     /// Requests to the JSON gateway, each with the samples that it must change and by how much. Zero means any
     /// increase.
     /// </summary>
-    private static readonly (string Path, string Body, (string Sample, double By)[] Grown)[] Acts =
+    private static readonly (string Path, string Body, (string Sample, double By)[] Grown)[] _acts =
     [
         (
             "/v3/kv/put",
@@ -162,7 +161,7 @@ public sealed class MetricsTests
                     .All.Select(metric => $"{metric.Name} {metric.Kind}".ToLowerInvariant())
                     .Order(StringComparer.Ordinal)
             );
-        foreach (var (path, body, grown) in Acts)
+        foreach (var (path, body, grown) in _acts)
         {
             var before = await MetricsPage.ReadAsync(http, member);
             await ActAsync(http, member, path, body);
@@ -501,7 +500,7 @@ public sealed class MetricsTests
     private static Task UntilAsync(HttpClient http, ServerProcess member, Func<MetricsPage, bool> holds) =>
         Until.TrueAsync(
             async () => holds(await MetricsPage.ReadAsync(http, member)),
-            Timeouts.Short,
+            Timeouts.Shorter,
             TimeSpan.FromMilliseconds(50)
         );
 

@@ -49,7 +49,7 @@ public sealed class ClusterLogTests
         await client.Auth.DisableAsync(new AuthDisableRequest());
         await AlarmAsync(first, "ACTIVATE", id);
         await AlarmAsync(first, "DEACTIVATE", id);
-        await RepeatAsync(() => client.Cluster.PromoteAsync(new MemberPromoteRequest { ID = id }));
+        await RetryAsync(() => client.Cluster.PromoteAsync(new MemberPromoteRequest { ID = id }));
         foreach (var member in new[] { first, second })
         {
             (await LineAsync(member, "promote member")).Should().ContainAll("\"name\":\"m2\"", url);
@@ -62,14 +62,14 @@ public sealed class ClusterLogTests
             await ExpectUsersAndRolesAsync(member);
         }
 
-        await RepeatAsync(() => AlarmAsync(first, "ACTIVATE", id));
+        await RetryAsync(() => AlarmAsync(first, "ACTIVATE", id));
         await second.KillAsync();
         await first.UntilLoggedAsync($"\"missing\":[\"m2={url}\"]");
         first.Process.Errors.Should().Contain("no quorum: this member cannot reach a majority");
         second.Start();
         await second.UntilReadyAsync();
         await second.UntilLoggedAsync("alarm raised");
-        await RepeatAsync(() => client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }));
+        await RetryAsync(() => client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }));
         (await LineAsync(first, "removed member"))
             .Should()
             .ContainAll("\"name\":\"m2\"", $"\"removed-remote-peer-urls\":[\"{url}\"]");
@@ -162,7 +162,7 @@ public sealed class ClusterLogTests
     /// Retries a change. A learner may not have caught up yet, and two voters on a busy machine may lose their leader
     /// for a moment.
     /// </summary>
-    private static async Task RepeatAsync(Func<Task> change)
+    private static async Task RetryAsync(Func<Task> change)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(2));
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));

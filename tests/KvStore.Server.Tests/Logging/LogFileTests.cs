@@ -24,7 +24,7 @@ public sealed class LogFileTests : IDisposable
 
     [Fact]
     [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
-    public void NewFile_IsItsOwnersAlone()
+    public void NewFile_IsPrivateToItsOwner()
     {
         using (Open(null))
             File.GetUnixFileMode(_folder.Combine("a.log")).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
@@ -40,7 +40,7 @@ public sealed class LogFileTests : IDisposable
     }
 
     [Fact]
-    public void FullFile_GivesWayUnderItsTime()
+    public void FullFile_IsRotatedToATimestampedName()
     {
         using (var file = Open(new LogRotation { FileBytesMax = 8 }))
             Write(file, "one", "two", "three");
@@ -50,7 +50,7 @@ public sealed class LogFileTests : IDisposable
     }
 
     [Fact]
-    public void OlderFiles_BeyondTheirNumberOrAge_Go()
+    public void OlderFiles_BeyondTheirNumberOrAge_AreDeleted()
     {
         File.WriteAllText(_folder.Combine("a-2025-12-01T00-00-00.000.log"), "a month");
         File.WriteAllText(_folder.Combine("a-notes.log"), "somebody's");
@@ -89,7 +89,7 @@ public sealed class LogFileTests : IDisposable
     /// grown by its size limit again.
     /// </summary>
     [Fact]
-    public void FullFile_ThatCannotGiveWay_GoesOn()
+    public void FullFile_ThatCannotBeRotated_KeepsGrowing()
     {
         Directory.CreateDirectory(_folder.Combine("a-2026-01-02T03-04-06.006.log"));
         using (var file = Open(new LogRotation { FileBytesMax = 8 }))

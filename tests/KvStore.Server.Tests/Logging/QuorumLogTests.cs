@@ -6,7 +6,7 @@ namespace KvStore.Server.Tests;
 
 public sealed class QuorumLogTests
 {
-    private static readonly NodeStatus Leaderless = new()
+    private static readonly NodeStatus _leaderless = new()
     {
         Cluster = new ClusterId(1),
         Self = new MemberId(1),
@@ -34,7 +34,7 @@ public sealed class QuorumLogTests
         {
             log.OnTick(
                 At(second),
-                second is >= 40 and < 60 ? Leaderless with { Leader = new MemberId(2) } : Leaderless
+                second is >= 40 and < 60 ? _leaderless with { Leader = new MemberId(2) } : _leaderless
             );
             logged.AddRange(Enumerable.Repeat(second, _lines.Take().Length));
         }
@@ -51,8 +51,8 @@ public sealed class QuorumLogTests
         var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), member =>
             member.Value == (ulong)connected ? TimeSpan.Zero : null
         );
-        log.OnTick(At(0), Leaderless);
-        log.OnTick(At(3), Leaderless);
+        log.OnTick(At(0), _leaderless);
+        log.OnTick(At(3), _leaderless);
         _lines
             .Take()
             .Should()
@@ -66,10 +66,10 @@ public sealed class QuorumLogTests
     {
         using var logger = _lines.CreateLogger();
         var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), static _ => TimeSpan.FromHours(1));
-        log.OnTick(At(0), Leaderless);
+        log.OnTick(At(0), _leaderless);
         log.OnProbeAnswered(new MemberId(2), At(0));
         log.OnProbeAnswered(new MemberId(3), At(8));
-        log.OnTick(At(11), Leaderless);
+        log.OnTick(At(11), _leaderless);
         _lines.Take().Should().ContainSingle().Which.Should().Contain("\"missing\":[\"b=http://m2:2380\"]");
     }
 

@@ -6,8 +6,8 @@ namespace KvStore.Server.Tests;
 
 public sealed class RequestTextTests
 {
-    private static readonly ByteString Key = ByteString.CopyFromUtf8("k");
-    private static readonly ByteString Secret = ByteString.CopyFromUtf8("secret");
+    private static readonly ByteString _key = ByteString.CopyFromUtf8("k");
+    private static readonly ByteString _secret = ByteString.CopyFromUtf8("secret");
 
     [Fact]
     public void Transaction_HasItsKeys_AndOnlyTheSizesOfItsValues()
@@ -19,8 +19,8 @@ public sealed class RequestTextTests
                 new Compare
                 {
                     Target = Compare.Types.CompareTarget.Value,
-                    Key = Key,
-                    Value = Secret,
+                    Key = _key,
+                    Value = _secret,
                 },
             },
             Success =
@@ -29,8 +29,8 @@ public sealed class RequestTextTests
                 {
                     RequestPut = new PutRequest
                     {
-                        Key = Key,
-                        Value = Secret,
+                        Key = _key,
+                        Value = _secret,
                         Lease = -7,
                         PrevKv = true,
                     },
@@ -88,7 +88,7 @@ public sealed class RequestTextTests
         RequestText
             .Of(
                 PutRequest.Descriptor,
-                new PutRequest { Key = Key, Value = Secret }
+                new PutRequest { Key = _key, Value = _secret }
                     .ToByteArray()
                     .AsSpan(..^1)
             )

@@ -119,7 +119,7 @@ public sealed class BudgetTests
 
     /// <summary>The member's memory admits only two of these writes at a time.</summary>
     [Fact]
-    public async Task LargeWrites_WaitForTheirTurn()
+    public async Task LargeWrites_WaitForMemory()
     {
         using var cluster = await StartAsync([64]);
         var channel = cluster.Connect(0);

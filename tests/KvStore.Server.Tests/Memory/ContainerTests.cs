@@ -19,16 +19,16 @@ public sealed class ContainerTests(ITestOutputHelper output)
     private const int Watches = 1_000;
     private const int PutsPerSecond = 500;
 
-    private static readonly string? Seconds = Environment.GetEnvironmentVariable("KVSTORE_MEMORY_SECONDS");
+    private static readonly string? _seconds = Environment.GetEnvironmentVariable("KVSTORE_MEMORY_SECONDS");
 
     private long _puts;
     private long _watchedPuts;
     private long _events;
     private long _lists;
 
-    public static bool IsAskedFor => Seconds is not null;
+    public static bool IsAskedFor => _seconds is not null;
 
-    private static TimeSpan Length => TimeSpan.FromSeconds(int.Parse(Seconds!, CultureInfo.InvariantCulture));
+    private static TimeSpan Length => TimeSpan.FromSeconds(int.Parse(_seconds!, CultureInfo.InvariantCulture));
 
     /// <summary>Nothing is compacted, so the index holds every version. No call may fail.</summary>
     [Fact(Skip = Skipped, SkipUnless = nameof(IsAskedFor))]

@@ -23,7 +23,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
 {
     private const int Large = 1_400_000;
 
-    private static readonly ByteString Value = Noise(Large);
+    private static readonly ByteString _value = Noise(Large);
 
     private readonly GrpcChannel[] _channels =
     [
@@ -60,7 +60,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
     public async Task FillAsync()
     {
         for (var key = 0; key < 24 * scale; key++)
-            await PutAsync(_channels[0], $"large/{key}", Value);
+            await PutAsync(_channels[0], $"large/{key}", _value);
         await Task.WhenAll(
             Enumerable
                 .Range(0, 20)
@@ -136,7 +136,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             PutAsync(
                 channel,
                 $"large/{chance.Next(24)}",
-                UnsafeByteOperations.UnsafeWrap(Value.Memory[..chance.Next(20_000, Large)])
+                UnsafeByteOperations.UnsafeWrap(_value.Memory[..chance.Next(20_000, Large)])
             )
         );
 
@@ -151,7 +151,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
     private Task DeleteWithValuesAsync(Round round) => RepeatAsync(round, "delete", 2, async (channel, _) =>
         {
             for (var key = 0; key < 12 && !round.Over.IsCancellationRequested; key++)
-                await PutAsync(channel, $"large/x{key}", Value);
+                await PutAsync(channel, $"large/x{key}", _value);
             var delete = new DeleteRangeRequest
             {
                 Key = Bytes("large/x"),
@@ -190,7 +190,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             await Task.WhenAll([
                 .. Enumerable
                     .Range(0, 24)
-                    .Select(key => PutAsync(_channels[key % _channels.Length], $"large/g{key}", Value)),
+                    .Select(key => PutAsync(_channels[key % _channels.Length], $"large/g{key}", _value)),
                 LargeEffectTests.TxnAsync(channel, LargeEffectTests.Rewrite("large/g", keys: 24)),
             ]);
         });
@@ -201,7 +201,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             {
                 var lease = await LargeEffectTests.GrantAsync(channel, seconds: 1);
                 var txn = LargeEffectTests.Attach(lease, first: 100 * chance.Next(40), keyBytes: 100);
-                txn.Success[0].RequestPut.Value = Value;
+                txn.Success[0].RequestPut.Value = _value;
                 await LargeEffectTests.TxnAsync(channel, txn);
             }), HoldAsync(round, connections: 4, streams: 4, static (stream, _) => Watch(
                     stream,
@@ -260,7 +260,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
     /// <summary>Sends many puts that are just below the size at which a write must wait for memory.</summary>
     private Task WriteManyAsync(Round round) =>
         RepeatAsync(round, "many", 300, static (channel, chance) =>
-            PutAsync(channel, $"large/m{chance.Next(100)}", UnsafeByteOperations.UnsafeWrap(Value.Memory[..32_000]))
+            PutAsync(channel, $"large/m{chance.Next(100)}", UnsafeByteOperations.UnsafeWrap(_value.Memory[..32_000]))
         );
 
     private Task AskForSnapshotsAsync(Round round) =>
@@ -355,7 +355,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
                     $"POST /v3/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {json.Length}\r\n\r\n{json}"
                 )
             );
-        var put = Post("kv/put", $$"""{"key":"bGFyZ2UvMQ==","value":"{{Value.ToBase64()}}"}""");
+        var put = Post("kv/put", $$"""{"key":"bGFyZ2UvMQ==","value":"{{_value.ToBase64()}}"}""");
         byte[][] requests =
         [
             put,

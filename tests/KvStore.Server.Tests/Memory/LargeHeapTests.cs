@@ -25,14 +25,14 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
     private const int KeysInGroup = 100_000;
     private const int CollectionsMin = 10;
 
-    private static readonly string? Budget = Environment.GetEnvironmentVariable("KVSTORE_HEAP_MB");
+    private static readonly string? _budget = Environment.GetEnvironmentVariable("KVSTORE_HEAP_MB");
 
-    public static bool IsAskedFor => Budget is not null;
+    public static bool IsAskedFor => _budget is not null;
 
     [Fact(Skip = "set KVSTORE_HEAP_MB", SkipUnless = nameof(IsAskedFor))]
     public async Task Collections_OfANearlyFullHeap_CauseNoElection()
     {
-        var mebibytes = long.Parse(Budget!, CultureInfo.InvariantCulture);
+        var mebibytes = long.Parse(_budget!, CultureInfo.InvariantCulture);
         using var cluster = await StartAsync([mebibytes, mebibytes, mebibytes], electionMilliseconds: 1000);
         using var http = new HttpClient();
         var channels = Enumerable.Range(0, 3).Select(cluster.Connect).ToArray();

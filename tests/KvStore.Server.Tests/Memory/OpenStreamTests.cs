@@ -13,7 +13,7 @@ public sealed class OpenStreamTests
     /// has.
     /// </summary>
     [Fact]
-    public async Task StreamsThatTheClientNeverEnds_Count()
+    public async Task StreamsThatTheClientNeverEnds_CountAgainstItsMemory()
     {
         using var cluster = await StartAsync([64]);
         using var wire = await Http2Wire.ConnectAsync(cluster.Members[0].ClientPort);

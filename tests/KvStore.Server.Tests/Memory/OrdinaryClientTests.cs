@@ -55,7 +55,7 @@ public sealed class OrdinaryClientTests
     [Theory]
     [InlineData(0)]
     [InlineData(40_000)]
-    public async Task CompressedWrites_WaitForTheirTurn(int noiseBytes)
+    public async Task CompressedWrites_WaitForMemory(int noiseBytes)
     {
         using var cluster = await StartAsync([64]);
         var value = ByteString.CopyFrom([.. Noise(noiseBytes), .. new byte[500_000 - noiseBytes]]);

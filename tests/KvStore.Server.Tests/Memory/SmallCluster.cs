@@ -11,7 +11,7 @@ internal sealed class SmallCluster : IDisposable
 {
     public const long Mebi = 1 << 20;
 
-    private static readonly CallOptions Patient = new() { Timeout = TimeSpan.FromSeconds(60) };
+    private static readonly CallOptions _patient = new() { Timeout = TimeSpan.FromSeconds(60) };
 
     private readonly ProcessCluster _cluster;
     private readonly List<GrpcChannel> _channels = [];
@@ -108,7 +108,7 @@ internal sealed class SmallCluster : IDisposable
     )
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse> =>
-        await channel.UnaryAsync(GrpcPaths.EtcdPackage + method, request, parser, Patient);
+        await channel.UnaryAsync(GrpcPaths.EtcdPackage + method, request, parser, _patient);
 
     /// <summary>Repeats a call until it succeeds.</summary>
     public static async Task<T> EventuallyAsync<T>(Func<Task<T>> call)

@@ -50,7 +50,7 @@ public sealed class TraceMetricsTests : ITraceSink
     }
 
     [Fact]
-    public void Commands_AreTimedByWhatTheyAreAndWhatCameOfThem()
+    public void Commands_AreTimedByKindAndOutcome()
     {
         var metrics = new TraceMetrics(this, TimeProvider.System);
         metrics.Emit(new TraceEvent(TraceKind.ApplyStarted));

@@ -10,7 +10,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class Ipv6ClusterTests : IDisposable
 {
-    private static readonly int[] Three = [1, 2, 3];
+    private static readonly int[] _three = [1, 2, 3];
 
     private readonly Ipv6Room _room = new();
 
@@ -29,11 +29,11 @@ public sealed class Ipv6ClusterTests : IDisposable
         await _room.ShellAsync(Admin, "mkdir cluster; echo ETCD_DATA_DIR=$PWD/data > cluster/settings.env");
         await _room.ShellAsync(
             Admin,
-            Three.Aggregate(OperationsGuide.Block("create"), (block, n) =>
+            _three.Aggregate(OperationsGuide.Block("create"), (block, n) =>
                 block.Replace($"10.0.0.{n}", AddressOf(n), StringComparison.Ordinal)
             )
         );
-        var members = await Task.WhenAll(Three.Select(InstallAndStartAsync));
+        var members = await Task.WhenAll(_three.Select(InstallAndStartAsync));
         await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
         var table = await _room.ShellAsync(Admin, OperationsGuide.Block("first-status"));
         table.Split('\n').Count(static row => row.Contains(":2379", StringComparison.Ordinal)).Should().Be(3, table);
@@ -72,25 +72,25 @@ public sealed class Ipv6ClusterTests : IDisposable
                 $"--advertise-client-urls=http://[fd00::{n}]:2379",
                 $"--initial-advertise-peer-urls=http://[fd00::{n}]:2380",
                 "--initial-cluster="
-                    + string.Join(',', Three.Select(static other => $"m{other}=http://[fd00::{other}]:2380")),
+                    + string.Join(',', _three.Select(static other => $"m{other}=http://[fd00::{other}]:2380")),
             ];
         await _room.OpenAsync();
         // Without 127.0.0.1, Go concludes that one socket cannot accept both IPv4 and IPv6.
-        foreach (var n in Three)
+        foreach (var n in _three)
             await _room.ShellAsync(n, "ip address add 127.0.0.1/8 dev lo");
-        var members = Three.ToDictionary(static n => n, n => _room.Start(n, Checkout.Etcd, Flags(n)));
+        var members = _three.ToDictionary(static n => n, n => _room.Start(n, Checkout.Etcd, Flags(n)));
         await Task.WhenAll(members.Values.Select(static member => member.UntilReadyAsync()));
         var check = await _room.ShellAsync(Admin, Endpoints + "kvctl put before 1; kvctl takeover check");
         check.Should().Contain("can be taken over").And.NotContain("peer URL");
 
-        foreach (var n in Three)
+        foreach (var n in _three)
         {
             await members[n].TerminateAsync();
             members[n] = _room.Start(n, Checkout.Server, Flags(n));
         }
 
         await Task.WhenAll(members.Values.Select(static member => member.UntilReadyAsync()));
-        foreach (var n in Three)
+        foreach (var n in _three)
         {
             (
                 await _room.ShellAsync(
@@ -139,13 +139,13 @@ public sealed class Ipv6ClusterTests : IDisposable
         }
 
         // A pod has 127.0.0.1 on any network.
-        foreach (var n in Three)
+        foreach (var n in _three)
             await _room.ShellAsync(
                 n,
                 $"ip address add 127.0.0.1/8 dev lo; sed /kv{n}.test/d hosts > new; echo fd00::{n} kvstore-{n - 1}.kvstore-peers.prod.svc{{.cluster.local,}} >> new; cat new > hosts"
             );
-        var pods = Three.ToDictionary(static n => n, n => VariablesOfPod(objects, n - 1));
-        await Task.WhenAll(Three.Select(n => _room.Start(n, Checkout.Server, [], pods[n]).UntilReadyAsync()));
+        var pods = _three.ToDictionary(static n => n, n => VariablesOfPod(objects, n - 1));
+        await Task.WhenAll(_three.Select(n => _room.Start(n, Checkout.Server, [], pods[n]).UntilReadyAsync()));
 
         var container = objects["StatefulSet/kvstore"]["spec"]["template"]["spec"]["containers"][0];
         foreach (var probe in new[] { "startupProbe", "livenessProbe", "readinessProbe" })

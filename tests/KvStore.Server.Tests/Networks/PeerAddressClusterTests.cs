@@ -10,7 +10,6 @@ public sealed class PeerAddressClusterTests
 {
     private const string Named = "cannot connect to the peer URL of a member";
 
-
     [Fact]
     public async Task ClosedPort_MemberJoinsBySnapshot_Leads_Votes_AndIsNamed()
     {
@@ -21,7 +20,7 @@ public sealed class PeerAddressClusterTests
         using var channel = cluster.Connect(first);
         using var load = new PutLoad(channel, writers: 20, putsPerSecond: 300);
         load.Start();
-        await load.UntilAcknowledgedAsync(700, Timeouts.Long);
+        await load.UntilAcknowledgedAsync(700, Timeouts.Longer);
         await load.StopAsync();
 
         var closed = await cluster.MakeJoinerAsync([
@@ -143,7 +142,7 @@ public sealed class PeerAddressClusterTests
         var result = await Until.ResultAsync(
             () => PatientCtl(cluster, only).RunAsync(words),
             static run => !run.Errors.Contains("unhealthy cluster", StringComparison.Ordinal),
-            Timeouts.Long,
+            Timeouts.Longer,
             interval: TimeSpan.FromMilliseconds(200)
         );
         result.ExitCode.Should().Be(0, result.ToString());

@@ -14,7 +14,7 @@ internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] mach
         $"mount -t tmpfs none /run && exec python3 {Checkout.Root}/tests/KvStore.Server.Tests/Networks/sites-router.py {millisecondsOneWay} {string.Join(' ', machines)}"
     )
 {
-    private static readonly Dictionary<string, string> Blocks = Fence()
+    private static readonly Dictionary<string, string> _blocks = Fence()
         .Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/operate/sites.md")))
         .ToDictionary(static block => block.Groups[1].Value, static block => block.Groups[2].Value);
 
@@ -29,7 +29,7 @@ internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] mach
     public Task CutAsync(int site) => TellAsync($"{site}");
 
     public Task<string> BlockAsync(int machine, string name, string variables = "") =>
-        OnMemberAsync(machine, $"{variables}\n{Blocks[name]}");
+        OnMemberAsync(machine, $"{variables}\n{_blocks[name]}");
 
     /// <summary>Runs commands as on the member's machine.</summary>
     public Task<string> OnMemberAsync(int machine, string commands) =>

@@ -14,17 +14,17 @@ public sealed class SiteTests(ITestOutputHelper output)
 {
     private const string TransferLine = "leadership transfer starting";
 
-    private static readonly int[] FiveVoters = [11, 12, 21, 22, 31],
+    private static readonly int[] _fiveVoters = [11, 12, 21, 22, 31],
         Voters = [11, 12, 13],
         Replicas = [21, 22, 23];
 
-    private static readonly string Kubectl =
+    private static readonly string _kubectl =
         $"{Checkout.Root}/.cache/kubernetes/bin/kubectl --cache-dir=cache --kubeconfig=/dev/null --server=https://{AddressOf(22)}:6443 "
         + "--certificate-authority=cluster/ca.crt --client-certificate=cluster/client.crt --client-key=cluster/client.key --request-timeout=10s";
 
-    private static readonly string? FlapMinutes = Environment.GetEnvironmentVariable("KVSTORE_FLAP_MINUTES");
+    private static readonly string? _flapMinutes = Environment.GetEnvironmentVariable("KVSTORE_FLAP_MINUTES");
 
-    private static readonly bool HasKubernetes = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES") == "1";
+    private static readonly bool _hasKubernetes = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES") == "1";
 
     [Fact]
     public async Task VotersAtThreeSites_SurviveTheLossOfEach_AndTheLeaderReturns()
@@ -44,7 +44,7 @@ public sealed class SiteTests(ITestOutputHelper output)
 
         foreach (var site in new[] { 3, 2, 1 })
         {
-            var clients = FiveVoters
+            var clients = _fiveVoters
                 .Where(member => member / 10 != site)
                 .GroupBy(static member => member / 10)
                 .Select(members => new SiteClient(
@@ -74,14 +74,14 @@ public sealed class SiteTests(ITestOutputHelper output)
     [Fact]
     public async Task LinkOfThePreferredSite_ThatFlaps_CausesAtMostTwoVoluntaryChanges()
     {
-        Assert.SkipWhen(FlapMinutes is null, "set KVSTORE_FLAP_MINUTES");
+        Assert.SkipWhen(_flapMinutes is null, "set KVSTORE_FLAP_MINUTES");
         using var room = await FoundFiveAsync();
         int Transfers() =>
             room.Members.Values.Sum(static member => member.Process.Errors.Split(TransferLine).Length - 1);
         var before = Transfers();
         var client = new SiteClient(room, 21, EndpointsOf(21, 22), "flap");
         await client.UntilWritingAsync();
-        for (var round = 0; round < 3 * int.Parse(FlapMinutes!, CultureInfo.InvariantCulture); round++)
+        for (var round = 0; round < 3 * int.Parse(_flapMinutes!, CultureInfo.InvariantCulture); round++)
         {
             await room.CutAsync(1);
             await Task.Delay(TimeSpan.FromSeconds(4));
@@ -100,7 +100,7 @@ public sealed class SiteTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task Replicas_ServeTheirSite_AndTakeOverWithoutALoss(bool withKubernetes)
     {
-        Assert.SkipWhen(withKubernetes && !HasKubernetes, "a longer test: set KVSTORE_KUBERNETES=1");
+        Assert.SkipWhen(withKubernetes && !_hasKubernetes, "a longer test: set KVSTORE_KUBERNETES=1");
         using var room = await FoundWithReplicasAsync();
         var client = new SiteClient(room, 21, EndpointsOf(Replicas), "move");
         var kubernetes = withKubernetes ? await StartKubernetesAsync(room) : null;
@@ -126,7 +126,7 @@ public sealed class SiteTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task MostAdvancedReplica_IsNamed_AndContinuesAfterADisaster(bool withKubernetes)
     {
-        Assert.SkipWhen(withKubernetes && !HasKubernetes, "a longer test: set KVSTORE_KUBERNETES=1");
+        Assert.SkipWhen(withKubernetes && !_hasKubernetes, "a longer test: set KVSTORE_KUBERNETES=1");
         using var room = await FoundWithReplicasAsync();
         var kubernetes = withKubernetes ? await StartKubernetesAsync(room) : null;
         await Task.WhenAll(room.Members[21].KillAsync(), room.Members[23].KillAsync());
@@ -158,10 +158,10 @@ public sealed class SiteTests(ITestOutputHelper output)
 
     private static async Task<SiteRoom> FoundFiveAsync()
     {
-        var room = new SiteRoom(millisecondsOneWay: 30, FiveVoters);
+        var room = new SiteRoom(millisecondsOneWay: 30, _fiveVoters);
         return await OrDisposeAsync(room, async () =>
         {
-            await room.FoundAsync(FiveVoters, static site => 3 - site);
+            await room.FoundAsync(_fiveVoters, static site => 3 - site);
             await UntilLedAtAsync(room, 11, 12);
         });
     }
@@ -218,8 +218,8 @@ public sealed class SiteTests(ITestOutputHelper output)
             """
         );
         // An API server that loses its store before it has finished starting ends itself.
-        await room.UntilAsync(22, $"{Kubectl} get --raw /readyz 2>&1");
-        await room.ShellAsync(22, $"{Kubectl} create configmap before");
+        await room.UntilAsync(22, $"{_kubectl} get --raw /readyz 2>&1");
+        await room.ShellAsync(22, $"{_kubectl} create configmap before");
         return server;
     }
 
@@ -229,10 +229,10 @@ public sealed class SiteTests(ITestOutputHelper output)
     private static async Task ExpectKubernetesAsync(SiteRoom room, ChildProcess server)
     {
         // A write that timed out may have happened.
-        await room.UntilAsync(22, $"{Kubectl} create configmap after 2>&1 || {Kubectl} get configmap after 2>&1");
+        await room.UntilAsync(22, $"{_kubectl} create configmap after 2>&1 || {_kubectl} get configmap after 2>&1");
         await room.UntilAsync(
             22,
-            $"{Kubectl} get --raw '/api/v1/namespaces/default/configmaps?resourceVersion=0' | grep '\"after\".*\"before\"'"
+            $"{_kubectl} get --raw '/api/v1/namespaces/default/configmaps?resourceVersion=0' | grep '\"after\".*\"before\"'"
         );
         server.HasExited.Should().BeFalse(server.Errors);
     }

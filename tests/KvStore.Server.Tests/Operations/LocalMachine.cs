@@ -11,7 +11,7 @@ namespace KvStore.Server.Tests;
 /// </summary>
 internal sealed partial class LocalMachine : IDisposable
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(3);
 
     private readonly TestFolder _folder = new();
     private readonly int _port = ThreeInARow();
@@ -111,7 +111,7 @@ internal sealed partial class LocalMachine : IDisposable
             _folder.Path
         );
         child.Input.Close();
-        await child.WaitForExitAsync(Limit);
+        await child.WaitForExitAsync(_limit);
         return new ProcessResult(child.ExitCode, child.Output, child.Errors);
     }
 

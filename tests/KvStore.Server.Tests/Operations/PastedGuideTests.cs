@@ -34,7 +34,7 @@ public sealed class PastedGuideTests : IDisposable
         """;
 
     /// <summary>The blocks that need no test, because they only read, set variables, or write one file.</summary>
-    private static readonly string[] NotPasted =
+    private static readonly string[] _notPasted =
     [
         "health",
         "slow-disk",
@@ -45,7 +45,8 @@ public sealed class PastedGuideTests : IDisposable
 
     private readonly TestFolder _folder = new();
 
-    public static TheoryData<string> Blocks => [.. OperationsGuide.Blocks.Select(block => block.Key).Except(NotPasted)];
+    public static TheoryData<string> Blocks =>
+        [.. OperationsGuide.Blocks.Select(block => block.Key).Except(_notPasted)];
 
     [Theory]
     [MemberData(nameof(Blocks))]

@@ -9,10 +9,10 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class RestoreTests : IDisposable
 {
-    private static readonly string Guide =
+    private static readonly string _guide =
         $"cp $BACKUP backup.db\n{OperationsGuide.Block("restore-bump")}{OperationsGuide.Block("restore")}";
 
-    private static readonly string Kubernetes = MembersScriptTests.OnePod + "restore $BACKUP";
+    private static readonly string _kubernetes = MembersScriptTests.OnePod + "restore $BACKUP";
 
     private readonly LocalMachine _machine = new();
 
@@ -23,7 +23,7 @@ public sealed class RestoreTests : IDisposable
         await _machine.ShellAsync("kvctl snapshot save old.db");
         using var events = new DirectoryEvents(_machine.PathOf(""));
         var seen = 0L;
-        foreach (var (restore, backup) in new[] { (Guide, "old.db"), (Kubernetes, "new.db"), (Guide, "old.db") })
+        foreach (var (restore, backup) in new[] { (_guide, "old.db"), (_kubernetes, "new.db"), (_guide, "old.db") })
         {
             // The new backup is taken right after a restore, with no write since the revision bump.
             if (backup == "new.db")
@@ -45,7 +45,7 @@ public sealed class RestoreTests : IDisposable
     }
 
     [Fact]
-    public async Task Check_OfAnotherSoundBackup_Fails()
+    public async Task Check_OfAnotherValidBackup_Fails()
     {
         await _machine.StartAsync();
         await _machine.ShellAsync("kvctl snapshot save old.db; kvctl put k v; kvctl snapshot save new.db");

@@ -11,7 +11,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class BesideEtcdTests
 {
-
     public static TheoryData<string> WrongArguments { get; } =
     [
         "--no-such",
@@ -49,8 +48,8 @@ public sealed class BesideEtcdTests
     {
         using var folder = new TestFolder();
         string[] all = ["--data-dir", folder.Combine("data"), .. arguments.Split(' ')];
-        var theirs = await ChildProcess.RunAsync(Checkout.Etcd, all, limit: Timeouts.Medium);
-        var ours = await ChildProcess.RunAsync(Checkout.Server, all, limit: Timeouts.Medium);
+        var theirs = await ChildProcess.RunAsync(Checkout.Etcd, all, limit: Timeouts.Usual);
+        var ours = await ChildProcess.RunAsync(Checkout.Server, all, limit: Timeouts.Usual);
         ours.ExitCode.Should().Be(theirs.ExitCode);
         ours.Errors.Should().Contain(ReasonOf(theirs.Errors));
         ours.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries).Should().ContainSingle(line => line[0] != '{');
@@ -72,7 +71,7 @@ public sealed class BesideEtcdTests
                 arguments.Split(' ')
             );
             member.Start();
-            await member.UntilReadyAsync(Timeouts.Medium);
+            await member.UntilReadyAsync(Timeouts.Usual);
         }
     }
 
@@ -80,8 +79,8 @@ public sealed class BesideEtcdTests
     public async Task WrongVariable_IsRefusedAlike()
     {
         var environment = new Dictionary<string, string> { ["ETCD_HEARTBEAT_INTERVAL"] = "x" };
-        var theirs = await ChildProcess.RunAsync(Checkout.Etcd, [], environment: environment, limit: Timeouts.Medium);
-        var ours = await ChildProcess.RunAsync(Checkout.Server, [], environment: environment, limit: Timeouts.Medium);
+        var theirs = await ChildProcess.RunAsync(Checkout.Etcd, [], environment: environment, limit: Timeouts.Usual);
+        var ours = await ChildProcess.RunAsync(Checkout.Server, [], environment: environment, limit: Timeouts.Usual);
         ours.ExitCode.Should().Be(theirs.ExitCode);
         ours.Errors.Should().Contain(ReasonOf(theirs.Errors));
     }
@@ -144,7 +143,7 @@ public sealed class BesideEtcdTests
                 ["--config-file", file, "--election-timeout=1", "--name=flag"]
             );
             member.Start();
-            await member.UntilReadyAsync(Timeouts.Medium);
+            await member.UntilReadyAsync(Timeouts.Usual);
             (await member.IsHealthyAsync()).Should().BeTrue();
             await member.KillAsync();
         }

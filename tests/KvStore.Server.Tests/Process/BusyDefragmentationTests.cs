@@ -122,12 +122,7 @@ public sealed class BusyDefragmentationTests
 
     private async Task PutAsync(GrpcChannel channel)
     {
-        var answer = await channel.UnaryAsync(
-            GrpcPaths.Put,
-            PutOf(_acknowledged + 1),
-            PutResponse.Parser,
-            _patient
-        );
+        var answer = await channel.UnaryAsync(GrpcPaths.Put, PutOf(_acknowledged + 1), PutResponse.Parser, _patient);
         answer.Header.Revision.Should().Be(Interlocked.Increment(ref _acknowledged));
     }
 
@@ -143,12 +138,7 @@ public sealed class BusyDefragmentationTests
             // No put was answered since the last compaction.
         }
 
-        await channel.UnaryAsync(
-            GrpcPaths.Defragment,
-            new DefragmentRequest(),
-            DefragmentResponse.Parser,
-            _patient
-        );
+        await channel.UnaryAsync(GrpcPaths.Defragment, new DefragmentRequest(), DefragmentResponse.Parser, _patient);
         Interlocked.Increment(ref _defragmentations);
     }
 

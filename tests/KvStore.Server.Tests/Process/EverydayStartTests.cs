@@ -44,12 +44,12 @@ public sealed class EverydayStartTests
             string.Create(CultureInfo.InvariantCulture, $"http://localhost:{plain.PeerPort}")
         );
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         (await member.IsHealthyAsync()).Should().BeTrue();
     }
 
     [Fact]
-    public async Task Member_WhoseTimesAreAllForEver_ServesAUser()
+    public async Task Member_WithMaximalDurations_ServesAUser()
     {
         using var folder = new TestFolder();
         // The archive's interval is left out, because it has an upper limit.
@@ -63,7 +63,7 @@ public sealed class EverydayStartTests
             [.. times, "--auto-compaction-retention=2562047", "--auth-token-ttl=9000000000", "--bcrypt-cost=4"]
         );
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         foreach (var command in (string[])["user add root:pw", "auth enable", "--user root:pw put k v"])
         {
             var done = await ChildProcess.RunAsync(
@@ -85,12 +85,12 @@ public sealed class EverydayStartTests
             .OneMember("/bin/sh", folder.Combine("data"))
             .Behind("-c", "trap '' INT; exec \"$@\"", "sh", Checkout.Server);
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         foreach (var signal in _harmless)
             member.Process.Signal(signal);
         (await member.IsHealthyAsync()).Should().BeTrue();
         member.Process.Signal(ChildProcess.SignalInterrupt);
-        await member.Process.WaitForExitAsync(Timeouts.Medium);
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
         member.Process.ExitCode.Should().Be(0);
         member.Process.Errors.Should().ContainAll("closed the member", "closed etcd server");
     }
@@ -110,7 +110,7 @@ public sealed class EverydayStartTests
             "https://" + place
         );
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         using var handler = new SocketsHttpHandler
         {
             SslOptions = new SslClientAuthenticationOptions
@@ -155,7 +155,7 @@ public sealed class EverydayStartTests
         var before = Describe(data);
         using var member = ServerProcess.OneMember(Checkout.Server, data, "--auto-tls", "--peer-auto-tls");
         member.Start();
-        await member.Process.WaitForExitAsync(Timeouts.Medium);
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
         member.Process.ExitCode.Should().Be(1);
         member
             .Process.Errors.Should()
@@ -178,7 +178,7 @@ public sealed class EverydayStartTests
     private static async Task StartAndStopAsync(ServerProcess member)
     {
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         await member.TerminateAsync();
         member.Process.ExitCode.Should().Be(0);
     }

@@ -21,7 +21,6 @@ public sealed class FlagEffectTests
         NoFrame = 255,
         MaxConcurrentStreams = 3;
 
-
     [Fact]
     public async Task Limits_AreThoseOfTheFlags()
     {
@@ -45,7 +44,7 @@ public sealed class FlagEffectTests
             "http://store.example:2379"
         );
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         using var http = new HttpClient();
 
         const string put = """{"request_put":{"key":"YQ=="}}""",
@@ -120,7 +119,7 @@ public sealed class FlagEffectTests
         };
         using var stream = await http.SendAsync(watch, HttpCompletionOption.ResponseHeadersRead);
         using var lines = new StreamReader(await stream.Content.ReadAsStreamAsync());
-        using var limit = new CancellationTokenSource(Timeouts.Medium);
+        using var limit = new CancellationTokenSource(Timeouts.Usual);
         (await lines.ReadLineAsync(limit.Token)).Should().Contain("\"created\":true");
         // Nothing was written since the watch began, so the next line must be a periodic progress notification.
         (await lines.ReadLineAsync(limit.Token)).Should().Contain("\"revision\":\"8\"");
@@ -147,8 +146,8 @@ public sealed class FlagEffectTests
             "1h"
         );
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
-        using var limit = new CancellationTokenSource(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
+        using var limit = new CancellationTokenSource(Timeouts.Usual);
 
         using var silent = await HelloAsync(member, limit.Token);
         var settings = await UntilFrameAsync(silent.GetStream(), SettingsFrame, limit.Token);
@@ -185,7 +184,7 @@ public sealed class FlagEffectTests
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--log-format", format);
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         var ready = member
             .Process.Errors.Split('\n')
             .First(line => line.Contains("ready to serve client requests", StringComparison.Ordinal));
@@ -216,7 +215,7 @@ public sealed class FlagEffectTests
         var url = string.Create(CultureInfo.InvariantCulture, $"https://127.0.0.1:{plain.ClientPort}");
         using var member = plain.With("--auto-tls", "--listen-client-urls", url, "--advertise-client-urls", url);
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         (await SpokenAsync(member, SslProtocols.Tls13)).Should().Be(SslProtocols.Tls13);
         await Awaiting(() => SpokenAsync(member, SslProtocols.Tls12)).Should().ThrowAsync<Exception>();
     }
@@ -234,7 +233,7 @@ public sealed class FlagEffectTests
         var listen = string.Format(CultureInfo.InvariantCulture, url, plain.ClientPort, socketPath);
         using var member = plain.With("--listen-client-urls", listen, "--advertise-client-urls", listen);
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         using var handler = new SocketsHttpHandler
         {
             ConnectCallback = async (_, cancellationToken) =>
@@ -262,7 +261,7 @@ public sealed class FlagEffectTests
             foreach (var member in members)
                 member.Start();
             foreach (var member in members)
-                await member.UntilReadyAsync(Timeouts.Medium);
+                await member.UntilReadyAsync(Timeouts.Usual);
             using var http = new HttpClient();
             await AskAsync(http, members[0], "kv/put", """{"key":"YQ==","value":"Yg=="}""");
             await AskAsync(http, members[0], "kv/range", """{"key":"YQ=="}""");
@@ -270,7 +269,7 @@ public sealed class FlagEffectTests
                 await member.KillAsync();
             using var alone = members[0].With("--force-new-cluster");
             alone.Start();
-            await alone.UntilReadyAsync(Timeouts.Medium);
+            await alone.UntilReadyAsync(Timeouts.Usual);
             using var listed = JsonDocument.Parse(await AskAsync(http, alone, "cluster/member/list", "{}"));
             listed
                 .RootElement.GetProperty("members")

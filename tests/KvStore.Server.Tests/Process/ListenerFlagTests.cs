@@ -10,7 +10,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ListenerFlagTests
 {
-
     [Fact]
     public async Task AutoTls_ServesACertificateOfItsOwnAndKeepsIt()
     {
@@ -22,7 +21,7 @@ public sealed class ListenerFlagTests
             "--self-signed-cert-validity=2"
         );
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         var first = await ShownAsync(member);
         using var certificate = X509CertificateLoader.LoadCertificate(first.Certificate);
         certificate.Subject.Should().Be("O=etcd");
@@ -39,7 +38,7 @@ public sealed class ListenerFlagTests
 
         await member.KillAsync();
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         var second = await ShownAsync(member);
         second.Certificate.Should().Equal(first.Certificate);
     }
@@ -52,7 +51,7 @@ public sealed class ListenerFlagTests
         using var folder = new TestFolder();
         using var member = SecureMember(folder, "--tls-max-version=TLS1.2", "--cipher-suites", name);
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         var shown = await ShownAsync(member);
         shown.Suite.Should().Be(suite);
     }
@@ -69,7 +68,7 @@ public sealed class ListenerFlagTests
             foreach (var member in members)
                 member.Start();
             foreach (var member in members)
-                await member.UntilReadyAsync(Timeouts.Medium);
+                await member.UntilReadyAsync(Timeouts.Usual);
         }
         finally
         {
@@ -94,9 +93,9 @@ public sealed class ListenerFlagTests
             shared
         );
         first.Start();
-        await first.UntilReadyAsync(Timeouts.Medium);
+        await first.UntilReadyAsync(Timeouts.Usual);
         second.Start();
-        await second.UntilReadyAsync(Timeouts.Medium);
+        await second.UntilReadyAsync(Timeouts.Usual);
     }
 
     [Fact]
@@ -110,7 +109,7 @@ public sealed class ListenerFlagTests
             "stderr,stdout," + folder.Combine("a.log")
         );
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         await member.TerminateAsync();
         member.Process.Output.Should().Contain("ready to serve client requests");
         (await File.ReadAllTextAsync(folder.Combine("a.log"))).Should().Contain("ready to serve client requests");

@@ -33,7 +33,7 @@ public sealed class ResidencyTests
     /// The member logs how it divides --memory-bytes. It reads the heap's share back from the runtime.
     /// </summary>
     [Fact]
-    public async Task Memory_Named_IsSharedOut()
+    public async Task MemoryBytes_IsDividedIntoShares()
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(

@@ -12,7 +12,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class SigningKeyTests
 {
-
     [Fact]
     public async Task Keys_Replaced_OutdateOldTokens_AndRubbishChangesNothing()
     {
@@ -34,7 +33,7 @@ public sealed class SigningKeyTests
         await ReadAsync(channel, old);
 
         Write(publicKey, privateKey);
-        await UntilSaidAsync(member, "loaded new JWT signing keys");
+        await UntilLogContainsAsync(member, "loaded new JWT signing keys");
         var refused = (await Awaiting(() => ReadAsync(channel, old)).Should().ThrowExactlyAsync<GrpcException>()).Which;
         (refused.Code, refused.Status.Message)
             .Should()
@@ -43,7 +42,7 @@ public sealed class SigningKeyTests
         await ReadAsync(channel, renewed);
 
         File.WriteAllText(privateKey, "no key at all");
-        await UntilSaidAsync(member, "cannot load the new JWT signing keys; still using the old ones");
+        await UntilLogContainsAsync(member, "cannot load the new JWT signing keys; still using the old ones");
         await ReadAsync(channel, renewed);
         await ReadAsync(channel, await LogInAsync(channel));
     }
@@ -67,7 +66,7 @@ public sealed class SigningKeyTests
         await EnableAsync(channel);
 
         File.WriteAllText(privateKey, "");
-        await UntilSaidAsync(member, "new JWT signing keys");
+        await UntilLogContainsAsync(member, "new JWT signing keys");
 
         await ReadAsync(channel, await LogInAsync(channel));
     }
@@ -141,10 +140,10 @@ public sealed class SigningKeyTests
             new CallOptions { Headers = headers ?? Metadata.Empty }
         );
 
-    private static Task UntilSaidAsync(ServerProcess member, string words) =>
+    private static Task UntilLogContainsAsync(ServerProcess member, string words) =>
         Until.TrueAsync(
             () => member.Process.Errors.Contains(words, StringComparison.Ordinal),
-            Timeouts.Long,
+            Timeouts.Longer,
             TimeSpan.FromMilliseconds(50)
         );
 }

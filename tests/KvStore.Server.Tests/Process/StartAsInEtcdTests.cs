@@ -26,7 +26,6 @@ public sealed class StartAsInEtcdTests : IDisposable
         "--ambient-caps=+dac_read_search",
     ];
 
-
     private readonly TestFolder _folder = new();
 
     public void Dispose() => _folder.Dispose();
@@ -186,7 +185,7 @@ public sealed class StartAsInEtcdTests : IDisposable
         (await CtlInFolder().SucceedAsync("--endpoints", second.Endpoint, "member", "list")).Should().NotContain(id);
 
         returned.Start();
-        await returned.Process.WaitForExitAsync(Timeouts.Long);
+        await returned.Process.WaitForExitAsync(Timeouts.Longer);
 
         returned
             .Process.Errors.Should()
@@ -199,7 +198,7 @@ public sealed class StartAsInEtcdTests : IDisposable
         {
             Flags = ["--dial-timeout=1m", "--command-timeout=1m"],
             Folder = _folder.Path,
-            Timeout = Timeouts.Long,
+            Timeout = Timeouts.Longer,
         };
 
     /// <summary>Creates a directory like Kubernetes' emptyDir: owned by root and writable by all.</summary>

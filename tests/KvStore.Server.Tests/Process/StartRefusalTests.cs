@@ -13,7 +13,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class StartRefusalTests
 {
-
     [Theory]
     [InlineData(2, "flag provided but not defined: -no-such", "--no-such=1")]
     [InlineData(2, "invalid value \"x\" for flag -heartbeat-interval", "--heartbeat-interval=x")]
@@ -25,7 +24,7 @@ public sealed class StartRefusalTests
     )]
     public async Task WrongFlag_IsOneLine(int exitCode, string message, string argument)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Server, [argument], limit: Timeouts.Medium);
+        var result = await ChildProcess.RunAsync(Checkout.Server, [argument], limit: Timeouts.Usual);
         result.ExitCode.Should().Be(exitCode);
         result.Errors.Should().StartWith(message);
         result.Errors.Should().NotContain("   at ");
@@ -145,7 +144,7 @@ public sealed class StartRefusalTests
     [InlineData("")]
     [InlineData("no certificate")]
     [InlineData("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")]
-    public async Task AuthorityThatIsNone_IsRefused(string content)
+    public async Task InvalidCaFile_IsRefused(string content)
     {
         using var folder = new TestFolder();
         await MakeCertificatesAsync(folder.Path);
@@ -253,7 +252,7 @@ public sealed class StartRefusalTests
     private static async Task<ChildProcess> EndAsync(ServerProcess member)
     {
         member.Start();
-        await member.Process.WaitForExitAsync(Timeouts.Medium);
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
         return member.Process;
     }
 

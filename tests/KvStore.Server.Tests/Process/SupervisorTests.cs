@@ -13,7 +13,6 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class SupervisorTests
 {
-
     [Fact]
     public async Task AlmostNoEnvironment_StartsServesAndStops()
     {
@@ -22,7 +21,7 @@ public sealed class SupervisorTests
             .OneMember("/usr/bin/env", folder.Combine("data"))
             .Behind("-i", "PATH=" + Environment.GetEnvironmentVariable("PATH"), Checkout.Server);
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         (await member.IsHealthyAsync()).Should().BeTrue();
         await member.TerminateAsync();
         member.Process.ExitCode.Should().Be(0);
@@ -43,13 +42,13 @@ public sealed class SupervisorTests
         );
         await Until.TrueAsync(
             () => terminal.Output.Contains("ready to serve client requests", StringComparison.Ordinal),
-            Timeouts.Medium
+            Timeouts.Usual
         );
         (await plain.IsHealthyAsync()).Should().BeTrue();
         // Type Ctrl-C.
         await terminal.Input.WriteAsync('\u0003');
         await terminal.Input.FlushAsync();
-        await terminal.WaitForExitAsync(Timeouts.Medium);
+        await terminal.WaitForExitAsync(Timeouts.Usual);
         terminal.ExitCode.Should().Be(0);
         terminal.Output.Should().Contain("closed the member").And.StartWith("{").And.NotContain("\e");
     }
@@ -60,12 +59,12 @@ public sealed class SupervisorTests
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         // SIGINT from a terminal and SIGTERM from a script may arrive together. The second signal must not cut the
         // shutdown short.
         member.Process.Signal(ChildProcess.SignalInterrupt);
         member.Process.Signal(ChildProcess.SignalTerminate);
-        await member.Process.WaitForExitAsync(Timeouts.Medium);
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
         member.Process.ExitCode.Should().Be(0);
         member.Process.Errors.Should().Contain("closed the member");
     }
@@ -91,9 +90,9 @@ public sealed class SupervisorTests
         );
         joiner.Start();
         // Wait until the joining member has connected to the peer that never answers.
-        using var question = await silent.AcceptTcpClientAsync().WaitAsync(Timeouts.Medium);
+        using var question = await silent.AcceptTcpClientAsync().WaitAsync(Timeouts.Usual);
         joiner.Process.Signal(ChildProcess.SignalTerminate);
-        await joiner.Process.WaitForExitAsync(Timeouts.Medium);
+        await joiner.Process.WaitForExitAsync(Timeouts.Usual);
         joiner.Process.ExitCode.Should().Be(0);
         joiner.Process.Errors.Should().Contain("\"msg\":\"stopped\"");
         joiner.Process.Errors.Should().NotContain("closed the member");
@@ -111,12 +110,12 @@ public sealed class SupervisorTests
             "--unsafe-no-fsync"
         );
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         Directory.GetFiles(folder.Combine("wal")).Should().NotBeEmpty();
         Directory.Exists(Path.Combine(folder.Combine("data"), "member", "wal")).Should().BeFalse();
         await member.KillAsync();
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
     }
 
     /// <summary>
@@ -129,11 +128,11 @@ public sealed class SupervisorTests
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         var limited = await ChildProcess.RunAsync(
             "prlimit",
             ["--pid", member.Process.Id.ToString(CultureInfo.InvariantCulture), "--fsize=1048576"],
-            limit: Timeouts.Medium
+            limit: Timeouts.Usual
         );
         limited.ExitCode.Should().Be(0, limited.Errors);
         using var channel = new GrpcChannel("http://" + member.Endpoint);
@@ -145,7 +144,7 @@ public sealed class SupervisorTests
             })
             .Should()
             .ThrowExactlyAsync<GrpcException>();
-        await member.Process.WaitForExitAsync(Timeouts.Medium);
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
         member.Process.ExitCode.Should().Be(1);
         member.Process.Errors.Should().NotContain("   at ");
         var record = member
@@ -162,7 +161,7 @@ public sealed class SupervisorTests
     [InlineData("-version")]
     public async Task Version_BeginsAsEtcds(string flag)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Server, [flag], limit: Timeouts.Medium);
+        var result = await ChildProcess.RunAsync(Checkout.Server, [flag], limit: Timeouts.Usual);
         result.ExitCode.Should().Be(0);
         var lines = result.Output.Split('\n');
         lines[0].Should().MatchRegex(@"^etcd Version: 3\.7\.\d+$");
@@ -177,7 +176,7 @@ public sealed class SupervisorTests
     [InlineData("-h")]
     public async Task Help_ListsFlagsAsEtcdDoes(string flag)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Server, [flag], limit: Timeouts.Medium);
+        var result = await ChildProcess.RunAsync(Checkout.Server, [flag], limit: Timeouts.Usual);
         result.ExitCode.Should().Be(0);
         // controller-runtime looks for --unsafe-no-fsync in the help before it passes that flag.
         result.Output.Should().Contain("--unsafe-no-fsync");

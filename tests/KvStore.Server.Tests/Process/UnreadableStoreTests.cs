@@ -12,7 +12,6 @@ public sealed class UnreadableStoreTests
 {
     private const string Reason = "the storage failed; the process is stopping";
 
-
     [Theory]
     [InlineData("stderr", "info")]
     [InlineData("stderr", "fatal")]
@@ -23,7 +22,7 @@ public sealed class UnreadableStoreTests
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--unsafe-no-fsync");
         member.Start();
-        await member.UntilReadyAsync(Timeouts.Medium);
+        await member.UntilReadyAsync(Timeouts.Usual);
         using (var channel = new GrpcChannel("http://" + member.Endpoint))
         {
             // Write enough data that a start does not read all blocks of the table file.
@@ -33,7 +32,7 @@ public sealed class UnreadableStoreTests
 
         // A clean stop flushes the store to its files, and the restarted member has none of the values cached.
         member.Process.Signal(ChildProcess.SignalTerminate);
-        await member.Process.WaitForExitAsync(Timeouts.Medium);
+        await member.Process.WaitForExitAsync(Timeouts.Usual);
         var log = folder.Combine("log");
         using var again = member.With(
             "--log-outputs",
@@ -52,7 +51,7 @@ public sealed class UnreadableStoreTests
         await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz")))
             .Should()
             .ThrowExactlyAsync<HttpRequestException>();
-        await again.Process.WaitForExitAsync(Timeouts.Medium);
+        await again.Process.WaitForExitAsync(Timeouts.Usual);
         again.Process.ExitCode.Should().Be(1);
         again
             .Process.Errors.Split('\n')
@@ -70,7 +69,7 @@ public sealed class UnreadableStoreTests
     /// </summary>
     private static async Task UntilLeadingAsync(HttpClient http, ServerProcess member)
     {
-        using var timeout = new CancellationTokenSource(Timeouts.Medium);
+        using var timeout = new CancellationTokenSource(Timeouts.Usual);
         await Until.TrueAsync(
             IsLeadingAsync,
             interval: TimeSpan.FromMilliseconds(20),

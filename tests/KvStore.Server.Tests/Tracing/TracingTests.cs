@@ -12,7 +12,6 @@ public sealed class TracingTests
     private const string TraceId = "0af7651916cd43dd8448eb211c80319c";
     private const string ParentId = "b7ad6b7169203331";
 
-
     [Fact]
     public async Task Call_OfASampledCaller_HasASpanUnderTheCallers()
     {
@@ -37,7 +36,7 @@ public sealed class TracingTests
             new CallOptions { Headers = headers }
         );
 
-        var message = await collector.MessageWithAsync(Timeouts.Medium, "etcdserverpb.KV/Range");
+        var message = await collector.MessageWithAsync(Timeouts.Usual, "etcdserverpb.KV/Range");
         Assert.All([Bytes(TraceId), Bytes(ParentId), "the-store", "m-7", "rpc.system", "rpc.grpc.status_code"], text =>
             message.Should().Contain(text)
         );
@@ -61,7 +60,7 @@ public sealed class TracingTests
         using var all = await StartAsync(folder, collector, "--distributed-tracing-sampling-rate", "1000000");
         await PutAsync(all, "seen");
 
-        var message = await collector.MessageWithAsync(Timeouts.Medium, "etcdserverpb.KV/Put");
+        var message = await collector.MessageWithAsync(Timeouts.Usual, "etcdserverpb.KV/Put");
         // A single span has the method twice: in its name, and in its attribute rpc.method.
         (message.Split("etcdserverpb.KV/Put").Length - 1).Should().Be(2);
     }

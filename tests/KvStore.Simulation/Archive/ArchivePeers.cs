@@ -12,8 +12,8 @@ namespace KvStore.Simulation;
 /// <param name="reaches">True if a message gets from the first member to the second now.</param>
 public sealed class ArchivePeers(SimulatedWorld world, Func<MemberId, MemberId, bool> reaches)
 {
-    private static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _delayMax = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<(ulong History, MemberId Member), SimulatedArchiver> _members = [];
 
@@ -34,15 +34,15 @@ public sealed class ArchivePeers(SimulatedWorld world, Func<MemberId, MemberId, 
     {
         var asker = from.Process;
         var hasEnded = false;
-        asker.After(Timeout, () => End(null));
+        asker.After(_timeout, () => End(null));
         var other = Find is null ? _members.GetValueOrDefault((from.ClusterHistory, asked.To)) : Find(from, asked.To);
         if (other is null || !reaches(asker.Member, other.Process.Member))
             return;
-        other.Process.After(world.Between(TimeSpan.Zero, DelayMax), () =>
+        other.Process.After(world.Between(TimeSpan.Zero, _delayMax), () =>
         {
             var answer = other.Answer(asked.Question);
             if (reaches(other.Process.Member, asker.Member))
-                asker.After(world.Between(TimeSpan.Zero, DelayMax), () => End(answer));
+                asker.After(world.Between(TimeSpan.Zero, _delayMax), () => End(answer));
         });
 
         void End(ChangesAnswer? answer)

@@ -18,7 +18,7 @@ public sealed class ArchiveRun
 {
     private const ulong History = 0xA1;
 
-    private static readonly TimeSpan ClockErrorMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _clockErrorMax = TimeSpan.FromSeconds(1);
 
     private readonly NodeRun _run;
     private readonly MemoryArchiveStore _store = new();
@@ -57,7 +57,7 @@ public sealed class ArchiveRun
             UpkeepInterval = TimeSpan.FromSeconds(chance.Between(1, 5)),
             UpkeepRetryInterval = TimeSpan.FromSeconds(1),
             DeletionGrace = TimeSpan.FromSeconds(chance.Between(2, 6)),
-            RestoreGrace = 3 * ClockErrorMax,
+            RestoreGrace = 3 * _clockErrorMax,
             BaseInterval = TimeSpan.FromSeconds(chance.Between(4, 20)),
             BaseTimeout = TimeSpan.FromSeconds(5),
             IsInDirectory = chance.Chance(1, 2),
@@ -109,7 +109,7 @@ public sealed class ArchiveRun
             History
         )
         {
-            ClockError = World.Between(-ClockErrorMax, ClockErrorMax),
+            ClockError = World.Between(-_clockErrorMax, _clockErrorMax),
             Peers = _peers,
             OnNeedlessLoss = problem => World.Fail(problem),
         };
@@ -299,7 +299,7 @@ public sealed class ArchiveRun
             World.Fail($"{ArchiveTimes.Text(time)} was restored as {reached}, which is not the state of that time");
         // The restore must include every change that a client may have seen by that time, even if the archiving member
         // applied the change later.
-        var applied = _appliedAt.LastOrDefault(entry => entry.Value < time - ClockErrorMax).Key;
+        var applied = _appliedAt.LastOrDefault(entry => entry.Value < time - _clockErrorMax).Key;
         if (
             applied > reached.Index
             && applied <= replay.SpanEnd.Index

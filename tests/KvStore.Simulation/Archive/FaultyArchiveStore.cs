@@ -11,7 +11,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
     /// The delay can exceed the time for which merged segments are kept, so a late upload can recreate a deleted
     /// object.
     /// </summary>
-    private static readonly TimeSpan DelayMax = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan _delayMax = TimeSpan.FromSeconds(20);
 
     /// <summary>The percentage of calls that get a fault.</summary>
     public int FaultPercent { get; set; }
@@ -53,7 +53,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
     private bool IsFaulty => FaultPercent > 0 && world.Chance.Chance(FaultPercent, 100);
 
     /// <summary>Runs a delayed request and ignores its result, because the sender no longer waits.</summary>
-    private static void Unheard(Func<bool> change)
+    private static void RunIgnoringResult(Func<bool> change)
     {
         try
         {
@@ -99,8 +99,8 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
                 break;
             case 2:
                 world.Sometimes($"fault: {what} delayed");
-                world.After(world.Between(TimeSpan.Zero, world.Chance.Chance(1, 2) ? DelayMax : DelayMax / 20), () =>
-                    Unheard(change)
+                world.After(world.Between(TimeSpan.Zero, world.Chance.Chance(1, 2) ? _delayMax : _delayMax / 20), () =>
+                    RunIgnoringResult(change)
                 );
                 break;
             case 3:
@@ -109,7 +109,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
                 return change();
             default:
                 world.Sometimes($"fault: {what} repeated late");
-                world.After(world.Between(TimeSpan.Zero, DelayMax), () => Unheard(change));
+                world.After(world.Between(TimeSpan.Zero, _delayMax), () => RunIgnoringResult(change));
                 return change();
         }
 

@@ -14,7 +14,7 @@ public sealed class SimulatedArchiver : IChangeObserver
 {
     public static readonly DateTime Epoch = new(2026, 3, 1, 10, 0, 0, DateTimeKind.Utc);
 
-    private static readonly TimeSpan CallTimeMax = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _callTimeMax = TimeSpan.FromMilliseconds(20);
 
     private readonly SimulatedProcess _process;
     private readonly ChangeFeed _feed;
@@ -192,7 +192,7 @@ public sealed class SimulatedArchiver : IChangeObserver
     /// AR-9: before a gap, each other member must have said that it lacks the next change, or have been asked without
     /// success until the timeout.
     /// </summary>
-    private void JudgeAsking(string gap)
+    private void CheckPeersWereAsked(string gap)
     {
         // A member's clock may run fast, and its first poll may count the time just before it.
         var patience = (_gapTimeout * 0.9) - TimeSpan.FromSeconds(0.5);
@@ -214,7 +214,7 @@ public sealed class SimulatedArchiver : IChangeObserver
     {
         if (kind == ArchiveEvent.Gap)
         {
-            JudgeAsking(detail);
+            CheckPeersWereAsked(detail);
             OnGap?.Invoke(KnownEnd);
         }
 
@@ -252,7 +252,7 @@ public sealed class SimulatedArchiver : IChangeObserver
     }
 
     private void Repeat(Func<TimeSpan> step, TimeSpan pause) =>
-        _process.After(pause + _process.World.Between(TimeSpan.Zero, CallTimeMax), () =>
-            Repeat(step, _process.World.Now < HangsUntil ? CallTimeMax : step())
+        _process.After(pause + _process.World.Between(TimeSpan.Zero, _callTimeMax), () =>
+            Repeat(step, _process.World.Now < HangsUntil ? _callTimeMax : step())
         );
 }

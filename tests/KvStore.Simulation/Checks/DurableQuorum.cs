@@ -14,11 +14,11 @@ public sealed class DurableQuorum(SimulatedWorld world, string walDirectory, Wal
     /// Only one in this many batches is checked. Opening all logs costs as much as hundreds of entries, and a bug
     /// affects more than one batch.
     /// </summary>
-    private const int OneOf = 25;
+    private const int BatchesPerCheck = 25;
 
     public void OnApplied(LogIndex index, IReadOnlyCollection<SimulatedDisk> voters, Prng chance)
     {
-        if (voters.Count == 0 || !chance.Chance(1, OneOf))
+        if (voters.Count == 0 || !chance.Chance(1, BatchesPerCheck))
             return;
         world.Sometimes("the disks of a quorum were asked");
         var holders = 0;

@@ -14,7 +14,7 @@ internal sealed class CatchUpPhase(NodeRun run)
     private const int ValueBytes = 2_000;
 
     /// <summary>An upper bound of a put's size in the log, not counting its value.</summary>
-    private const int AroundValueBytes = 200;
+    private const int PutOverheadBytes = 200;
 
     private const int LinkBytesPerSecondMin = 30_000;
 
@@ -28,7 +28,7 @@ internal sealed class CatchUpPhase(NodeRun run)
 
     /// <summary>The end of a segment stays empty if the next put does not fit into it.</summary>
     private long PutBytesOnDisk =>
-        run.Options.Wal.SegmentBytes / (run.Options.Wal.SegmentBytes / (ValueBytes + AroundValueBytes));
+        run.Options.Wal.SegmentBytes / (run.Options.Wal.SegmentBytes / (ValueBytes + PutOverheadBytes));
 
     public void Run()
     {
@@ -42,7 +42,7 @@ internal sealed class CatchUpPhase(NodeRun run)
         var absence = World.Between(TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(15));
         _neededBytes = SegmentBytesFrom(run.Leader!, late.Node!.Status.LastIndex.Next);
         late.Kill(absence);
-        WriteOn();
+        KeepWriting();
         run.Must(() => late.IsUp, "a member does not start after a long absence");
         if (World.Failure is not null || run.Leader is not { Node: { } leader } first)
             return;
@@ -109,11 +109,11 @@ internal sealed class CatchUpPhase(NodeRun run)
             );
     }
 
-    private void WriteOn() => World.After(_writePause, () =>
+    private void KeepWriting() => World.After(_writePause, () =>
         {
             if (_isOver)
                 return;
-            WriteOn();
+            KeepWriting();
             if (run.Leader is not { } leader)
                 return;
             var request = AnyRequest();

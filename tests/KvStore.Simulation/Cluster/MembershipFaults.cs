@@ -19,9 +19,9 @@ internal sealed class MembershipFaults(NodeRun run)
     /// <summary>
     /// A change that is unanswered after this time was lost with its leader. Members time out a queued change sooner.
     /// </summary>
-    private static readonly TimeSpan AnsweredWithin = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _answeredWithin = TimeSpan.FromSeconds(10);
 
-    private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _lookAgain = TimeSpan.FromMilliseconds(500);
 
     private readonly Dictionary<RequestId, Action> _asked = [];
     private readonly HashSet<MemberId> _removed = [];
@@ -90,7 +90,7 @@ internal sealed class MembershipFaults(NodeRun run)
     /// </summary>
     public bool IsDone =>
         _joining == 0
-        && (_asked.Count == 0 || World.Now >= _lastAsked + AnsweredWithin)
+        && (_asked.Count == 0 || World.Now >= _lastAsked + _answeredWithin)
         && run.Active.All(member =>
             member is { IsUp: true, Node.Status: var status }
             && status.Members.All(info =>
@@ -100,7 +100,7 @@ internal sealed class MembershipFaults(NodeRun run)
         );
 
     /// <summary>Polls for removed members throughout the run, and shuts them down.</summary>
-    public void Watch() => World.After(LookAgain, () =>
+    public void Watch() => World.After(_lookAgain, () =>
         {
             foreach (var member in run.Active)
             {
@@ -163,7 +163,7 @@ internal sealed class MembershipFaults(NodeRun run)
     /// <summary>
     /// Starts the new member once a running member lists it, as a real joining process polls the member list.
     /// </summary>
-    private void JoinWhenKnown(MemberId id) => World.After(World.Between(TimeSpan.Zero, LookAgain), () =>
+    private void JoinWhenKnown(MemberId id) => World.After(World.Between(TimeSpan.Zero, _lookAgain), () =>
         {
             foreach (var member in run.Active)
             {

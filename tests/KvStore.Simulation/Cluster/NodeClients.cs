@@ -11,7 +11,7 @@ internal sealed class NodeClients(NodeRun run)
 
     private const int Clients = 4;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(8);
 
     private readonly Dictionary<RequestId, Action<NodeMember, Reply>> _calls = [];
     private readonly ByteWriter _scratch = new();
@@ -268,7 +268,7 @@ internal sealed class NodeClients(NodeRun run)
             GiveUp(request);
     }
 
-    private void GiveUpLater(RequestId request) => World.After(Patience, () => GiveUp(request));
+    private void GiveUpLater(RequestId request) => World.After(_timeout, () => GiveUp(request));
 
     private void GiveUp(RequestId request)
     {

@@ -65,7 +65,7 @@ internal sealed class NodeMember : IReplies<Reply>
         process.Run(() =>
         {
             var node = KvNode.Start(
-                DoorsOf(process),
+                PlatformOf(process),
                 _run.Options with
                 {
                     Priority = _run.Sites.PriorityOf(Id),
@@ -131,7 +131,7 @@ internal sealed class NodeMember : IReplies<Reply>
         _run.Archive?.OnApplied(Id, node, index);
     }
 
-    private NodePlatform DoorsOf(SimulatedProcess process) =>
+    private NodePlatform PlatformOf(SimulatedProcess process) =>
         new()
         {
             Files = Disk,
@@ -174,7 +174,7 @@ internal sealed class NodeMember : IReplies<Reply>
         }
 
         if (_isRotten && Node is null)
-            MendBits();
+            RepairBitRot();
         if (!_run.IsHealed && _run.World.Chance.Below(100) < _run.Faults.BitRotPercent)
             RotBit();
         _run.World.After(_absence ?? _run.World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(5)), Start);
@@ -217,7 +217,7 @@ internal sealed class NodeMember : IReplies<Reply>
         _run.World.Note($"member {Id}: bit rot in {path} at {offset}");
     }
 
-    private void MendBits()
+    private void RepairBitRot()
     {
         _run.World.Sometimes("bit rot was refused");
         Disk.MendRot();

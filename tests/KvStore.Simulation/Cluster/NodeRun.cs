@@ -16,18 +16,18 @@ public sealed class NodeRun
     /// <summary>Raft batches small entries into one frame up to this size.</summary>
     private const int AppendBytesMax = 1 << 20;
 
-    private const int AroundEntriesBytesMax = 256;
+    private const int FrameOverheadBytesMax = 256;
 
     /// <summary>This long after the last membership change, all members are assumed to know the same voters.</summary>
-    private static readonly TimeSpan MembershipSettled = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _membershipSettled = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// For this long after the faults end, delayed frames still arrive and members still count as slow.
     /// </summary>
-    private static readonly TimeSpan Aftermath = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _aftermath = TimeSpan.FromSeconds(10);
 
-    private static readonly TimeSpan SafetyPhase = TimeSpan.FromSeconds(40);
-    private static readonly TimeSpan LivenessLimit = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan _safetyPhase = TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan _livenessLimit = TimeSpan.FromSeconds(120);
 
     private readonly SortedDictionary<MemberId, NodeMember> _members = [];
     private readonly List<NodeMember> _active = [];
@@ -62,7 +62,7 @@ public sealed class NodeRun
         {
             Faults = Plan.Network with { DuplicatesLogFrames = false },
             // Use the tightest limit that the options allow: a full batch of small entries, or the largest command.
-            FrameBytesMax = _ => Math.Max(Options.CommandBytesMax, AppendBytesMax) + AroundEntriesBytesMax,
+            FrameBytesMax = _ => Math.Max(Options.CommandBytesMax, AppendBytesMax) + FrameOverheadBytesMax,
             Priorities = Sites.PriorityOf,
             Distance = Sites.Distance,
         };
@@ -191,7 +191,7 @@ public sealed class NodeRun
         foreach (var other in _members.Values)
             LearnVoters(other);
         // During a membership change, the voters depend on the entry's index, so the disks are not checked.
-        var isSettled = World.Now >= _operator.LastChange + MembershipSettled && World.Now >= _leadersSettled;
+        var isSettled = World.Now >= _operator.LastChange + _membershipSettled && World.Now >= _leadersSettled;
         var voters = _voters.Of(index, isSettled).Select(id => _members[id].Disk).ToList();
         _disks.OnApplied(index, voters, _sampling);
     }
@@ -202,7 +202,7 @@ public sealed class NodeRun
             return;
         _voters.Learn(node.Status);
         if (_voters.LeadsEarlierVoters(node.Status))
-            _leadersSettled = World.Now + MembershipSettled;
+            _leadersSettled = World.Now + _membershipSettled;
     }
 
     internal void Join(BootstrapPlan plan)
@@ -273,7 +273,7 @@ public sealed class NodeRun
         Repeat(Plan.PauseEvery, PauseOne);
         Repeat(Faults.HangEvery, HangOne);
         Repeat(Faults.SlowLinkEvery, SlowDownALink);
-        Repeat(Faults.LongAbsenceEvery, SendOneAway);
+        Repeat(Faults.LongAbsenceEvery, KillOneForLong);
         Repeat(Plan.TransferEvery, () =>
             AnyMember()
                 .Node?.TryAsk(
@@ -281,13 +281,13 @@ public sealed class NodeRun
                     new NodeRequest.TransferLeadership(AnyMember().Id)
                 )
         );
-        World.RunUntil(new Instant(SafetyPhase.Ticks));
+        World.RunUntil(new Instant(_safetyPhase.Ticks));
     }
 
     private void RunLivenessPhase()
     {
         IsHealed = true;
-        _faultsEnd = World.Now + Aftermath;
+        _faultsEnd = World.Now + _aftermath;
         World.Note("everything heals");
         Network.Faults = NetworkFaults.None;
         Network.Heal();
@@ -348,7 +348,7 @@ public sealed class NodeRun
 
     internal void Must(Func<bool> condition, string otherwise)
     {
-        if (World.Failure is null && !World.RunUntil(condition, LivenessLimit))
+        if (World.Failure is null && !World.RunUntil(condition, _livenessLimit))
             World.Fail($"{otherwise}: {Where()}");
     }
 
@@ -401,13 +401,13 @@ public sealed class NodeRun
         World.Sometimes("fault: slow link");
         var to = AnyMember().Id;
         Network.SlowDown(to, bytesPerSecond: 1L << (int)World.Chance.Between(10, 17));
-        World.After(World.Between(TimeSpan.FromSeconds(1), Aftermath), () => Network.SpeedUp(to));
+        World.After(World.Between(TimeSpan.FromSeconds(1), _aftermath), () => Network.SpeedUp(to));
     }
 
     /// <summary>
     /// Kills a member for a long time, but only if all members are up. Otherwise few runs would keep a majority.
     /// </summary>
-    private void SendOneAway()
+    private void KillOneForLong()
     {
         if (_active.Count < 3 || !_active.TrueForAll(static member => member.IsUp))
             return;

@@ -24,7 +24,7 @@ internal sealed class OverloadPhase
     private readonly Dictionary<MemberId, QueuedWrites> _queues = [];
     private readonly Dictionary<(MemberId, RequestId), Action<Reply>> _calls = [];
     private readonly HashSet<RequestId> _refused = [];
-    private readonly Dictionary<MemberId, int> _unpaidEntries = [];
+    private readonly Dictionary<MemberId, int> _entriesOfLastBatch = [];
     private SteadyClient? _steady;
     private Stage _stage;
     private double _load;
@@ -140,7 +140,7 @@ internal sealed class OverloadPhase
 
     public void OnEntryApplied(MemberId member, RequestId request)
     {
-        _unpaidEntries[member] = _unpaidEntries.GetValueOrDefault(member) + 1;
+        _entriesOfLastBatch[member] = _entriesOfLastBatch.GetValueOrDefault(member) + 1;
         _queues.GetValueOrDefault(member)?.OnEntryApplied();
         if (_refused.Contains(request))
             World.Fail($"request {request} was refused, and member {member} has applied it");
@@ -148,7 +148,7 @@ internal sealed class OverloadPhase
 
     /// <summary>The time that a member's Apply lane needs for the entries of its last batch.</summary>
     public TimeSpan TakeApplyTime(MemberId member) =>
-        _unpaidEntries.Remove(member, out var entries) ? entries * EntryTime : TimeSpan.Zero;
+        _entriesOfLastBatch.Remove(member, out var entries) ? entries * EntryTime : TimeSpan.Zero;
 
     private void BeginFlood()
     {

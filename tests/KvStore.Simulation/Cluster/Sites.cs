@@ -65,7 +65,7 @@ internal sealed class Sites
     {
         if (!AreUsed)
             return;
-        _run.Must(IsLedByTheBest, "the leadership does not move to the highest priority");
+        _run.Must(IsLedByHighestPriority, "the leadership does not move to the highest priority");
         if (World.Failure is not null)
             return;
         var term = _run.Leader!.Node!.Status.Term;
@@ -77,7 +77,7 @@ internal sealed class Sites
 
     private static int ZoneOf(MemberId member) => (int)(member.Value % Zones);
 
-    private bool IsLedByTheBest() =>
+    private bool IsLedByHighestPriority() =>
         _run.Leader?.Node!.Status is { } leader
         && _run.Active.All(member =>
             member.Node!.Status is var status

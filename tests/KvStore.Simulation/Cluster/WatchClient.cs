@@ -12,8 +12,8 @@ internal sealed class WatchClient(NodeRun run, int number)
 {
     private const int WatchersMax = 3;
 
-    private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan Prompt = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan _lookAgain = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _prompt = TimeSpan.FromMilliseconds(2);
 
     private readonly NodeRun _run = run;
     private readonly List<WatchChecker> _watchers = [];
@@ -24,7 +24,7 @@ internal sealed class WatchClient(NodeRun run, int number)
     /// <summary>
     /// The client's maximum delay before it returns a frame's credit. It applies until the faults have healed.
     /// </summary>
-    private TimeSpan _slowness;
+    private TimeSpan _creditDelayMax;
 
     private SimulatedWorld World => _run.World;
 
@@ -40,7 +40,7 @@ internal sealed class WatchClient(NodeRun run, int number)
                 .Select(w => $"client {number} [{w.Key},{w.End}) waits for {w.Next} on {_session?.Member}")
         );
 
-    public void Begin() => World.After(World.Between(TimeSpan.Zero, LookAgain), () =>
+    public void Begin() => World.After(World.Between(TimeSpan.Zero, _lookAgain), () =>
         {
             if (_session is not { IsAlive: true } || (!_run.IsHealed && Chance(20)))
                 Resume();
@@ -64,8 +64,10 @@ internal sealed class WatchClient(NodeRun run, int number)
             _watchers.RemoveAt(World.Chance.Below(_watchers.Count));
         while (_watchers.Count == 0 || (!_run.IsHealed && _watchers.Count < WatchersMax && Chance(2)))
             _watchers.Add(MakeWatcher());
-        _slowness =
-            _run.IsHealed || Chance(2) ? Prompt : World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1));
+        _creditDelayMax =
+            _run.IsHealed || Chance(2)
+                ? _prompt
+                : World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1));
         var attempt = ++_attempts;
         if (_run.AnyMember() is not { IsUp: true } member)
             return;
@@ -129,7 +131,7 @@ internal sealed class WatchClient(NodeRun run, int number)
         private readonly KvNode _node;
         private readonly SimulatedProcess _process;
         private readonly WatchStreamId _id;
-        private readonly Dictionary<long, WatchChecker> _judges = [];
+        private readonly Dictionary<long, WatchChecker> _checkers = [];
         private KeptCredit _credit;
 
         private Session(WatchClient client, NodeMember member)
@@ -174,10 +176,10 @@ internal sealed class WatchClient(NodeRun run, int number)
             if (response.WatchId == -1)
             {
                 _client.World.Sometimes("a request for progress was answered");
-                foreach (var judge in _judges.Values)
+                foreach (var judge in _checkers.Values)
                     judge.On(response);
             }
-            else if (_judges.TryGetValue(response.WatchId, out var judge))
+            else if (_checkers.TryGetValue(response.WatchId, out var judge))
             {
                 _client._run.OnWatched(response);
                 judge.On(response);
@@ -199,8 +201,8 @@ internal sealed class WatchClient(NodeRun run, int number)
 
         private void Create(WatchChecker judge)
         {
-            var watchId = _judges.Count + 1L;
-            _judges[watchId] = judge;
+            var watchId = _checkers.Count + 1L;
+            _checkers[watchId] = judge;
             Post(
                 WatchMessage.CreateWatcher(
                     _id,
@@ -233,7 +235,7 @@ internal sealed class WatchClient(NodeRun run, int number)
 
         private void Later(Action act) =>
             _process.After(
-                _client.World.Between(TimeSpan.Zero, _client._run.IsHealed ? Prompt : _client._slowness),
+                _client.World.Between(TimeSpan.Zero, _client._run.IsHealed ? _prompt : _client._creditDelayMax),
                 act
             );
 

@@ -9,21 +9,21 @@ namespace KvStore.Simulation;
 /// </summary>
 public sealed class ElectionRun
 {
-    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan _tick = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(60);
 
     /// <summary>
     /// The client retries its put on a surviving member at this interval, because it does not know the leader.
     /// </summary>
-    private static readonly TimeSpan PutInterval = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _putInterval = TimeSpan.FromMilliseconds(10);
 
     /// <summary>The real transport's maximum backoff between connection attempts.</summary>
-    private static readonly TimeSpan ReconnectMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _reconnectMax = TimeSpan.FromSeconds(1);
 
     private readonly List<ElectionMember> _members = [];
-    private readonly HashSet<Term> _stoodFor = [];
-    private readonly HashSet<Term> _led = [];
-    private ElectionMember? _out;
+    private readonly HashSet<Term> _termsWithCandidate = [];
+    private readonly HashSet<Term> _termsWithLeader = [];
+    private ElectionMember? _lostLeader;
     private ulong _requests;
 
     private ElectionRun(ulong seed, int members, TimeSpan delay, TimeSpan jitter, TextWriter? lines)
@@ -39,7 +39,7 @@ public sealed class ElectionRun
         foreach (var (name, _) in initial)
         {
             // Stagger the starts, because real processes do not tick in step.
-            World.RunUntil(World.Now + World.Between(TimeSpan.Zero, Tick));
+            World.RunUntil(World.Now + World.Between(TimeSpan.Zero, _tick));
             _members.Add(new ElectionMember(this, BootstrapPlan.Found(initial, "elections", name)));
         }
     }
@@ -77,9 +77,9 @@ public sealed class ElectionRun
     {
         var run = new ElectionRun(seed, members, delay, jitter, lines: null);
         run.Until(() => run.Leader is not null);
-        var before = run._stoodFor.Count;
+        var before = run._termsWithCandidate.Count;
         run.World.RunUntil(run.World.Now + span);
-        return run._stoodFor.Count - before;
+        return run._termsWithCandidate.Count - before;
     }
 
     internal TimeSpan LaneDelay(string lane) =>
@@ -90,9 +90,9 @@ public sealed class ElectionRun
     internal void OnTraced(ElectionMember member, in TraceEvent traced)
     {
         if (traced.Kind == TraceKind.BecameCandidate)
-            _stoodFor.Add(new Term(traced.A));
+            _termsWithCandidate.Add(new Term(traced.A));
         else if (traced.Kind == TraceKind.BecameLeader)
-            _led.Add(new Term(traced.A));
+            _termsWithLeader.Add(new Term(traced.A));
         if (
             traced.Kind
             is TraceKind.BecamePreCandidate
@@ -111,8 +111,8 @@ public sealed class ElectionRun
         if (Leader is not { } lost)
             return; // A needless election is in progress, so skip this measurement.
         var others = _members.Where(member => member != lost).ToList();
-        var stoodFor = _stoodFor.Count;
-        var led = _led.Count;
+        var stoodFor = _termsWithCandidate.Count;
+        var led = _termsWithLeader.Count;
         var start = World.Now;
         World.Note($"member {lost.Id} is lost");
         foreach (var other in others)
@@ -124,7 +124,7 @@ public sealed class ElectionRun
                 World.After(Network.Faults.DelayMin, () => FailToConnect(other, lost));
         }
 
-        _out = lost;
+        _lostLeader = lost;
         var client = others[World.Chance.Below(others.Count)];
         var asked = new List<RequestId>();
         AskAgain(client, asked, start);
@@ -133,17 +133,17 @@ public sealed class ElectionRun
         Until(() => asked.Exists(client.IsDone));
         figures.UntilPut.Add(World.Now - start);
         asked.Clear();
-        _out = null;
-        figures.SplitVotes += _stoodFor.Count - stoodFor - (_led.Count - led);
+        _lostLeader = null;
+        figures.SplitVotes += _termsWithCandidate.Count - stoodFor - (_termsWithLeader.Count - led);
         Network.Heal();
     }
 
     private void FailToConnect(ElectionMember member, ElectionMember lost)
     {
-        if (_out != lost)
+        if (_lostLeader != lost)
             return;
         member.Process.Run(() => member.Node.OnUnreachable(lost.Id));
-        World.After(World.Between(ReconnectMax / 2, ReconnectMax), () => FailToConnect(member, lost));
+        World.After(World.Between(_reconnectMax / 2, _reconnectMax), () => FailToConnect(member, lost));
     }
 
     private void AskAgain(ElectionMember client, List<RequestId> asked, Instant start)
@@ -153,12 +153,12 @@ public sealed class ElectionRun
         var request = new RequestId((client.Id.Value << 32) | ++_requests);
         asked.Add(request);
         client.Put(request);
-        World.After(PutInterval, () => AskAgain(client, asked, start));
+        World.After(_putInterval, () => AskAgain(client, asked, start));
     }
 
     private void Until(Func<bool> condition)
     {
-        if (World.Failure is null && !World.RunUntil(condition, Patience))
+        if (World.Failure is null && !World.RunUntil(condition, _timeout))
             World.Fail("the members that are left elect nobody");
     }
 }

@@ -68,7 +68,7 @@ internal sealed class Operator
                 Remove(member);
                 break;
             default:
-                var delay = MakeOccasion(member);
+                var delay = StageIncident(member);
                 _newClusters.BeginAfter(delay, member);
                 break;
         }
@@ -105,7 +105,7 @@ internal sealed class Operator
     /// <summary>
     /// Stages the reason for a new cluster: a drill, a partition or a disaster. Returns the operator's reaction time.
     /// </summary>
-    private TimeSpan MakeOccasion(InstalledMember survivor)
+    private TimeSpan StageIncident(InstalledMember survivor)
     {
         var others = survivor.Cluster.Remaining.Where(member => member != survivor).ToList();
         switch (World.Chance.Below(3))

@@ -11,9 +11,9 @@ public sealed class ReplicaRun
 {
     internal static readonly ClusterId Cluster = new(0xC1);
 
-    private static readonly TimeSpan SafetyPhase = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan LivenessLimit = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan ClientPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _safetyPhase = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan _livenessLimit = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan _clientPatience = TimeSpan.FromSeconds(3);
     private const int Clients = 4;
 
     private readonly SortedDictionary<MemberId, ReplicaMember> _members = [];
@@ -92,7 +92,7 @@ public sealed class ReplicaRun
             AnyMember().Process?.Pause(World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(6)))
         );
         Repeat(Plan.TransferEvery, () => AnyMember().Replica?.TryPost(new ReplicaMessage.Transfer(AnyMember().Id)));
-        World.RunUntil(new Instant(SafetyPhase.Ticks));
+        World.RunUntil(new Instant(_safetyPhase.Ticks));
     }
 
     private void LivenessPhaseOf()
@@ -105,13 +105,13 @@ public sealed class ReplicaRun
             member.Disk.Faults = static (_, _) => DiskFault.None;
         if (World.Failure is not null)
             return;
-        if (!World.RunUntil(() => _members.Values.All(m => m.IsUp && m.Replica is not null), LivenessLimit))
+        if (!World.RunUntil(() => _members.Values.All(m => m.IsUp && m.Replica is not null), _livenessLimit))
             World.Fail("not every member starts again");
         var before = History.Answered;
-        if (World.Failure is null && !World.RunUntil(() => History.Answered > before + 20, LivenessLimit))
+        if (World.Failure is null && !World.RunUntil(() => History.Answered > before + 20, _livenessLimit))
             World.Fail($"the healed cluster does not answer: {Where()}");
         _asking = false;
-        if (World.Failure is null && !World.RunUntil(Converged, LivenessLimit))
+        if (World.Failure is null && !World.RunUntil(Converged, _livenessLimit))
             World.Fail($"the healed cluster does not converge: {Where()}");
     }
 
@@ -153,7 +153,7 @@ public sealed class ReplicaRun
                 )
             )
                 History.OnRefused(request);
-            World.After(ClientPatience, () => History.Forget(request));
+            World.After(_clientPatience, () => History.Forget(request));
         }
 
         AskLater();

@@ -8,38 +8,38 @@ namespace KvStore.Simulation;
 /// </summary>
 internal sealed class SimulatedStoreFiles
 {
-    private readonly List<SortedBytes?> _atRisk = [];
+    private readonly List<SortedBytes?> _unflushed = [];
     private SortedBytes? _durable;
 
     public SimulatedStoreFiles(SortedBytes? durable) => _durable = durable;
 
-    public SortedBytes? Newest => _atRisk.Count == 0 ? _durable : _atRisk[^1];
+    public SortedBytes? Newest => _unflushed.Count == 0 ? _durable : _unflushed[^1];
 
     /// <summary>The store that has this directory open, or null.</summary>
     public SimulatedStore? OpenedBy { get; set; }
 
     public void Append(SortedBytes? picture, int atRiskMax)
     {
-        _atRisk.Add(picture);
-        if (_atRisk.Count <= atRiskMax)
+        _unflushed.Add(picture);
+        if (_unflushed.Count <= atRiskMax)
             return;
-        _durable = _atRisk[0];
-        _atRisk.RemoveAt(0);
+        _durable = _unflushed[0];
+        _unflushed.RemoveAt(0);
     }
 
     public void MakeDurable()
     {
         _durable = Newest;
-        _atRisk.Clear();
+        _unflushed.Clear();
     }
 
     /// <summary>Keeps the durable state and a random prefix of the unflushed batches.</summary>
     public void Crash(Prng prng, bool losesAll)
     {
-        var surviving = losesAll ? 0 : prng.Below(_atRisk.Count + 1);
+        var surviving = losesAll ? 0 : prng.Below(_unflushed.Count + 1);
         if (surviving > 0)
-            _durable = _atRisk[surviving - 1];
-        _atRisk.Clear();
+            _durable = _unflushed[surviving - 1];
+        _unflushed.Clear();
         OpenedBy = null;
     }
 }

@@ -159,7 +159,7 @@ public sealed class KeyAccessTests : IDisposable
     /// were checked separately.
     /// </summary>
     [Fact]
-    public void LeaseWrite_IsAsThatOfEveryKey_WhateverWasAskedBefore()
+    public void LeaseWrite_AfterAnyEarlierChecks_EqualsCheckingEveryKey()
     {
         var prng = new Prng(5);
         _state.Done("root", CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 100 });
@@ -262,7 +262,7 @@ public sealed class KeyAccessTests : IDisposable
     [Theory]
     [InlineData(AlarmType.Nospace)]
     [InlineData(AlarmType.Corrupt)]
-    public void Alarm_MakesNoCallerMatterLess(AlarmType alarm)
+    public void Alarm_BypassesNoPermissionCheck(AlarmType alarm)
     {
         _state.Machine.Alarm(AlarmRequest.Types.AlarmAction.Activate, 1, alarm);
         _state

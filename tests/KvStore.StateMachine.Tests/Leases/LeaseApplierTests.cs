@@ -119,5 +119,5 @@ public sealed class LeaseApplierTests : IDisposable
     }
 
     [Fact]
-    public void Checkpoint_OfALeaseThatIsGone_IsPassedOver() => _machine.Checkpoint(5, 10).Error.Should().BeNull();
+    public void Checkpoint_OfALeaseThatIsGone_IsIgnored() => _machine.Checkpoint(5, 10).Error.Should().BeNull();
 }

@@ -4,7 +4,7 @@ namespace KvStore.StateMachine.Tests;
 
 public sealed class LessorTests : IDisposable
 {
-    private static readonly TimeSpan Election = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _election = TimeSpan.FromSeconds(1);
 
     private readonly Machine _machine = new();
 
@@ -26,7 +26,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void Grant_OnThePrimary_ExpiresAfterItsTtl()
     {
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         _machine.Grant(1, 2);
         ExpiredAt(Now + TimeSpan.FromSeconds(2) - new TimeSpan(1)).Should().BeEmpty();
         ExpiredAt(Now + TimeSpan.FromSeconds(2)).Should().Equal(1);
@@ -35,7 +35,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void Expired_NamedOnce_NamedAgainAfterTheRetryTime()
     {
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         _machine.Grant(1, 2);
         var expiry = Now + TimeSpan.FromSeconds(2);
         ExpiredAt(expiry).Should().Equal(1);
@@ -48,7 +48,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void Renew_BeforeExpiry_StartsTheTtlAgain()
     {
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         _machine.Grant(1, 10);
         var later = Now + TimeSpan.FromSeconds(9);
         Leases.Renew(new LeaseId(1), later, out var ttl).Should().Be(RenewOutcome.Renewed);
@@ -61,7 +61,7 @@ public sealed class LessorTests : IDisposable
     public void Renew_AfterExpiryOrRevocation_IsRefused()
     {
         // L4: an expired or revoked lease cannot be renewed.
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         _machine.Grant(1, 10);
         var late = Now + TimeSpan.FromSeconds(10);
         Leases.Renew(new LeaseId(1), late, out var ttl).Should().Be(RenewOutcome.Expired);
@@ -74,7 +74,7 @@ public sealed class LessorTests : IDisposable
     public void Renew_AfterDemotion_IsRefused()
     {
         // L3: a former leader confirms no keep-alive.
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         _machine.Grant(1, 10);
         Leases.Demote();
         Leases.Renew(new LeaseId(1), Now, out _).Should().Be(RenewOutcome.NotPrimary);
@@ -86,7 +86,7 @@ public sealed class LessorTests : IDisposable
     {
         // L5: a new leader gives every lease enough time to be renewed.
         _machine.Grant(1, 10);
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         ExpiredAt(Now + TimeSpan.FromSeconds(11) - new TimeSpan(1)).Should().BeEmpty();
         Leases.TryGetExpiry(new LeaseId(1), Now, out var expiry).Should().BeTrue();
         expiry.Should().Be(new LeaseExpiry(new LeaseId(1), 10, TimeSpan.FromSeconds(11)));
@@ -100,7 +100,7 @@ public sealed class LessorTests : IDisposable
         _machine.Checkpoint(1, 600);
         for (var leader = 0; leader < 3; leader++)
         {
-            Leases.Promote(Now, Election);
+            Leases.Promote(Now, _election);
             Leases.TryGetExpiry(new LeaseId(1), Now, out var expiry).Should().BeTrue();
             expiry.Remaining.Should().Be(TimeSpan.FromSeconds(601));
             Leases.Demote();
@@ -121,7 +121,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void CheckpointsDue_OncePerIntervalForLongLeasesOnly()
     {
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         _machine.Grant(1, 3600);
         _machine.Grant(2, 200);
         DueAt(Now + TimeSpan.FromSeconds(299)).Should().BeEmpty();
@@ -135,7 +135,7 @@ public sealed class LessorTests : IDisposable
     {
         // L5, LS-1: if a checkpoint from before a renewal stayed in effect, the next leader would expire the lease
         // early.
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         _machine.Grant(1, 3600);
         var later = Now + TimeSpan.FromSeconds(300);
         DueAt(later).Should().ContainSingle();
@@ -145,7 +145,7 @@ public sealed class LessorTests : IDisposable
         _machine.Checkpoint(1, 0);
         Leases.Renew(new LeaseId(1), later, out _).Should().Be(RenewOutcome.Renewed);
         Leases.Demote();
-        Leases.Promote(later, Election);
+        Leases.Promote(later, _election);
         Leases.TryGetExpiry(new LeaseId(1), later, out var expiry).Should().BeTrue();
         expiry.Remaining.Should().Be(TimeSpan.FromSeconds(3601));
     }
@@ -155,7 +155,7 @@ public sealed class LessorTests : IDisposable
     {
         var prng = new Prng(5);
         var expiries = new Dictionary<long, Instant>();
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         for (var i = 0; i < 5000; i++)
         {
             var lease = prng.Between(1, 40);
@@ -192,10 +192,10 @@ public sealed class LessorTests : IDisposable
     public void CheckpointsDue_ForALeaseOfAnEarlierTerm_BeginAnewAtEachPromotion()
     {
         _machine.Grant(1, 3600);
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         DueAt(Now + TimeSpan.FromSeconds(300)).Should().Equal(new LeaseCheckpointDue(new LeaseId(1), 3301));
         Leases.Demote();
-        Leases.Promote(Now + TimeSpan.FromSeconds(400), Election);
+        Leases.Promote(Now + TimeSpan.FromSeconds(400), _election);
         DueAt(Now + TimeSpan.FromSeconds(699)).Should().BeEmpty();
         DueAt(Now + TimeSpan.FromSeconds(700)).Should().Equal(new LeaseCheckpointDue(new LeaseId(1), 3301));
     }
@@ -218,7 +218,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void CheckpointsDue_ForALeaseThatWasGrantedAgain_CountFromTheNewGrant()
     {
-        Leases.Promote(Now, Election);
+        Leases.Promote(Now, _election);
         _machine.Grant(1, 3600);
         _machine.Revoke(1);
         _machine.Now += TimeSpan.FromSeconds(100);
@@ -235,7 +235,7 @@ public sealed class LessorTests : IDisposable
         var lessor = new Lessor(new LessorOptions());
         for (var lease = 1; lease <= count; lease++)
             lessor.Grant(new LeaseId(lease), 10, Now);
-        lessor.Promote(Now, Election);
+        lessor.Promote(Now, _election);
         var expiry = Now + TimeSpan.FromSeconds(11);
         var slice = new LeaseId[1000];
         var named = new HashSet<LeaseId>();

@@ -172,7 +172,7 @@ public sealed class ClusterTests : IDisposable
     /// learners is.
     /// </summary>
     [Fact]
-    public void Replaced_IsAVoter_AndByOneLearner()
+    public void Replacement_NeedsAVoter_AndAllowsOneLearner()
     {
         _machine.Change(0, Learner(2, replaces: 1, "http://c")).Error.Should().BeNull();
         _machine.Change(0, Learner(3, replaces: 1, "http://d")).Error.Should().Be(KvStoreErrors.ReplacementUnderWay);

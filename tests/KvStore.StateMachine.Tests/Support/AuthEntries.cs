@@ -11,8 +11,8 @@ namespace KvStore.StateMachine.Tests;
 /// </summary>
 internal sealed class AuthEntries(Prng prng)
 {
-    private static readonly string[] Users = ["root", "a", "b", "c"];
-    private static readonly string[] Roles = ["root", "r", "s"];
+    private static readonly string[] _users = ["root", "a", "b", "c"];
+    private static readonly string[] _roles = ["root", "r", "s"];
 
     public Caller Caller() =>
         prng.Below(6) switch
@@ -73,9 +73,9 @@ internal sealed class AuthEntries(Prng prng)
                 : (CommandKind.AuthDisable, new AuthDisableRequest()),
         };
 
-    private string User() => Users[prng.Below(Users.Length)];
+    private string User() => _users[prng.Below(_users.Length)];
 
-    private string Role() => Roles[prng.Below(Roles.Length)];
+    private string Role() => _roles[prng.Below(_roles.Length)];
 
     private ByteString Key() => Machine.Bytes(((char)('a' + prng.Below(6))).ToString());
 }

@@ -9,7 +9,7 @@ namespace KvStore.StateMachine.Tests;
 /// </summary>
 internal sealed class RequestGenerator(Prng prng)
 {
-    private static readonly string[] Alphabet = ["a", "b", "c", "d", "e", "ab", "bc", "\u007f"];
+    private static readonly string[] _alphabet = ["a", "b", "c", "d", "e", "ab", "bc", "\u007f"];
 
     public PutRequest Put() =>
         new()
@@ -120,7 +120,7 @@ internal sealed class RequestGenerator(Prng prng)
 
     private long Bound(long current) => prng.Chance(1, 6) ? prng.Between(-1, current + 1) : 0;
 
-    private ByteString Key() => ByteString.CopyFromUtf8(Alphabet[prng.Below(Alphabet.Length)]);
+    private ByteString Key() => ByteString.CopyFromUtf8(_alphabet[prng.Below(_alphabet.Length)]);
 
     private ByteString End() =>
         prng.Below(4) switch

@@ -9,9 +9,9 @@ namespace KvStore.StateMachine.Tests;
 /// </summary>
 public sealed class WireTests
 {
-    private static readonly int[] Fields = [1, 15, 16, 2047, 2048, (1 << 29) - 1];
-    private static readonly ulong[] Numbers = [0, 1, 127, 128, 16_383, 16_384, uint.MaxValue, ulong.MaxValue];
-    private static readonly int[] Lengths = [0, 1, 127, 128, 300];
+    private static readonly int[] _fields = [1, 15, 16, 2047, 2048, (1 << 29) - 1];
+    private static readonly ulong[] _numbers = [0, 1, 127, 128, 16_383, 16_384, uint.MaxValue, ulong.MaxValue];
+    private static readonly int[] _lengths = [0, 1, 127, 128, 300];
 
     [Fact]
     public void TryReadField_WhatProtobufWrote_ReadsItAndNothingElse()
@@ -51,8 +51,8 @@ public sealed class WireTests
     private static bool IsField(ReadOnlySpan<byte> source) => Wire.TryReadField(ref source, out _, out _, out _, out _);
 
     private static IEnumerable<Written> All() =>
-        Fields.SelectMany(static field =>
-            Numbers
+        _fields.SelectMany(static field =>
+            _numbers
                 .SelectMany(number =>
                     new Written[]
                     {
@@ -64,7 +64,7 @@ public sealed class WireTests
                     }
                 )
                 .Concat(
-                    Lengths
+                    _lengths
                         .Select(static length =>
                             Enumerable.Range(1, length).Select(static i => unchecked((byte)i)).ToArray()
                         )

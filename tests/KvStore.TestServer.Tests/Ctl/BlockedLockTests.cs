@@ -15,7 +15,7 @@ public sealed class BlockedLockTests : ServerFixture
         await Client.Kv.PutAsync("door/colour", "red");
         using var command = Start(line);
 
-        (await command.Ended.WaitAsync(Timeouts.Medium)).Should().Be(ExitCode.Error);
+        (await command.Ended.WaitAsync(Timeouts.Usual)).Should().Be(ExitCode.Error);
         command.Printed.Should().Contain("door/colour");
     }
 
@@ -32,7 +32,7 @@ public sealed class BlockedLockTests : ServerFixture
         await Client.Lease.RevokeAsync(lease);
         await UntilPrintedAsync("\ndoor/");
         await command.InterruptAsync();
-        (await command.Ended.WaitAsync(Timeouts.Medium)).Should().Be(ExitCode.Success);
+        (await command.Ended.WaitAsync(Timeouts.Usual)).Should().Be(ExitCode.Success);
 
         Task UntilPrintedAsync(string text) =>
             Until.TrueAsync(

@@ -85,14 +85,14 @@ public sealed class EveryCommandTests : ServerFixture
             List<string> words = [.. CtlWords.At(Server.Endpoint), .. step.Line.Split(' ')];
             var before = (await Client.Maintenance.StatusAsync()).RaftIndex;
             using var command = new RunningCommand([.. words, "-w", format]);
-            if (await command.Ended.WaitAsync(Timeouts.Medium) != ExitCode.BadFeature)
+            if (await command.Ended.WaitAsync(Timeouts.Usual) != ExitCode.BadFeature)
                 continue;
             refusals++;
             // As in etcd, some reads of users and alarms go through the log.
             if (step.Line.Split(' ') is not [_, "get" or "list" or "health", ..])
                 (await Client.Maintenance.StatusAsync()).RaftIndex.Should().Be(before, step.Line);
             using var plain = new RunningCommand(words);
-            await plain.Ended.WaitAsync(Timeouts.Medium);
+            await plain.Ended.WaitAsync(Timeouts.Usual);
         }
 
         refusals.Should().BePositive();
@@ -108,7 +108,7 @@ public sealed class EveryCommandTests : ServerFixture
             return await EndsByInterruptAsync(command) && Printed(text);
         }
 
-        var code = await command.Ended.WaitAsync(Timeouts.Medium);
+        var code = await command.Ended.WaitAsync(Timeouts.Usual);
         return outcome switch
         {
             "works" => code == ExitCode.Success && Printed(text),
@@ -123,7 +123,7 @@ public sealed class EveryCommandTests : ServerFixture
         using var running = command;
         var wasRunning = !command.Ended.IsCompleted;
         await command.InterruptAsync();
-        return await command.Ended.WaitAsync(Timeouts.Medium) is ExitCode.Success or ExitCode.Interrupted && wasRunning;
+        return await command.Ended.WaitAsync(Timeouts.Usual) is ExitCode.Success or ExitCode.Interrupted && wasRunning;
     }
 
     private static IEnumerable<Command> Leaves(Command command) =>

@@ -25,7 +25,7 @@ public abstract class OrderedStoreContract
     }
 
     [Fact]
-    public void TryGet_KeyWritten_AppendsBehindWhatIsThere()
+    public void TryGet_KeyWritten_AppendsToTheDestination()
     {
         using var store = Provider.Open(NewDirectory());
         Put(store, "a", "1");
@@ -277,7 +277,7 @@ public abstract class OrderedStoreContract
     }
 
     [Fact]
-    public void Checkpoint_OfUnflushedStore_IsCompleteAndOfItsOwn()
+    public void Checkpoint_OfUnflushedStore_IsCompleteAndIndependent()
     {
         var copy = NewDirectory();
         using var store = Provider.Open(NewDirectory());
@@ -350,7 +350,7 @@ public abstract class OrderedStoreContract
     }
 
     [Fact]
-    public void Sizes_AfterAWrite_CountIt()
+    public void Sizes_AfterAWrite_IncludeItsBytes()
     {
         using var store = Provider.Open(NewDirectory());
         var before = store.Sizes;

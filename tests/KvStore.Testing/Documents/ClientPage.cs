@@ -5,14 +5,14 @@ namespace KvStore.Testing;
 /// <summary>The commands and the programs in docs/develop/client.md.</summary>
 public static partial class ClientPage
 {
-    private static readonly string Text = File.ReadAllText(Path.Combine(Checkout.Root, "docs/develop/client.md"));
+    private static readonly string _text = File.ReadAllText(Path.Combine(Checkout.Root, "docs/develop/client.md"));
 
     public static IReadOnlyList<string> Commands { get; } =
-    [.. ShellBlock().Matches(Text).Select(static block => block.Groups[1].Value)];
+    [.. ShellBlock().Matches(_text).Select(static block => block.Groups[1].Value)];
 
     /// <summary>The programs in their order, each with the kind of project that its heading names.</summary>
     public static IReadOnlyList<(string Project, string Code)> Programs { get; } =
-    [.. NumberedSection().Matches(Text).Select(static section => (section.Groups[1].Value, section.Groups[2].Value))];
+    [.. NumberedSection().Matches(_text).Select(static section => (section.Groups[1].Value, section.Groups[2].Value))];
 
     [GeneratedRegex("```sh\n(.*?)```", RegexOptions.Singleline)]
     private static partial Regex ShellBlock();

@@ -67,7 +67,7 @@ public sealed class HangingDisk : IDisposable
         }
         """;
 
-    private static readonly Lazy<Task<byte[]>> Library = new(static () => CompileAsync(Source));
+    private static readonly Lazy<Task<byte[]>> _library = new(static () => CompileAsync(Source));
 
     private readonly TestFolder _folder = new();
 
@@ -86,7 +86,7 @@ public sealed class HangingDisk : IDisposable
 
     public static async Task<HangingDisk> CreateAsync()
     {
-        var library = await Library.Value.ConfigureAwait(false);
+        var library = await _library.Value.ConfigureAwait(false);
         var disk = new HangingDisk();
         await File.WriteAllBytesAsync(disk._folder.Combine("hang.so"), library).ConfigureAwait(false);
         return disk;
@@ -112,7 +112,7 @@ public sealed class HangingDisk : IDisposable
     public void HangStore() => Hang(DiskCall.Read, ".sst", ".blob");
 
     public Task UntilHeldAsync(int threads = 1) =>
-        Until.TrueAsync(() => HeldThreads >= threads, Timeouts.Medium, interval: TimeSpan.FromMilliseconds(10));
+        Until.TrueAsync(() => HeldThreads >= threads, Timeouts.Usual, interval: TimeSpan.FromMilliseconds(10));
 
     public void Release()
     {

@@ -38,18 +38,18 @@ public enum LinkFault
 /// </summary>
 public sealed class FaultyLink : IAsyncDisposable
 {
-    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _delay = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// The delay between two chunks after a freeze, so that the member starts on a request before it reads the
     /// request's cancellation.
     /// </summary>
-    private static readonly TimeSpan ThawPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _thawPause = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// A rate-limited link can catch up on this much idle time, because timers fire late on a busy machine.
     /// </summary>
-    private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _burst = TimeSpan.FromMilliseconds(100);
 
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly CancellationTokenSource _closing = new();
@@ -194,7 +194,7 @@ public sealed class FaultyLink : IAsyncDisposable
                 if (phase.Fault != dropping && (line.DamagedSince ?? phase) == phase)
                     await to.SendAsync(bytes, _closing.Token).ConfigureAwait(false);
                 var pause =
-                    phase.Fault == LinkFault.Freezes ? ThawPause : TimeSpan.FromSeconds(bytes.Length / 100_000.0);
+                    phase.Fault == LinkFault.Freezes ? _thawPause : TimeSpan.FromSeconds(bytes.Length / 100_000.0);
                 if (phase.Fault == LinkFault.Freezes || _phase.Fault == LinkFault.Trickles)
                     await Task.Delay(pause, _closing.Token).ConfigureAwait(false);
             }
@@ -220,7 +220,7 @@ public sealed class FaultyLink : IAsyncDisposable
             {
                 var phase = _phase is var current && current.Affects(line) ? current : new Phase(LinkFault.None);
                 var limitDelay = Reserve(LimitsEachConnection ? line.Booking : _sharedBooking, length);
-                var delay = (limitDelay ?? TimeSpan.Zero) + (phase.Fault == LinkFault.Delays ? Delay : TimeSpan.Zero);
+                var delay = (limitDelay ?? TimeSpan.Zero) + (phase.Fault == LinkFault.Delays ? _delay : TimeSpan.Zero);
                 var piece = new Piece(buffer[..length], phase, Task.Delay(delay));
                 Interlocked.Increment(ref _held);
                 pieces.TryWrite(piece);
@@ -244,7 +244,7 @@ public sealed class FaultyLink : IAsyncDisposable
             if (_bytesPerSecond is not { } bytesPerSecond)
                 return null;
             var now = _clock.Elapsed;
-            var start = booking.BusyUntil > now - Burst ? booking.BusyUntil : now - Burst;
+            var start = booking.BusyUntil > now - _burst ? booking.BusyUntil : now - _burst;
             booking.BusyUntil = start + TimeSpan.FromSeconds((double)bytes / bytesPerSecond);
             return booking.BusyUntil > now ? booking.BusyUntil - now : TimeSpan.Zero;
         }

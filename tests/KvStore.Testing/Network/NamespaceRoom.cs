@@ -13,9 +13,9 @@ namespace KvStore.Testing;
 /// </param>
 public abstract class NamespaceRoom(string trial, string setup, bool needsRoot = false) : IDisposable
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(3);
 
-    private static readonly Dictionary<string, string> Variables = new()
+    private static readonly Dictionary<string, string> _variables = new()
     {
         ["PATH"] = string.Join(
             ':',
@@ -42,7 +42,7 @@ public abstract class NamespaceRoom(string trial, string setup, bool needsRoot =
         Assert.SkipUnless(probe.ExitCode == 0, $"cannot make such a network namespace: {probe.Errors}");
         await File.WriteAllTextAsync(PathOf("hosts"), "");
         _hub = ChildProcess.Start("unshare", [Namespaces, "sh", "-c", setup], folder: _folder.Path);
-        await Until.TrueAsync(() => _hub.Output.Length != 0 || _hub.HasExited, Limit);
+        await Until.TrueAsync(() => _hub.Output.Length != 0 || _hub.HasExited, _limit);
         _hub.Output.Should().Be("ready\n", _hub.Errors);
     }
 
@@ -84,8 +84,8 @@ public abstract class NamespaceRoom(string trial, string setup, bool needsRoot =
                 "-c",
                 $"set -euo pipefail\n[ ! -f cluster/kvctl.env ] || . cluster/kvctl.env\n{commands}",
             ],
-            environment: Variables,
-            limit: Limit
+            environment: _variables,
+            limit: _limit
         );
 
     public void Dispose()

@@ -9,7 +9,7 @@ namespace KvStore.Testing;
 /// </summary>
 public static class OddUrls
 {
-    private static readonly string[] Schemes =
+    private static readonly string[] _schemes =
     [
         "http",
         "https",
@@ -23,10 +23,23 @@ public static class OddUrls
         "ht tp",
         "http:",
     ];
-    private static readonly string[] Separators = ["://", "://", "://", "://", ":", ":/", ":///", "//", ""];
-    private static readonly string[] Users = ["", "", "", "", "", "user@", "user:secret@", "@", "us er@", "a@b@", "é@"];
+    private static readonly string[] _separators = ["://", "://", "://", "://", ":", ":/", ":///", "//", ""];
+    private static readonly string[] _users =
+    [
+        "",
+        "",
+        "",
+        "",
+        "",
+        "user@",
+        "user:secret@",
+        "@",
+        "us er@",
+        "a@b@",
+        "é@",
+    ];
 
-    private static readonly string[] Hosts =
+    private static readonly string[] _hosts =
     [
         "",
         "a",
@@ -86,7 +99,7 @@ public static class OddUrls
         "%zz",
     ];
 
-    private static readonly string[] Ports =
+    private static readonly string[] _ports =
     [
         ":2380",
         ":2380",
@@ -107,7 +120,7 @@ public static class OddUrls
         ":99999999999999999999",
         ":２３８０",
     ];
-    private static readonly string[] Ends =
+    private static readonly string[] _ends =
     [
         "",
         "",
@@ -132,12 +145,12 @@ public static class OddUrls
     public static string Next(Prng chance)
     {
         var url =
-            Pick(chance, Schemes)
-            + Pick(chance, Separators)
-            + Pick(chance, Users)
+            Pick(chance, _schemes)
+            + Pick(chance, _separators)
+            + Pick(chance, _users)
             + Host(chance)
-            + Pick(chance, Ports)
-            + Pick(chance, Ends);
+            + Pick(chance, _ports)
+            + Pick(chance, _ends);
         if (!chance.Chance(1, 8))
             return url;
         // Insert a random character at a random position.
@@ -148,7 +161,7 @@ public static class OddUrls
     private static string Host(Prng chance)
     {
         if (!chance.Chance(1, 10))
-            return Pick(chance, Hosts);
+            return Pick(chance, _hosts);
         // Build a long host name: near the length limits of labels, names and paths, or far beyond them.
         var host = new StringBuilder();
         for (var labels = chance.Below(6); labels >= 0; labels--)

@@ -5,9 +5,9 @@ public static class Checkout
 {
     public static string Root { get; } = FindRoot();
 
-    public static string Server => field ??= Quickest("src/Apps/KvStore.Server", "kvstore", ".cache/publish");
+    public static string Server => field ??= FindFastestBuild("src/Apps/KvStore.Server", "kvstore", ".cache/publish");
 
-    public static string Ctl => field ??= Quickest("src/Apps/KvStore.Ctl", "kvctl", ".cache/kvctl");
+    public static string Ctl => field ??= FindFastestBuild("src/Apps/KvStore.Ctl", "kvctl", ".cache/kvctl");
 
     /// <summary>The path of etcd 3.5, whose answers the tests compare with KvStore's.</summary>
     public static string Etcd => Peer("KVSTORE_ETCD_DIR", ".cache/etcd/usr/bin", "etcd");
@@ -66,7 +66,7 @@ public static class Checkout
     /// Prefers the published program if it is up to date: it starts in half the time, and the tests start it hundreds
     /// of times. Otherwise returns the build output for the tests' configuration.
     /// </summary>
-    private static string Quickest(string project, string name, string publishedFolder)
+    private static string FindFastestBuild(string project, string name, string publishedFolder)
     {
         var configuration = AppContext.BaseDirectory.Contains("/Debug/", StringComparison.Ordinal)
             ? "Debug"

@@ -24,7 +24,7 @@ public sealed partial class ChildProcess : IDisposable
     /// <summary>
     /// The timeout for a signal to take effect. A killed process exits only after the kernel has freed its memory.
     /// </summary>
-    private static readonly TimeSpan EndLimit = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _endLimit = TimeSpan.FromMinutes(1);
 
     private readonly Process _process;
     private readonly StringBuilder _output = new();
@@ -116,8 +116,8 @@ public sealed partial class ChildProcess : IDisposable
         if (!_process.HasExited)
             Signal(_process.Id, signal);
         // SIGSTOP is asynchronous: the process keeps serving until the thread that gets the signal is scheduled.
-        if (signal == SignalStop && !SpinWait.SpinUntil(() => HasExited || IsStopped(), EndLimit))
-            throw new TimeoutException($"{_process.StartInfo.FileName} did not stop within {EndLimit}");
+        if (signal == SignalStop && !SpinWait.SpinUntil(() => HasExited || IsStopped(), _endLimit))
+            throw new TimeoutException($"{_process.StartInfo.FileName} did not stop within {_endLimit}");
     }
 
     /// <summary>Sends a signal to a process that the test has started without this class.</summary>
@@ -154,7 +154,7 @@ public sealed partial class ChildProcess : IDisposable
             _process.Kill(entireProcessTree: HasChildren());
             // Without a timeout, WaitForExit also waits for the end of the output, which a detached descendant may hold
             // open forever.
-            _process.WaitForExit(EndLimit);
+            _process.WaitForExit(_endLimit);
         }
 
         _process.Dispose();

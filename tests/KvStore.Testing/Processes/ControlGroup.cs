@@ -7,18 +7,18 @@ public sealed class ControlGroup : IDisposable
 {
     private const string Root = "/sys/fs/cgroup";
 
-    private static readonly bool IsFirstVersion = Directory.Exists(Root + "/memory");
+    private static readonly bool _isFirstVersion = Directory.Exists(Root + "/memory");
 
-    private readonly string _path = $"{Root}/{(IsFirstVersion ? "memory/" : "")}kvstore-test-{Guid.NewGuid():N}";
+    private readonly string _path = $"{Root}/{(_isFirstVersion ? "memory/" : "")}kvstore-test-{Guid.NewGuid():N}";
 
     public ControlGroup(long bytes)
     {
         Directory.CreateDirectory(_path);
         var limit = bytes.ToString(CultureInfo.InvariantCulture);
-        File.WriteAllText(_path + (IsFirstVersion ? "/memory.limit_in_bytes" : "/memory.max"), limit);
-        var swap = _path + (IsFirstVersion ? "/memory.memsw.limit_in_bytes" : "/memory.swap.max");
+        File.WriteAllText(_path + (_isFirstVersion ? "/memory.limit_in_bytes" : "/memory.max"), limit);
+        var swap = _path + (_isFirstVersion ? "/memory.memsw.limit_in_bytes" : "/memory.swap.max");
         if (File.Exists(swap))
-            File.WriteAllText(swap, IsFirstVersion ? limit : "0");
+            File.WriteAllText(swap, _isFirstVersion ? limit : "0");
     }
 
     /// <summary>The command with which a shell enters this group.</summary>

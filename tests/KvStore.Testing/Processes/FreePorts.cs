@@ -77,7 +77,7 @@ public static class FreePorts
         var folder = Directory
             .CreateDirectory(Path.Combine(Path.GetTempPath(), "kvstore-test-ports-" + Environment.UserName))
             .FullName;
-        for (var first = First; first + SliceSize <= FirstOfConnections(); first += SliceSize)
+        for (var first = First; first + SliceSize <= FirstEphemeralPort(); first += SliceSize)
         {
             try
             {
@@ -97,7 +97,7 @@ public static class FreePorts
         throw new InvalidOperationException("all slices of ports are taken by test processes that run");
     }
 
-    private static int FirstOfConnections()
+    private static int FirstEphemeralPort()
     {
         if (!OperatingSystem.IsLinux())
             return FirstDynamic;

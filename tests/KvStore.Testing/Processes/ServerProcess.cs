@@ -8,8 +8,7 @@ namespace KvStore.Testing;
 /// </summary>
 public sealed class ServerProcess : IDisposable
 {
-
-    private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(30) };
+    private static readonly HttpClient _http = new() { Timeout = TimeSpan.FromSeconds(30) };
 
     private readonly string[] _arguments;
     private readonly IReadOnlyDictionary<string, string>? _environment;
@@ -120,7 +119,7 @@ public sealed class ServerProcess : IDisposable
     {
         await Until.TrueAsync(
             () => IsReady() || Process.HasExited,
-            limit ?? Timeouts.Long,
+            limit ?? Timeouts.Longer,
             interval: TimeSpan.FromMilliseconds(20),
             details: () => $"{Name} was not ready in time; it printed:\n{Process.Output}\n{Process.Errors}"
         );
@@ -137,7 +136,7 @@ public sealed class ServerProcess : IDisposable
     {
         try
         {
-            using var response = await Http.GetAsync(new Uri($"http://{Endpoint}/health")).ConfigureAwait(false);
+            using var response = await _http.GetAsync(new Uri($"http://{Endpoint}/health")).ConfigureAwait(false);
             return response.StatusCode == HttpStatusCode.OK;
         }
         catch (Exception exception) when (exception is HttpRequestException or TaskCanceledException)
@@ -157,13 +156,13 @@ public sealed class ServerProcess : IDisposable
     public async Task KillAsync()
     {
         Process.Signal(ChildProcess.SignalKill);
-        await Process.WaitForExitAsync(Timeouts.Long).ConfigureAwait(false);
+        await Process.WaitForExitAsync(Timeouts.Longer).ConfigureAwait(false);
     }
 
     public async Task TerminateAsync()
     {
         Process.Signal(ChildProcess.SignalTerminate);
-        await Process.WaitForExitAsync(Timeouts.Long).ConfigureAwait(false);
+        await Process.WaitForExitAsync(Timeouts.Longer).ConfigureAwait(false);
     }
 
     public void Dispose() => _process?.Dispose();

@@ -7,17 +7,17 @@ namespace KvStore.Testing;
 public static class Timeouts
 {
     /// <summary>For an event inside the test's own process, such as a message over loopback.</summary>
-    public static TimeSpan Brief { get; } = TimeSpan.FromSeconds(20);
+    public static TimeSpan Shortest { get; } = TimeSpan.FromSeconds(20);
 
     /// <summary>For a call to a server that is already running.</summary>
-    public static TimeSpan Short { get; } = TimeSpan.FromSeconds(30);
+    public static TimeSpan Shorter { get; } = TimeSpan.FromSeconds(30);
 
     /// <summary>For a call that may meet an election or a restart. Use this limit if in doubt.</summary>
-    public static TimeSpan Medium { get; } = TimeSpan.FromMinutes(1);
+    public static TimeSpan Usual { get; } = TimeSpan.FromMinutes(1);
 
     /// <summary>For the start of processes, or a command that makes many calls.</summary>
-    public static TimeSpan Long { get; } = TimeSpan.FromMinutes(2);
+    public static TimeSpan Longer { get; } = TimeSpan.FromMinutes(2);
 
     /// <summary>For a fault together with the cluster's recovery from that fault.</summary>
-    public static TimeSpan Recovery { get; } = TimeSpan.FromMinutes(4);
+    public static TimeSpan Longest { get; } = TimeSpan.FromMinutes(4);
 }

@@ -12,7 +12,6 @@ namespace KvStore.Testing;
 /// </summary>
 public sealed class Http2Wire : IDisposable
 {
-
     private readonly TcpClient _socket;
     private readonly Stream _stream;
 
@@ -158,9 +157,9 @@ public sealed class Http2Wire : IDisposable
         try
         {
             var head = new byte[9];
-            await _stream.ReadExactlyAsync(head).AsTask().WaitAsync(Timeouts.Short).ConfigureAwait(false);
+            await _stream.ReadExactlyAsync(head).AsTask().WaitAsync(Timeouts.Shorter).ConfigureAwait(false);
             var payload = new byte[(head[0] << 16) | (head[1] << 8) | head[2]];
-            await _stream.ReadExactlyAsync(payload).AsTask().WaitAsync(Timeouts.Short).ConfigureAwait(false);
+            await _stream.ReadExactlyAsync(payload).AsTask().WaitAsync(Timeouts.Shorter).ConfigureAwait(false);
             return new Http2Frame(
                 head[3],
                 head[4],
@@ -232,7 +231,7 @@ public sealed class Http2Wire : IDisposable
         try
         {
             var buffer = new byte[64 * 1024];
-            while (await _stream.ReadAsync(buffer).AsTask().WaitAsync(Timeouts.Short).ConfigureAwait(false) > 0)
+            while (await _stream.ReadAsync(buffer).AsTask().WaitAsync(Timeouts.Shorter).ConfigureAwait(false) > 0)
             {
                 // Discard the server's bytes.
             }

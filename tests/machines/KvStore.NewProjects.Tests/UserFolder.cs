@@ -9,7 +9,7 @@ public sealed class UserFolder : IAsyncLifetime
 {
     private const string Package = "KvStore.TestServer.";
 
-    private static readonly string Packages = Path.Combine(Checkout.Root, ".cache/packages");
+    private static readonly string _packages = Path.Combine(Checkout.Root, ".cache/packages");
 
     private readonly TestFolder _folder = new();
 
@@ -48,8 +48,8 @@ public sealed class UserFolder : IAsyncLifetime
     {
         var environment = new Dictionary<string, string>
         {
-            ["PACKAGES"] = Packages,
-            ["VERSION"] = Path.GetFileNameWithoutExtension(Directory.GetFiles(Packages, Package + "*.nupkg").Single())[
+            ["PACKAGES"] = _packages,
+            ["VERSION"] = Path.GetFileNameWithoutExtension(Directory.GetFiles(_packages, Package + "*.nupkg").Single())[
                 Package.Length..
             ],
             // Use an empty NuGet cache. The user's cache may have other packages of the same version, made from

@@ -12,15 +12,14 @@ namespace KvStore.Interop.Tests;
 internal sealed class MembersMix
 {
     private const string Root = "root";
-    private const string Powerless = "u";
+    private const string UnprivilegedUser = "u";
     private const string PasswordOfAll = "p1";
     private const int SceneEvery = 16;
     private const int LogInEvery = 100;
     private const int VotersMin = 3;
     private const int VotersMax = 5;
     private const int RequestsToALearner = 8;
-    private const int RequestsToARest = 10;
-
+    private const int RequestsWithAMemberDown = 10;
 
     private readonly TwinClusters _clusters;
     private readonly ulong _seed;
@@ -56,7 +55,7 @@ internal sealed class MembersMix
     public async Task BeginAsync()
     {
         const string service = GrpcPaths.AuthService;
-        foreach (var user in new[] { Root, Powerless })
+        foreach (var user in new[] { Root, UnprivilegedUser })
             await AskAsync(
                 _clusters.Leader,
                 "",
@@ -93,7 +92,7 @@ internal sealed class MembersMix
         {
             0 => AuthRequestGenerator.Stranger,
             1 or 2 => AuthRequestGenerator.Nobody,
-            3 or 4 => Powerless,
+            3 or 4 => UnprivilegedUser,
             _ => Root,
         };
 
@@ -111,7 +110,7 @@ internal sealed class MembersMix
         if (answer.IsGranted)
             _requests.OnGranted(request.Message, answer);
         else if (request.Message is MemberAddRequest && answer.Responses[1] is MemberAddResponse added && IsAVoterDown)
-            await TakeBackAsync(added.Member.ID);
+            await UndoAddAsync(added.Member.ID);
         Comparison.CompareContents(request, answer, $"{_where}, {member.Name} by '{caller}'");
         return answer;
     }
@@ -119,7 +118,7 @@ internal sealed class MembersMix
     /// <summary>
     /// By design 32: removes a member that only KvStore agreed to add, so that both clusters are equal again.
     /// </summary>
-    private async Task TakeBackAsync(ulong id)
+    private async Task UndoAddAsync(ulong id)
     {
         var remove = MembersRequests.Remove(id);
         (await _clusters.Leader.Asked.Grpc[1].AskAsync(remove, _clusters.RootToken(1))).Error.Should().Be("");
@@ -129,7 +128,7 @@ internal sealed class MembersMix
     {
         if (!_isAuthOn)
             return;
-        foreach (var user in new[] { Root, Powerless })
+        foreach (var user in new[] { Root, UnprivilegedUser })
             await Comparison.AskAsync(
                 _clusters.Leader,
                 AuthRequestGenerator.Nobody,
@@ -224,7 +223,7 @@ internal sealed class MembersMix
         if (Voters < VotersMax && _random.Chance(3, 4))
         {
             if (_isAuthOn)
-                await AskAsync(_requests.AnyMember(), Powerless, MembersRequests.Promote(learner.Number));
+                await AskAsync(_requests.AnyMember(), UnprivilegedUser, MembersRequests.Promote(learner.Number));
             await AskAsync(_requests.AnyVoter(), Root, MembersRequests.Promote(learner.Number));
             _clusters.Learner = null;
             _isKnownHealthy = false;
@@ -271,7 +270,7 @@ internal sealed class MembersMix
         await _clusters.SettleAsync();
         if (Voters == VotersMin && victim != _clusters.Learner)
             await AskUnhealthyAsync();
-        for (var i = 0; i < RequestsToARest; i++)
+        for (var i = 0; i < RequestsWithAMemberDown; i++)
             await AskAsync(_requests.AnyMember(), Caller(), _requests.Next());
         await victim.StartAsync();
         _isKnownHealthy = false;
@@ -322,7 +321,7 @@ internal sealed class MembersMix
     private async Task UntilRefusedAsync(string text)
     {
         await _clusters.SettleAsync();
-        using var timeout = new CancellationTokenSource(Timeouts.Short);
+        using var timeout = new CancellationTokenSource(Timeouts.Shorter);
         var probe = MembersRequests.Add([TwinAnswers.PeerOf(_clusters.Leader.Name)], isLearner: false);
         foreach (var member in _clusters.Members.Where(member => member.IsUp && member != _clusters.Learner))
         {

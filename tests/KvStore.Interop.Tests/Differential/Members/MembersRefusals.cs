@@ -15,7 +15,7 @@ internal static class MembersRefusals
     public const int GrowsWithAMemberDown = 32;
 
     /// <summary>Refusals from checks that run only after the cluster's health check has passed.</summary>
-    private static readonly string[] LaterRefusals =
+    private static readonly string[] _laterRefusals =
     [
         "FailedPrecondition: etcdserver: too many learner members in cluster",
         "FailedPrecondition: etcdserver: Peer URLs already exists",
@@ -32,7 +32,7 @@ internal static class MembersRefusals
             request is MemberAddRequest
             && isAVoterDown
             && expected == "Unavailable: etcdserver: unhealthy cluster"
-            && (actual.Length == 0 || LaterRefusals.Contains(actual))
+            && (actual.Length == 0 || _laterRefusals.Contains(actual))
         )
             return GrowsWithAMemberDown;
         return RefusalComparison.Explanation(request, expected, actual);

@@ -1,7 +1,7 @@
-using KvStore.Testing;
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
@@ -16,7 +16,7 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
     private const ulong UnknownId = 77;
     private const int Keys = 8;
 
-    private static readonly string[][] BadUrls =
+    private static readonly string[][] _badUrls =
     [
         [],
         ["not a url"],
@@ -52,7 +52,7 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
             < 50 => new(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser),
             < 62 => AddGhost(),
             < 70 => Update(),
-            < 79 => Promote(Someone()),
+            < 79 => Promote(VoterOrAbsentMember()),
             < 88 => Remove(Absent()),
             _ => MoveLeader(),
         };
@@ -118,11 +118,7 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
         );
 
     public static RandomRequest MoveLeader(ulong target) =>
-        new(
-            GrpcPaths.MoveLeader,
-            new MoveLeaderRequest { TargetID = target },
-            MoveLeaderResponse.Parser
-        );
+        new(GrpcPaths.MoveLeader, new MoveLeaderRequest { TargetID = target }, MoveLeaderResponse.Parser);
 
     /// <summary>Records a membership change that both clusters accepted.</summary>
     public void OnGranted(IMessage request, TwinAnswer answer)
@@ -162,7 +158,7 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
         return Add(
             random.Below(5) switch
             {
-                0 => BadUrls[random.Below(BadUrls.Length)],
+                0 => _badUrls[random.Below(_badUrls.Length)],
                 1 => Taken(),
                 _ => Fresh(),
             },
@@ -216,7 +212,7 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
     /// <summary>
     /// Picks a voter or an absent member. It never picks the running learner, which a separate scene promotes.
     /// </summary>
-    private ulong Someone() => random.Chance(1, 3) ? AnyVoter().Number : Absent();
+    private ulong VoterOrAbsentMember() => random.Chance(1, 3) ? AnyVoter().Number : Absent();
 
     /// <summary>Members that do not run: unknown, removed, never started.</summary>
     private ulong Absent() =>

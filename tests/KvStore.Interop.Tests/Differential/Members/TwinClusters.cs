@@ -12,9 +12,8 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
 {
     private const int Founders = 3;
 
-
     /// <summary>The election timeout is long, so that a busy machine causes few elections.</summary>
-    private static readonly string[] Flags =
+    private static readonly string[] _flags =
     [
         "--heartbeat-interval",
         "200",
@@ -24,12 +23,8 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
         "4",
     ];
 
-    private static readonly RandomRequest Status = new(
-        GrpcPaths.Status,
-        new StatusRequest(),
-        StatusResponse.Parser
-    );
-    private static readonly RandomRequest List = new(
+    private static readonly RandomRequest _status = new(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
+    private static readonly RandomRequest _list = new(
         GrpcPaths.MemberList,
         new MemberListRequest { Linearizable = true },
         MemberListResponse.Parser
@@ -70,7 +65,7 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
             {
                 Members = Founders,
                 Program = program,
-                Flags = static _ => Flags,
+                Flags = static _ => _flags,
             };
             _sides.Add(await ProcessCluster.MakeAsync(options));
         }
@@ -106,7 +101,7 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
     {
         for (var side = 0; side < 2; side++)
         {
-            var listed = (MemberListResponse)(await Leader.Asked.Grpc[side].AskAsync(List, RootToken(side))).Response!;
+            var listed = (MemberListResponse)(await Leader.Asked.Grpc[side].AskAsync(_list, RootToken(side))).Response!;
             var id = Ids.IdOf(side, number);
             prepared[side] = prepared[side]
                 .With(
@@ -134,12 +129,12 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
     {
         _members.Remove(member);
         _gone.Add(member);
-        return await member.UntilEndedAsync(Timeouts.Medium);
+        return await member.UntilEndedAsync(Timeouts.Usual);
     }
 
     public async Task SettleAsync()
     {
-        using var timeout = new CancellationTokenSource(Timeouts.Medium);
+        using var timeout = new CancellationTokenSource(Timeouts.Usual);
         var seen = "";
         try
         {
@@ -185,7 +180,7 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
     {
         using var peer = new Peer(endpoint);
         return (MemberListResponse)(
-            (await peer.AskAsync(List)).Response
+            (await peer.AskAsync(_list)).Response
             ?? throw new InvalidOperationException($"side {side} does not list its members")
         );
     }
@@ -198,7 +193,7 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
         var answers = await Task.WhenAll(
             _members
                 .Where(member => member.IsUp)
-                .Select(member => member.Asked.Grpc[side].AskAsync(Status, RootToken(side)))
+                .Select(member => member.Asked.Grpc[side].AskAsync(_status, RootToken(side)))
         );
         var seen = string.Join('\n', answers.Select(answer => $"{answer.Error}{answer.Response}"));
         var statuses = answers.Select(answer => answer.Response).OfType<StatusResponse>().ToArray();

@@ -6,7 +6,7 @@ namespace KvStore.Machines.Tests;
 /// <summary>The blocks named <c>ansible-NAME</c> in the pages of the manual.</summary>
 internal static partial class AnsibleManual
 {
-    private static readonly ILookup<string, string> Blocks = Directory
+    private static readonly ILookup<string, string> _blocks = Directory
         .EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories)
         .SelectMany(page => Fence().Matches(File.ReadAllText(page)))
         .ToLookup(block => block.Groups[1].Value, block => block.Groups[2].Value, StringComparer.Ordinal);
@@ -18,7 +18,7 @@ internal static partial class AnsibleManual
     public static string Block(string name) =>
         name == "takeover"
             ? Block("create").Replace("create", name, StringComparison.Ordinal)
-            : Blocks[name].Distinct(StringComparer.Ordinal).Single();
+            : _blocks[name].Distinct(StringComparer.Ordinal).Single();
 
     [GeneratedRegex(@"^```\w+ ansible-([^\n]+)\n(.*?)\n```$", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Fence();

@@ -22,7 +22,7 @@ internal sealed class AnsibleRoom : IAsyncDisposable
     /// Ansible settings that only save processor time: no compression, no search for Python, no busy waiting, and one
     /// connection to each server.
     /// </summary>
-    private const string Frugality = """
+    private const string LowCpuSettings = """
         [defaults]
         interpreter_python = /usr/bin/python3
         internal_poll_interval = 0.02
@@ -44,7 +44,7 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         rm stop-writing
         """;
 
-    private static readonly string Image = Release.Suites[0] + "-ansible";
+    private static readonly string _image = Release.Suites[0] + "-ansible";
 
     private readonly SortedDictionary<int, Machine> _servers = [];
     private Machine? _administrator;
@@ -58,7 +58,7 @@ internal sealed class AnsibleRoom : IAsyncDisposable
     /// <summary>Boots the machines, installs as the manual says, and saves its inventory.</summary>
     public async Task OpenAsync(Releases releases, params int[] servers)
     {
-        _administrator = await Machine.StartAsync(Image, $"--volume={await releases.FolderAsync()}:/releases:ro");
+        _administrator = await Machine.StartAsync(_image, $"--volume={await releases.FolderAsync()}:/releases:ro");
         // Fix the bridge's MAC address. Otherwise it borrows a port's address, which changes as servers come and go.
         await SetUpNetworkAsync(
             Administrator,
@@ -84,7 +84,7 @@ internal sealed class AnsibleRoom : IAsyncDisposable
             cat .ssh/id_ed25519.pub
             """
         );
-        await SaveAsync("ansible.cfg", Frugality);
+        await SaveAsync("ansible.cfg", LowCpuSettings);
         await ShellAsync($"RELEASE=/release\n{AnsibleManual.Block("install")}");
         await SaveAsync("inventory.yml", AnsibleManual.Block("inventory"));
         foreach (var number in servers)
@@ -93,7 +93,7 @@ internal sealed class AnsibleRoom : IAsyncDisposable
 
     public async Task AddServerAsync(int number)
     {
-        var server = _servers[number] = await Machine.StartAsync(Image);
+        var server = _servers[number] = await Machine.StartAsync(_image);
         var link = "to" + server.ProcessId;
         await SetUpNetworkAsync(
             Administrator,

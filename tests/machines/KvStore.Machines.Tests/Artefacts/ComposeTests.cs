@@ -14,7 +14,7 @@ public sealed class ComposeTests : IAsyncLifetime
 {
     private const string OurImage = "localhost/kvstore-etcd:latest";
 
-    private static readonly Dictionary<string, string> Blocks = ShellText.BlocksOf("docs/operate/compose.md");
+    private static readonly Dictionary<string, string> _blocks = ShellText.BlocksOf("docs/operate/compose.md");
 
     private readonly string _project = Podman.NewName();
     private readonly TestFolder _folder = new();
@@ -44,13 +44,13 @@ public sealed class ComposeTests : IAsyncLifetime
     public async Task EtcdsStyle_WithOnlyTheImageChanged_KeepsTheData()
     {
         const string variables = "MEMBERS='etcd1 etcd2 etcd3' DATA=/etcd-data\n";
-        await UpAsync(Blocks["official"].Replace(OurImage, EtcdImage, StringComparison.Ordinal));
+        await UpAsync(_blocks["official"].Replace(OurImage, EtcdImage, StringComparison.Ordinal));
         await UntilAsync("on etcd1 etcdctl endpoint health --cluster");
         var members = await ShellAsync("on etcd1 etcdctl member list");
         await ShellAsync("on etcd1 etcdctl put a old; on etcd1 etcdctl put a new");
 
         await BackUpAsync(variables);
-        await ReplaceAsync(variables, Blocks["official"]);
+        await ReplaceAsync(variables, _blocks["official"]);
 
         (await ShellAsync("on etcd3 kvctl member list")).Should().Be(members);
         (await ShellAsync("on etcd2 etcdctl get a --rev 2; on etcd3 etcdctl get a")).Should().Be("a\nold\na\nnew\n");
@@ -68,12 +68,12 @@ public sealed class ComposeTests : IAsyncLifetime
             "--label=io.podman.compose.project=" + _project,
             _project + "_etcd1"
         );
-        await UpAsync(Blocks["bitnami"].Replace(OurImage, EtcdImage, StringComparison.Ordinal));
+        await UpAsync(_blocks["bitnami"].Replace(OurImage, EtcdImage, StringComparison.Ordinal));
         await UntilAsync("on etcd1 etcdctl put a b");
         await BackUpAsync(variables);
         await ShellAsync("on etcd1 etcdctl user add root:secret; on etcd1 etcdctl auth enable");
 
-        await ReplaceAsync(variables, WithBitnamisVariables(Blocks["bitnami"]));
+        await ReplaceAsync(variables, WithBitnamisVariables(_blocks["bitnami"]));
 
         (await ShellAsync("on etcd1 etcdctl --user root:secret get a")).Should().Be("a\nb\n");
         (await ShellAsync("on etcd1 etcdctl --user root:secret endpoint health 2>&1")).Should().Contain("is healthy");
@@ -84,7 +84,7 @@ public sealed class ComposeTests : IAsyncLifetime
     [Fact]
     public async Task BitnamisStyle_OnANewVolume_IgnoresThePassword()
     {
-        await UpAsync(WithBitnamisVariables(Regex.Replace(Blocks["bitnami"], " *user: .*\n", "")));
+        await UpAsync(WithBitnamisVariables(Regex.Replace(_blocks["bitnami"], " *user: .*\n", "")));
 
         await UntilAsync("on etcd1 etcdctl put a b");
         (await ShellAsync("logs etcd1"))
@@ -108,17 +108,17 @@ public sealed class ComposeTests : IAsyncLifetime
 
     // podman-compose exits with 0 even if a command fails, so check the output instead.
     private async Task BackUpAsync(string variables) =>
-        (await ShellAsync(variables + Blocks["backup"])).Should().Contain("Snapshot saved");
+        (await ShellAsync(variables + _blocks["backup"])).Should().Contain("Snapshot saved");
 
     /// <summary>Runs steps 2 and 3 of "Keep the data" in docs/operate/compose.md.</summary>
     private async Task ReplaceAsync(string variables, string file)
     {
         await File.WriteAllTextAsync(_folder.Combine("compose.yaml"), file);
-        await ShellAsync(variables + Blocks["replace"]);
+        await ShellAsync(variables + _blocks["replace"]);
         var members = (await ShellAsync(variables + "echo $MEMBERS")).Trim().Split(' ');
         foreach (var member in members)
             await UntilAsync($"logs {member} | grep 'compared the state after the takeover'");
-        (await ShellAsync(variables + Blocks["finish"]))
+        (await ShellAsync(variables + _blocks["finish"]))
             .Should()
             .Contain("removed etcd's files", Exactly.Times(members.Length));
     }

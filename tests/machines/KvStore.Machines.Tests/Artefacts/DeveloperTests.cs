@@ -11,7 +11,7 @@ public sealed class DeveloperTests : IAsyncLifetime
     /// <summary>
     /// The SDK's environment. Globalization is invariant, because this machine has only the SDK's folder and no ICU.
     /// </summary>
-    private static readonly string[] Variables =
+    private static readonly string[] _variables =
     [
         "--env=PATH=/usr/bin:/usr/sbin:/usr/share/dotnet:/root/.dotnet/tools",
         "--env=DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1",
@@ -30,7 +30,7 @@ public sealed class DeveloperTests : IAsyncLifetime
             .Trim();
         _machine = await Machine.StartAsync(
             Podman.DefaultSuite,
-            [Release.Mount, $"--volume={sdk}:/usr/share/dotnet:ro", $"--volume={packages}:/feed:ro", .. Variables]
+            [Release.Mount, $"--volume={sdk}:/usr/share/dotnet:ro", $"--volume={packages}:/feed:ro", .. _variables]
         );
         await _machine.ShellAsync("dotnet nuget update source nuget.org --source /feed");
     }

@@ -7,11 +7,11 @@ internal static class Release
 {
     public const string LatestImage = "localhost/kvstore:latest";
 
-    private static readonly Lazy<Task<string>> Loading = new(() =>
+    private static readonly Lazy<Task<string>> _loading = new(() =>
         Podman.CommandAsync("load", "--input", FileOf($"kvstore-{Version}.oci.tar"))
     );
 
-    private static readonly Lazy<Task<string>> LoadingEtcd = new(() =>
+    private static readonly Lazy<Task<string>> _loadingEtcd = new(() =>
         Podman.CommandAsync("load", "--input", FileOf($"kvstore-etcd-{Version}.oci.tar"))
     );
 
@@ -36,7 +36,7 @@ internal static class Release
 
     public static string FileOf(string pattern) => Directory.EnumerateFiles(Folder, pattern).Single();
 
-    public static Task LoadImageAsync() => Loading.Value;
+    public static Task LoadImageAsync() => _loading.Value;
 
-    public static Task LoadEtcdImageAsync() => LoadingEtcd.Value;
+    public static Task LoadEtcdImageAsync() => _loadingEtcd.Value;
 }

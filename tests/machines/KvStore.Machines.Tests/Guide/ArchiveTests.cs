@@ -9,7 +9,7 @@ public sealed class ArchiveTests(Releases releases)
 {
     private const string Url = "file:///post/archive";
 
-    private static readonly int[] Members = [1, 2, 3];
+    private static readonly int[] _members = [1, 2, 3];
 
     [Fact]
     public async Task FailedRestore_KeepsTheOldData_AndTheNextOneHasEveryWrite()
@@ -38,18 +38,18 @@ public sealed class ArchiveTests(Releases releases)
         await room.UntilAsync(
             $"kvctl archive get {Url} $(tail -1 acknowledged) --archive-key-file /post/archive.key --at now | grep load/"
         );
-        foreach (var number in Members)
+        foreach (var number in _members)
             await room.ShellAsync("systemctl stop kvstore; rm -r /var/lib/kvstore/data", number);
         var same = (await room.ShellAsync($"{Restore()} 2>&1 | grep -o -- '--history .*'", on: 1)).Trim();
-        await Task.WhenAll(Members[1..].Select(number => room.ShellAsync(Restore(same), number)));
-        await Task.WhenAll(Members.Select(number => room.RunBlockAsync("start", on: number)));
+        await Task.WhenAll(_members[1..].Select(number => room.ShellAsync(Restore(same), number)));
+        await Task.WhenAll(_members.Select(number => room.RunBlockAsync("start", on: number)));
         await room.UntilHealthyAsync();
         await writers.ExpectAllOnEveryMemberAsync();
     }
 
     private static async Task StartAsync(MachineRoom room)
     {
-        await room.OpenAsync(Members);
+        await room.OpenAsync(_members);
         await room.ShellAsync(
             $"""
             chmod 755 /post; install -d -o kvstore /post/archive
@@ -57,7 +57,7 @@ public sealed class ArchiveTests(Releases releases)
             mkdir cluster; printf '%s\n' ETCD_ARCHIVE_URL={Url} ETCD_ARCHIVE_KEY_FILE=/post/archive.key > cluster/settings.env
             """
         );
-        foreach (var number in Members)
+        foreach (var number in _members)
         {
             await room.ShellAsync(
                 "d=/etc/systemd/system/kvstore.service.d; mkdir -p $d; printf '[Service]\\nReadWritePaths=/post/archive\\n' > $d/archive.conf",
@@ -66,6 +66,6 @@ public sealed class ArchiveTests(Releases releases)
         }
 
         await room.RunBlockAsync("create");
-        await room.StartMembersAsync(Members);
+        await room.StartMembersAsync(_members);
     }
 }

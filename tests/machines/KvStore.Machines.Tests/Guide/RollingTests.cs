@@ -6,18 +6,18 @@ namespace KvStore.Machines.Tests;
 /// </summary>
 public sealed class RollingTests(Releases releases)
 {
-    private static readonly int[] Members = [1, 2, 3];
+    private static readonly int[] _members = [1, 2, 3];
 
     [Fact]
     public async Task Upgrade_AndNewCertificates_UnderLoad_LoseNoWrite()
     {
         await using var room = new MachineRoom(releases);
-        await room.OpenAsync(Members);
+        await room.OpenAsync(_members);
         await room.ShellAsync(
             "for what in ca 'client root' member\\ member{1\\ 10.0.0.1,2\\ 10.0.0.2,3\\ 10.0.0.3},localhost; do /usr/share/kvstore/make-certs.sh certs $what; done"
         );
         (await room.RunBlockAsync("to-folder")).Should().NotContainAny("ca.crt", "member1.crt");
-        await room.StartMembersAsync(Members);
+        await room.StartMembersAsync(_members);
         var writers = new Writers(room);
         await writers.StartAsync();
         await UpgradeAsync(room);
@@ -25,7 +25,7 @@ public sealed class RollingTests(Releases releases)
         await ChangeAuthorityAsync(room);
 
         // The restarts also show that the members accept each other's new certificates.
-        foreach (var number in Members)
+        foreach (var number in _members)
             await room.RunBlockAsync("go-back", "PACKAGE=/releases/old.deb", number);
         await ExpectReleaseAsync(room, Releases.OldVersion);
         (await room.RunBlockAsync("downgrade", "TARGET=3.6.0"))
@@ -77,7 +77,7 @@ public sealed class RollingTests(Releases releases)
 
     private static async Task ExpectReleaseAsync(MachineRoom room, string version)
     {
-        foreach (var number in Members)
+        foreach (var number in _members)
         {
             (
                 await room.ShellAsync(
@@ -99,7 +99,7 @@ public sealed class RollingTests(Releases releases)
         await room.RunBlockAsync("renew");
         await room.SendMemberFileAsync(1);
         await room.KillBlockAsync("install-file", on: 1, calls: MachineRoom.Exchange, count: 2);
-        await InstallAsync(room, Members);
+        await InstallAsync(room, _members);
         await ExpectNewCertificatesAsync(room);
     }
 

@@ -3,19 +3,19 @@ namespace KvStore.Machines.Tests;
 /// <summary>A member has wrong data, the quota is full, and a disk is full.</summary>
 public sealed class StorageTests(Releases releases)
 {
-    private static readonly int[] Members = [1, 2, 3];
+    private static readonly int[] _members = [1, 2, 3];
 
     [Fact]
     public async Task CorruptMember_FullQuota_FullDisk_AsWritten()
     {
         await using var room = new MachineRoom(releases);
-        await room.OpenAsync(Members);
+        await room.OpenAsync(_members);
         await room.ShellAsync("mkdir /var/lib/kvstore; mount -t tmpfs -o size=500m disk /var/lib/kvstore", on: 2);
         await room.ShellAsync(
             "mkdir cluster; printf '%s\\n' ETCD_CORRUPT_CHECK_TIME=2s ETCD_QUOTA_BACKEND_BYTES=4MB > cluster/settings.env; head -c 1000000 /dev/urandom > value"
         );
         await room.RunBlockAsync("create");
-        await room.StartMembersAsync(Members);
+        await room.StartMembersAsync(_members);
         await CorruptMemberAsync(room);
         await FullQuotaAsync(room);
         await FullDiskAsync(room);
@@ -34,8 +34,8 @@ public sealed class StorageTests(Releases releases)
             """
         );
         var line = await room.RunBlockAsync("restore-bump", "BACKUP=1.db");
-        await Task.WhenAll(Members.Select(number => room.RunBlockAsync("stop", on: number)));
-        foreach (var number in Members)
+        await Task.WhenAll(_members.Select(number => room.RunBlockAsync("stop", on: number)));
+        foreach (var number in _members)
         {
             await room.SendAsync($"{number}.db", number, "backup.db");
             await room.ShellAsync(
@@ -68,7 +68,7 @@ public sealed class StorageTests(Releases releases)
 
         // Fill the store again, and this time recover by raising the quota.
         await room.FailAsync(Fill);
-        foreach (var number in Members)
+        foreach (var number in _members)
             await room.RunBlockAsync("configure", "kvctl member configure ETCD_CORRUPT_CHECK_TIME=0s", number);
         await room.RunBlockAsync("space-again");
         await room.ShellAsync(Fill);

@@ -8,10 +8,10 @@ internal static class Host
     /// <summary>
     /// The timeout is long because one command may install and start several members, while other tests do the same.
     /// </summary>
-    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan _limit = TimeSpan.FromMinutes(10);
 
     public static Task<ProcessResult> AttemptAsync(string program, params IEnumerable<string> arguments) =>
-        ChildProcess.RunAsync(program, arguments, limit: Limit);
+        ChildProcess.RunAsync(program, arguments, limit: _limit);
 
     /// <summary>Runs a program that must succeed, and returns its standard output.</summary>
     public static async Task<string> RunAsync(string program, params IEnumerable<string> arguments) =>

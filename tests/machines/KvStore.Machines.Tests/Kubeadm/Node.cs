@@ -20,9 +20,9 @@ internal sealed class Node(int number) : IAsyncDisposable
 
         """;
 
-    private static readonly string Scripts = Path.Combine(Checkout.Root, "tests/machines/kubeadm");
+    private static readonly string _scripts = Path.Combine(Checkout.Root, "tests/machines/kubeadm");
 
-    private static readonly Dictionary<string, string> Blocks = ShellText.BlocksOf("docs/operate/kubeadm.md");
+    private static readonly Dictionary<string, string> _blocks = ShellText.BlocksOf("docs/operate/kubeadm.md");
 
     public string Container { get; } = Podman.NewName();
 
@@ -30,7 +30,7 @@ internal sealed class Node(int number) : IAsyncDisposable
 
     public string Address => $"10.0.0.{number}";
 
-    public static string Block(string name) => Blocks[name];
+    public static string Block(string name) => _blocks[name];
 
     /// <summary>
     /// Boots the node. Its network is the bridge in the container <paramref name="hub"/>, which may be its own. The
@@ -39,7 +39,7 @@ internal sealed class Node(int number) : IAsyncDisposable
     public async Task StartAsync(string hub, params string[] options)
     {
         await Host.RunAsync(
-            Path.Combine(Scripts, "nodes.sh"),
+            Path.Combine(_scripts, "nodes.sh"),
             [
                 "start",
                 Container,
@@ -51,7 +51,7 @@ internal sealed class Node(int number) : IAsyncDisposable
             ]
         );
         await ShellAsync(
-            $"ln -s /release/* .; cat > settings.sh <<'BLOCK'\nVERSION={Release.Version}\n{Blocks["settings"]}BLOCK"
+            $"ln -s /release/* .; cat > settings.sh <<'BLOCK'\nVERSION={Release.Version}\n{_blocks["settings"]}BLOCK"
         );
     }
 
@@ -65,7 +65,7 @@ internal sealed class Node(int number) : IAsyncDisposable
             $$"""
             echo "kubernetesVersion: $(kubeadm version -o short)" >> kubeadm.yaml
             cat >> kubeadm.yaml <<'YAML'
-            {{await File.ReadAllTextAsync(Path.Combine(Scripts, "settings.yaml"))}}---
+            {{await File.ReadAllTextAsync(Path.Combine(_scripts, "settings.yaml"))}}---
             apiVersion: kubeadm.k8s.io/v1beta4
             kind: InitConfiguration
             localAPIEndpoint: {advertiseAddress: "{{address ?? Address}}"}
@@ -78,10 +78,11 @@ internal sealed class Node(int number) : IAsyncDisposable
     }
 
     /// <summary>Runs a block of the guide that must succeed, and returns its standard output.</summary>
-    public Task<string> RunBlockAsync(string name, string variables = "") => ShellAsync($"{variables}\n{Blocks[name]}");
+    public Task<string> RunBlockAsync(string name, string variables = "") =>
+        ShellAsync($"{variables}\n{_blocks[name]}");
 
     public Task<ProcessResult> AttemptBlockAsync(string name, string variables = "") =>
-        AttemptAsync($"{variables}\n{Blocks[name]}");
+        AttemptAsync($"{variables}\n{_blocks[name]}");
 
     /// <summary>Runs commands that must succeed, as root in /root, and returns their standard output.</summary>
     public async Task<string> ShellAsync(string commands)

@@ -9,7 +9,7 @@ internal readonly record struct StoredObject(string Key, long Created)
     /// The prefixes of objects that Kubernetes deletes itself: they expire, mirror a manifest, or are kubeadm's health
     /// check.
     /// </summary>
-    private static readonly string[] ShortLived =
+    private static readonly string[] _shortLived =
     [
         "/registry/jobs/",
         "/registry/events/",
@@ -30,7 +30,7 @@ internal readonly record struct StoredObject(string Key, long Created)
         );
         return
         [
-            .. all.Where(stored => !ShortLived.Any(prefix => stored.Key.StartsWith(prefix, StringComparison.Ordinal))),
+            .. all.Where(stored => !_shortLived.Any(prefix => stored.Key.StartsWith(prefix, StringComparison.Ordinal))),
         ];
     }
 

@@ -8,12 +8,12 @@ namespace KvStore.Machines.Tests;
 /// </summary>
 internal sealed class ControlPlane : IDisposable
 {
-    private static readonly string Programs = Path.Combine(Checkout.Root, ".cache/kubernetes/bin");
+    private static readonly string _programs = Path.Combine(Checkout.Root, ".cache/kubernetes/bin");
 
     private readonly TestFolder _folder = new();
     private readonly Stack<IDisposable> _processes = new();
 
-    public static string Kubectl { get; } = Path.Combine(Programs, "kubectl");
+    public static string Kubectl { get; } = Path.Combine(_programs, "kubectl");
 
     public string Configuration => _folder.Combine("kubeconfig");
 
@@ -101,5 +101,5 @@ internal sealed class ControlPlane : IDisposable
     }
 
     private void Start(string program, params string[] arguments) =>
-        _processes.Push(ChildProcess.Start(Path.Combine(Programs, program), arguments, folder: _folder.Path));
+        _processes.Push(ChildProcess.Start(Path.Combine(_programs, program), arguments, folder: _folder.Path));
 }
