@@ -49,6 +49,7 @@ internal sealed class EmptyStart
         _survey = PeerSurvey.OfInitialCluster(options);
         _survey.Request.AtOnce = options.AutoStart is null;
         // A stranger's peers must not become witnesses of a founder's fence, which would then outlast its cause.
+        // With auto, any cluster may be the one to join, because a restore changes the cluster ID.
         _survey.FollowsListOf = report =>
             _state == InitialState.Auto || (_state == InitialState.New && report.Cluster == _founding?.Cluster.Value);
         if (options.JoinsExistingCluster)
