@@ -31,20 +31,17 @@ public sealed class ManualTests(OneMember member)
         (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "put", "manual", "1"))
             .Should()
             .Be(0);
-        var result = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [
-                "--endpoints",
-                member.Endpoint,
-                "--dial-timeout=1m",
-                "--command-timeout=1m",
-                .. words,
-                "--",
-                "sh",
-                "-c",
-                $"env | grep ^{prefix}; false",
-            ]
-        );
+        var result = await Kvctl.Plain.RunAsync([
+            "--endpoints",
+            member.Endpoint,
+            "--dial-timeout=1m",
+            "--command-timeout=1m",
+            .. words,
+            "--",
+            "sh",
+            "-c",
+            $"env | grep ^{prefix}; false",
+        ]);
         IEnumerable<string> Names(string text) =>
             Regex.Matches(text, prefix + "[A-Z_]+").Select(static name => name.Value).Distinct();
         Names(result.Output).Should().NotBeEmpty().And.BeEquivalentTo(Names(_manual));

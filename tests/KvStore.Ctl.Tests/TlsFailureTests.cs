@@ -48,7 +48,7 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
     {
         const string Rejected = "client didn't provide a certificate";
         string[] get = ["--endpoints", Url, "--cacert", member.Folder.Combine("ca.crt"), "get", "k"];
-        using (ChildProcess.Start(Checkout.Ctl, ["--dial-timeout=1m", "--command-timeout=1m", .. get]))
+        using (Kvctl.Plain.Start(["--dial-timeout=1m", "--command-timeout=1m", .. get]))
             await member.Server.Process.UntilPrintedAsync(Rejected);
         var before = member.Server.Process.Errors.Split(Rejected).Length;
         var run = new CtlRun();
@@ -62,9 +62,12 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
     [Fact]
     public async Task ClientInClearText_IsNamedInTheMembersLog()
     {
-        using var client = ChildProcess.Start(
-            Checkout.Ctl,
-            ["--endpoints", "http://" + member.Server.Endpoint, "--command-timeout=1m", "get", "k"]
+        using var client = Kvctl.Plain.Start(
+            "--endpoints",
+            "http://" + member.Server.Endpoint,
+            "--command-timeout=1m",
+            "get",
+            "k"
         );
         await member.Server.Process.UntilPrintedAsync("tls: first record does not look like a TLS handshake");
         member
@@ -95,16 +98,13 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
             "k",
         ];
         using (
-            var client = ChildProcess.Start(
-                Checkout.Ctl,
-                [
-                    .. get,
-                    "--cert",
-                    own.Folder.Combine("other/stranger.crt"),
-                    "--key",
-                    own.Folder.Combine("other/stranger.key"),
-                ]
-            )
+            var client = Kvctl.Plain.Start([
+                .. get,
+                "--cert",
+                own.Folder.Combine("other/stranger.crt"),
+                "--key",
+                own.Folder.Combine("other/stranger.key"),
+            ])
         )
             await client.UntilPrintedAsync("not connected");
         using (ChildProcess.Start(Checkout.Ctl, get))

@@ -67,7 +67,7 @@ public sealed partial class ArchiveManualTests : IDisposable
         await client.Kv.PutAsync("/app/new", "key");
         await Until.ArchivedAsync(client);
         await RunAsync("snapshot");
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["snapshot", "status", _folder.Combine("latest.db"), "-w", "json"]))
+        (await Kvctl.Plain.RunAsync("snapshot", "status", _folder.Combine("latest.db"), "-w", "json"))
             .Output.Should()
             .MatchRegex("\"revision\":[0-9]{16},");
 

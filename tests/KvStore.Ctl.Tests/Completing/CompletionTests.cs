@@ -40,10 +40,7 @@ public sealed class CompletionTests
     {
         using var folder = new TestFolder();
         var script = folder.Combine("completion");
-        await File.WriteAllTextAsync(
-            script,
-            (await ChildProcess.RunAsync(Checkout.Ctl, ["completion", "bash"])).Output
-        );
+        await File.WriteAllTextAsync(script, (await Kvctl.Plain.RunAsync("completion", "bash")).Output);
         var words = string.Join(' ', typed.Split(' ').Prepend(Checkout.Ctl).Select(word => $"'{word}'"));
         var result = await ChildProcess.RunAsync(
             "bash",

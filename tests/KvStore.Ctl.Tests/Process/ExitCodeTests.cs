@@ -24,10 +24,13 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     )]
     public async Task Code_IsEtcdctls(int code, string errors, params string[] words)
     {
-        var result = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. words]
-        );
+        var result = await Kvctl.Plain.RunAsync([
+            "--endpoints",
+            member.Endpoint,
+            "--dial-timeout=1m",
+            "--command-timeout=1m",
+            .. words,
+        ]);
         (result.ExitCode, result.Errors).Should().Be((code, errors));
     }
 
@@ -37,11 +40,15 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     [Fact]
     public async Task NobodyToConnectTo_EndsWithBadConnection()
     {
-        var nowhere = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", "", "get", "a"]);
+        var nowhere = await Kvctl.Plain.RunAsync("--endpoints", "", "get", "a");
         nowhere.Should().Be(new ProcessResult(2, "", "Error: etcdclient: no available endpoints\n"));
-        var nobody = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            ["--endpoints", $"127.0.0.1:{FreePorts.Take(1)[0]}", "--command-timeout", "200ms", "lease", "list"]
+        var nobody = await Kvctl.Plain.RunAsync(
+            "--endpoints",
+            $"127.0.0.1:{FreePorts.Take(1)[0]}",
+            "--command-timeout",
+            "200ms",
+            "lease",
+            "list"
         );
         nobody.ExitCode.Should().Be(2);
         nobody.Errors.Should().Be("Error: context deadline exceeded\n");
@@ -76,14 +83,11 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         (await RunAsync("put", "w", "1")).Should().Be(0);
         (await RunAsync("put", "w", "2")).Should().Be(0);
         (await RunAsync("compaction", "3")).Should().Be(0);
-        var result = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [.. CtlWords.At(member.Endpoint), "watch", "w", "--rev", "1"]
-        );
+        var result = await Kvctl.Plain.RunAsync([.. CtlWords.At(member.Endpoint), "watch", "w", "--rev", "1"]);
         result.ExitCode.Should().Be(5);
         result.Errors.Should().EndWith("Error: watch is canceled by the server\n");
 
-        using var child = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "-i"]);
+        using var child = Kvctl.Plain.Start([.. CtlWords.At(member.Endpoint), "watch", "-i"]);
         await child.Input.WriteLineAsync("watch w --rev 1");
         SpinWait
             .SpinUntil(
@@ -105,7 +109,7 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     [Fact]
     public async Task ProgramOfAnInteractiveWatch_Fails_EndsWithError()
     {
-        using var child = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "-i"]);
+        using var child = Kvctl.Plain.Start([.. CtlWords.At(member.Endpoint), "watch", "-i"]);
         await child.Input.WriteLineAsync("watch wi -- false");
         var exit = child.WaitForExitAsync(Timeouts.Shorter);
         while (!exit.IsCompleted)
@@ -119,10 +123,15 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     [Fact]
     public async Task ReportThatCannotBeWritten_EndsWithIo()
     {
-        var result = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [.. CtlWords.At(member.Endpoint), "bench", "put", "--total", "1", "--report", "/no/such/folder/page.html"]
-        );
+        var result = await Kvctl.Plain.RunAsync([
+            .. CtlWords.At(member.Endpoint),
+            "bench",
+            "put",
+            "--total",
+            "1",
+            "--report",
+            "/no/such/folder/page.html",
+        ]);
         (result.ExitCode, result.Output).Should().Be((6, ""));
         result.Errors.Should().StartWith("Error: Could not find a part of the path");
     }

@@ -17,10 +17,7 @@ public sealed class LargeOutputTests(OneMember member) : IClassFixture<OneMember
             (await new CtlRun().RunAtAsync(member.Endpoint, "put", "large", value)).Should().Be(0);
         var expected = string.Concat(Enumerable.Repeat($"PUT\nlarge\n{value}\n", 4));
 
-        using var child = ChildProcess.Start(
-            Checkout.Ctl,
-            [.. CtlWords.At(member.Endpoint), "watch", "large", "--rev", "1"]
-        );
+        using var child = Kvctl.Plain.Start([.. CtlWords.At(member.Endpoint), "watch", "large", "--rev", "1"]);
         SpinWait
             .SpinUntil(() => child.Output.Length >= expected.Length, Timeouts.Shorter)
             .Should()

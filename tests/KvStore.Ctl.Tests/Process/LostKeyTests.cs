@@ -14,7 +14,7 @@ public sealed class LostKeyTests(OneMember member)
     {
         var name = Guid.NewGuid().ToString("N");
         using var client = Consultation.ClientOf(member.Server);
-        using var holder = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), command, name, argument]);
+        using var holder = Kvctl.Plain.Start([.. CtlWords.At(member.Endpoint), command, name, argument]);
         await holder.UntilPrintedAsync(name + "/");
 
         await client.Kv.DeleteAsync(KeyRange.Prefix(name + "/"));

@@ -19,7 +19,7 @@ public sealed class SilentMemberTests(OneMember member)
         using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = _limit });
         await using var link = new FaultyLink(member.Server.ClientPort);
         ChildProcess Start(params string[] words) =>
-            ChildProcess.Start(Checkout.Ctl, ["--endpoints", link.Endpoint, "--keepalive-time=0", .. words]);
+            Kvctl.Plain.Start(["--endpoints", link.Endpoint, "--keepalive-time=0", .. words]);
         await using var session = await client.OpenSessionAsync(TimeSpan.FromHours(1));
         var held = await session.LockAsync(name + "/lock");
         var leadership = await session.CampaignAsync(name + "/election", "first");

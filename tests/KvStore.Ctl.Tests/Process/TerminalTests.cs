@@ -84,9 +84,13 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         await InterruptAsync(terminal);
         terminal.ExitCode.Should().Be(130);
         (
-            await ChildProcess.RunAsync(
-                Checkout.Ctl,
-                ["--endpoints", member.Endpoint, "--command-timeout=1m", "get", "--prefix", "/etcdctl-check-perf/"]
+            await Kvctl.Plain.RunAsync(
+                "--endpoints",
+                member.Endpoint,
+                "--command-timeout=1m",
+                "get",
+                "--prefix",
+                "/etcdctl-check-perf/"
             )
         )
             .Output.Should()
@@ -97,7 +101,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     public async Task MakeMirror_ShowsHowFarItIs()
     {
         string[] at = ["--endpoints", member.Endpoint, "--command-timeout=1m"];
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. at, "put", "here/k", "v"])).ExitCode.Should().Be(0);
+        (await Kvctl.Plain.RunAsync([.. at, "put", "here/k", "v"])).ExitCode.Should().Be(0);
         using var terminal = Start([
             .. at,
             "make-mirror",
@@ -111,7 +115,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         await UntilShownAsync(terminal, $"{Wiped}1 mirrored, source at revision [0-9]+");
         await InterruptAsync(terminal);
         terminal.ExitCode.Should().Be(130);
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. at, "get", "there/k"])).Output.Should().Be("there/k\nv\n");
+        (await Kvctl.Plain.RunAsync([.. at, "get", "there/k"])).Output.Should().Be("there/k\nv\n");
     }
 
     /// <summary>

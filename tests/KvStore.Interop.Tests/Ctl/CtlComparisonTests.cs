@@ -109,9 +109,14 @@ public sealed class CtlComparisonTests
     {
         var port = FreePorts.Take(1)[0];
         // The timeout is long enough that, even on a busy machine, one attempt to connect is refused first.
-        var result = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            ["--endpoints", $"127.0.0.1:{port}", "--command-timeout", "3s", "put", "a", "b"]
+        var result = await Kvctl.Plain.RunAsync(
+            "--endpoints",
+            $"127.0.0.1:{port}",
+            "--command-timeout",
+            "3s",
+            "put",
+            "a",
+            "b"
         );
         (result.ExitCode, result.Output).Should().Be((1, ""));
         // "Deadline exceeded" does not name the cause, so kvctl logs the cause first, as etcd's client does.
@@ -128,10 +133,10 @@ public sealed class CtlComparisonTests
         server.Start();
         await server.UntilReadyAsync();
         var endpoints = $"127.0.0.1:{FreePorts.Take(1)[0]},{server.Endpoint}";
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(endpoints), "put", "a", "b"]))
+        (await Kvctl.Plain.RunAsync([.. CtlWords.At(endpoints), "put", "a", "b"]))
             .Should()
             .Be(new ProcessResult(0, "OK\n", ""));
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(endpoints), "get", "a"]))
+        (await Kvctl.Plain.RunAsync([.. CtlWords.At(endpoints), "get", "a"]))
             .Should()
             .Be(new ProcessResult(0, "a\nb\n", ""));
     }

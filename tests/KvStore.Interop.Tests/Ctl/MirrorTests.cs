@@ -23,29 +23,29 @@ public sealed class MirrorTests
         using var destination = new KvClient(destinationServer.Endpoint);
         await PutAsync(source, Enumerable.Range(0, 20).Select(each => Key(each)), "old");
         (
-            await ChildProcess.RunAsync(
-                Checkout.Ctl,
-                [.. CtlWords.At(destinationServer.Endpoint), "limit", "set", "d/", "--writes-per-second=5"]
-            )
+            await Kvctl.Plain.RunAsync([
+                .. CtlWords.At(destinationServer.Endpoint),
+                "limit",
+                "set",
+                "d/",
+                "--writes-per-second=5",
+            ])
         )
             .ExitCode.Should()
             .Be(0);
         await using var arriving = await destination.Watch.StartAsync(KeyRange.Prefix("d/"));
 
-        using var mirror = ChildProcess.Start(
-            Checkout.Ctl,
-            [
-                .. CtlWords.At(sourceServer.Endpoint),
-                "make-mirror",
-                destinationServer.Endpoint,
-                "--prefix",
-                "m/",
-                "--dest-prefix",
-                "d/",
-                "--max-txn-ops",
-                "1",
-            ]
-        );
+        using var mirror = Kvctl.Plain.Start([
+            .. CtlWords.At(sourceServer.Endpoint),
+            "make-mirror",
+            destinationServer.Endpoint,
+            "--prefix",
+            "m/",
+            "--dest-prefix",
+            "d/",
+            "--max-txn-ops",
+            "1",
+        ]);
 
         (await UntilAsync(arriving, "d/" + Number(19))).Events.Should().ContainSingle();
     }
@@ -152,7 +152,7 @@ public sealed class MirrorTests
         ];
         using (ChildProcess.Start(Checkout.Ctl, words))
             await UntilAsync(arriving, "p/p/a");
-        using (ChildProcess.Start(Checkout.Ctl, [.. words, "--no-dest-prefix"]))
+        using (Kvctl.Plain.Start([.. words, "--no-dest-prefix"]))
             await UntilAsync(arriving, "p/a");
     }
 
@@ -218,25 +218,22 @@ public sealed class MirrorTests
         using var destination = new KvClient(options);
         await using var arriving = await destination.Watch.StartAsync(KeyRange.All);
 
-        using var mirror = ChildProcess.Start(
-            Checkout.Ctl,
-            [
-                .. CtlWords.At(sourceServer.Endpoint),
-                "make-mirror",
-                destinationServer.Endpoint,
-                "--dest-cacert",
-                File("ca.crt"),
-                "--dest-cert",
-                File("client.crt"),
-                "--dest-key",
-                File("client.key"),
-                "--dest-insecure-transport=false",
-                "--dest-user",
-                "root",
-                "--dest-password",
-                "secret",
-            ]
-        );
+        using var mirror = Kvctl.Plain.Start([
+            .. CtlWords.At(sourceServer.Endpoint),
+            "make-mirror",
+            destinationServer.Endpoint,
+            "--dest-cacert",
+            File("ca.crt"),
+            "--dest-cert",
+            File("client.crt"),
+            "--dest-key",
+            File("client.key"),
+            "--dest-insecure-transport=false",
+            "--dest-user",
+            "root",
+            "--dest-password",
+            "secret",
+        ]);
         await source.Kv.PutAsync("a", "1");
         await UntilAsync(arriving, "a");
         await destinationServer.KillAsync();
@@ -256,10 +253,13 @@ public sealed class MirrorTests
         for (var number = 0; number < 4; number++)
             await source.Kv.PutAsync("a", "b");
         await source.Kv.CompactAsync(new Primitives.Revision(4));
-        var result = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [.. CtlWords.At(server.Endpoint), "make-mirror", server.Endpoint, "--rev", "2"]
-        );
+        var result = await Kvctl.Plain.RunAsync([
+            .. CtlWords.At(server.Endpoint),
+            "make-mirror",
+            server.Endpoint,
+            "--rev",
+            "2",
+        ]);
         result.Should().Be(new ProcessResult(1, "", "Error: etcdserver: mvcc: required revision has been compacted\n"));
     }
 

@@ -25,8 +25,8 @@ public sealed class OfflineComparisonTests
         await SaveAsync(Checkout.Etcd, folder.Combine("good.db"), folder.Combine("etcd"));
         await SaveAsync(Checkout.Server, folder.Combine("ours.db"), folder.Combine("server"));
         var runs = await Task.WhenAll(
-            RunAsync(script, Etcdutl, folder, "theirs"),
-            RunAsync(script, Checkout.Ctl, folder, "ours")
+            Kvctl.Plain.RunAsync(script, Etcdutl, folder, "theirs"),
+            Kvctl.Plain.RunAsync(script, Checkout.Ctl, folder, "ours")
         );
 
         var known = KnownDifference.ReadAll("offline-differences.txt");
@@ -63,15 +63,15 @@ public sealed class OfflineComparisonTests
         ];
         foreach (var command in commands)
         {
-            var refused = await RunAsync([.. command, "--timeout", "50ms"]);
+            var refused = await Kvctl.Plain.RunAsync([.. command, "--timeout", "50ms"]);
             (refused.ExitCode, refused.Output).Should().Be((1, ""));
             refused.Errors.Should().Contain($"another process holds the lock {data}/member/wal/");
         }
 
         await server.TerminateAsync();
         var expected = new ProcessResult(0, string.Create(CultureInfo.InvariantCulture, $"{hash[1]}, 22, 22\n"), "");
-        (await RunAsync("hashkv", "--data-dir", data)).Should().Be(expected);
-        var defragmented = await RunAsync("defrag", "--data-dir", data);
+        (await Kvctl.Plain.RunAsync("hashkv", "--data-dir", data)).Should().Be(expected);
+        var defragmented = await Kvctl.Plain.RunAsync("defrag", "--data-dir", data);
         (defragmented.ExitCode, defragmented.Output).Should().Be((0, ""));
         defragmented.Errors.Should().StartWith($"defragmented {data}: ");
         Directory
@@ -80,11 +80,11 @@ public sealed class OfflineComparisonTests
             .Order(StringComparer.Ordinal)
             .Should()
             .Equal("db-1", "stores");
-        (await RunAsync("hashkv", "--data-dir", data)).Should().Be(expected);
-        (await RunAsync("hashkv", "--data-dir", data, "--rev", "3"))
+        (await Kvctl.Plain.RunAsync("hashkv", "--data-dir", data)).Should().Be(expected);
+        (await Kvctl.Plain.RunAsync("hashkv", "--data-dir", data, "--rev", "3"))
             .Should()
             .Be(new ProcessResult(1, "", "Error: mvcc: required revision has been compacted\n"));
-        (await RunAsync("migrate", "--data-dir", data, "--target-version", "3.7"))
+        (await Kvctl.Plain.RunAsync("migrate", "--data-dir", data, "--target-version", "3.7"))
             .Should()
             .Be(new ProcessResult(0, "", "storage version up-to-date: 3.7\n"));
 
@@ -144,7 +144,7 @@ public sealed class OfflineComparisonTests
     public async Task OfflineCommand_Refused_SaysWhyAndMakesNothing(int code, string error, params string[] words)
     {
         using var folder = new TestFolder();
-        var result = await RunAsync([
+        var result = await Kvctl.Plain.RunAsync([
             .. words.Select(word => word.Replace("{0}", folder.Path, StringComparison.Ordinal)),
         ]);
         result
@@ -162,10 +162,12 @@ public sealed class OfflineComparisonTests
         using var folder = new TestFolder();
         await SaveAsync(Checkout.Server, folder.Combine("file"), folder.Combine("server"));
         var data = folder.Combine("data");
-        (await RunAsync("snapshot", "restore", folder.Combine("file"), "--data-dir", data)).ExitCode.Should().Be(0);
+        (await Kvctl.Plain.RunAsync("snapshot", "restore", folder.Combine("file"), "--data-dir", data))
+            .ExitCode.Should()
+            .Be(0);
         foreach (var force in new[] { "--force=false", "--force" })
         {
-            var result = await RunAsync("migrate", "--data-dir", data, "--target-version", "3.6", force);
+            var result = await Kvctl.Plain.RunAsync("migrate", "--data-dir", data, "--target-version", "3.6", force);
             (result.ExitCode, result.Output).Should().Be((1, ""));
             result.Errors.Should().StartWith("Error: cannot migrate to storage version \"3.6\": ");
             result.Errors.Should().Contain("kvctl snapshot save");
@@ -182,7 +184,7 @@ public sealed class OfflineComparisonTests
         (await AskAsync(server, "", "snapshot", "save", file)).ExitCode.Should().Be(0);
     }
 
-    private static async Task<IReadOnlyList<ScriptStep>> RunAsync(
+    private static async Task<IReadOnlyList<ScriptStep>> Kvctl.Plain.RunAsync(
         IReadOnlyList<ScriptLine> script,
         string tool,
         TestFolder files,
@@ -213,6 +215,4 @@ public sealed class OfflineComparisonTests
             ["--endpoints", server.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. words],
             input
         );
-
-    private static Task<ProcessResult> RunAsync(params string[] words) => ChildProcess.RunAsync(Checkout.Ctl, words);
 }

@@ -53,9 +53,13 @@ public sealed class CorruptMemberTests : IDisposable
         refused.Message.Should().Be("etcdserver: corrupt cluster");
         (await _members[0].IsHealthyAsync()).Should().BeFalse();
         // kvctl lists the alarm in etcdctl's format.
-        var list = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            ["--endpoints", _members[0].Endpoint, "--dial-timeout=1m", "--command-timeout=1m", "alarm", "list"]
+        var list = await Kvctl.Plain.RunAsync(
+            "--endpoints",
+            _members[0].Endpoint,
+            "--dial-timeout=1m",
+            "--command-timeout=1m",
+            "alarm",
+            "list"
         );
         list.Output.Should().Be(string.Create(CultureInfo.InvariantCulture, $"memberID:{corrupt} alarm:CORRUPT \n"));
     }
@@ -89,21 +93,18 @@ public sealed class CorruptMemberTests : IDisposable
         var initial = string.Join(',', _members.Select(member => $"{member.Name}={Peer(member)}"));
         foreach (var member in _members)
         {
-            var restored = await ChildProcess.RunAsync(
-                Checkout.Ctl,
-                [
-                    "snapshot",
-                    "restore",
-                    member.Name == "m3" ? wrong : sound,
-                    "--data-dir",
-                    _folder.Combine(member.Name),
-                    "--name",
-                    member.Name,
-                    "--initial-cluster",
-                    initial,
-                    "--initial-advertise-peer-urls",
-                    Peer(member),
-                ]
+            var restored = await Kvctl.Plain.RunAsync(
+                "snapshot",
+                "restore",
+                member.Name == "m3" ? wrong : sound,
+                "--data-dir",
+                _folder.Combine(member.Name),
+                "--name",
+                member.Name,
+                "--initial-cluster",
+                initial,
+                "--initial-advertise-peer-urls",
+                Peer(member)
             );
             restored.ExitCode.Should().Be(0, restored.Errors);
         }
@@ -118,9 +119,13 @@ public sealed class CorruptMemberTests : IDisposable
         for (var i = 0; i < 20; i++)
             await client.Kv.PutAsync(Put("key" + i, i == 7 ? value : "same"));
         var file = _folder.Combine(value + ".db");
-        var saved = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            ["--endpoints", server.Endpoint, "--dial-timeout=1m", "snapshot", "save", file]
+        var saved = await Kvctl.Plain.RunAsync(
+            "--endpoints",
+            server.Endpoint,
+            "--dial-timeout=1m",
+            "snapshot",
+            "save",
+            file
         );
         saved.ExitCode.Should().Be(0, saved.Errors);
         return file;

@@ -89,9 +89,13 @@ public sealed class MovingTests
             .Be("here");
         await thereAgain.Kv.PutAsync(Put("key above the limit", ""));
         (
-            await ChildProcess.RunAsync(
-                Checkout.Ctl,
-                ["--endpoints", again.Endpoint, "--command-timeout=1m", "--dial-timeout=1m", "limit", "list"]
+            await Kvctl.Plain.RunAsync(
+                "--endpoints",
+                again.Endpoint,
+                "--command-timeout=1m",
+                "--dial-timeout=1m",
+                "limit",
+                "list"
             )
         )
             .Should()
@@ -219,7 +223,7 @@ public sealed class MovingTests
         var file = folder.Combine("file");
         await File.WriteAllTextAsync(file, content);
         var data = folder.Combine("data");
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["snapshot", "restore", file, "--data-dir", data]);
+        var result = await Kvctl.Plain.RunAsync("snapshot", "restore", file, "--data-dir", data);
         result.Should().Be(new ProcessResult(1, "", string.Format(CultureInfo.InvariantCulture, expected, file)));
         Directory.Exists(Path.Combine(data, "member")).Should().BeFalse();
     }
@@ -390,18 +394,15 @@ public sealed class MovingTests
         await ours.UntilReadyAsync();
         (await AskAsync(ours)).Should().Equal(expected);
 
-        var refused = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [
-                "--endpoints",
-                ours.Endpoint,
-                "--user",
-                "alice:wonder",
-                "--dial-timeout=1m",
-                "snapshot",
-                "save",
-                folder.Combine("stolen"),
-            ]
+        var refused = await Kvctl.Plain.RunAsync(
+            "--endpoints",
+            ours.Endpoint,
+            "--user",
+            "alice:wonder",
+            "--dial-timeout=1m",
+            "snapshot",
+            "save",
+            folder.Combine("stolen")
         );
         (refused.ExitCode, refused.Errors).Should().Be((1, "Error: etcdserver: permission denied\n"));
         Directory.GetFiles(folder.Path, "stolen*").Should().BeEmpty();

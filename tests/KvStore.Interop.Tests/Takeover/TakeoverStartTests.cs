@@ -47,7 +47,7 @@ public sealed class TakeoverStartTests
         (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories]))
             .Should()
             .EndWith("this directory can be taken over\n");
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["takeover", "finish", .. directories]))
+        (await Kvctl.Plain.RunAsync(["takeover", "finish", .. directories]))
             .Errors.Should()
             .Contain("etcd's files are still the member's data");
 
@@ -131,10 +131,13 @@ public sealed class TakeoverStartTests
         await cluster.StartAllAsync(Checkout.Server);
         await client.Kv.PutAsync(TakeoverLoad.Put("new"));
         (
-            await ChildProcess.RunAsync(
-                Checkout.Ctl,
-                [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]
-            )
+            await Kvctl.Plain.RunAsync([
+                .. cluster.Access,
+                "--endpoints",
+                "https://" + cluster.Members[0].Endpoint,
+                "takeover",
+                "check",
+            ])
         )
             .Errors.Should()
             .Contain("m1 already runs KvStore");
@@ -171,10 +174,13 @@ public sealed class TakeoverStartTests
     {
         using var cluster = await StartAsync(1);
         await cluster.AddLearnerAsync();
-        var check = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]
-        );
+        var check = await Kvctl.Plain.RunAsync([
+            .. cluster.Access,
+            "--endpoints",
+            "https://" + cluster.Members[0].Endpoint,
+            "takeover",
+            "check",
+        ]);
         (check.ExitCode, check.Output.Contains("together: m1\nlast: ", StringComparison.Ordinal))
             .Should()
             .Be((1, true), check.Output + check.Errors);

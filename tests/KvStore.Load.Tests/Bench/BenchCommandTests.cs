@@ -134,16 +134,13 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
     [Fact]
     public async Task Bench_OfAServerThatIsNotThere_Fails()
     {
-        var result = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            [
-                "--endpoints",
-                string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{FreePorts.Take(1)[0]}"),
-                "bench",
-                "put",
-                "--total",
-                "3",
-            ]
+        var result = await Kvctl.Plain.RunAsync(
+            "--endpoints",
+            string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{FreePorts.Take(1)[0]}"),
+            "bench",
+            "put",
+            "--total",
+            "3"
         );
 
         result.ExitCode.Should().Be(1);

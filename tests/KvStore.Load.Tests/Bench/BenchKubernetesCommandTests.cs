@@ -96,10 +96,13 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
             },
         };
         await store.StartAsync();
-        using var run = ChildProcess.Start(
-            Checkout.Ctl,
-            [.. CtlWords.At(store.Endpoint), .. _short, "--duration", "1h", "--allow-other-keys"]
-        );
+        using var run = Kvctl.Plain.Start([
+            .. CtlWords.At(store.Endpoint),
+            .. _short,
+            "--duration",
+            "1h",
+            "--allow-other-keys",
+        ]);
 
         await reached.Task;
         run.Signal(ChildProcess.SignalTerminate);

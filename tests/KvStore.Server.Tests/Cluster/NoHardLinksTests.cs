@@ -23,19 +23,11 @@ public sealed class NoHardLinksTests
         member.Start();
         await member.UntilReadyAsync();
 
-        await CtlAsync("put", "key", "saved value");
-        await CtlAsync("snapshot", "save", folder.Combine("backup"));
-        await CtlAsync("put", "key", "later value");
+        var kvctl = Kvctl.At(member.Endpoint);
+        await kvctl.SucceedAsync("put", "key", "saved value");
+        await kvctl.SucceedAsync("snapshot", "save", folder.Combine("backup"));
+        await kvctl.SucceedAsync("put", "key", "later value");
 
         (await File.ReadAllTextAsync(folder.Combine("backup"))).Should().Contain("saved value");
-
-        async Task CtlAsync(params string[] words)
-        {
-            var run = await ChildProcess.RunAsync(
-                Checkout.Ctl,
-                ["--endpoints", member.Endpoint, "--dial-timeout=60s", "--command-timeout=60s", .. words]
-            );
-            run.ExitCode.Should().Be(0, run.Errors);
-        }
     }
 }

@@ -15,7 +15,7 @@ public sealed class SetupScriptTests
         await voter.UntilReadyAsync();
         var replicaUrl = FormattableString.Invariant($"http://127.0.0.1:{FreePorts.Take(1)[0]}");
         string[] add = ["member", "add", "replica", "--peer-urls", replicaUrl, "--read-replica"];
-        var added = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(voter.Endpoint), .. add]);
+        var added = await Kvctl.Plain.RunAsync([.. CtlWords.At(voter.Endpoint), .. add]);
         added.ExitCode.Should().Be(0, added.Errors);
 
         var fitting = await BeforeUpgradeAsync(voter, size: "1");

@@ -132,9 +132,12 @@ public sealed class ContainerTests(ITestOutputHelper output)
 
         var late = cluster.Connect(2);
         await CallAsync(late, "Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser);
-        var backup = await ChildProcess.RunAsync(
-            Checkout.Ctl,
-            ["--endpoints", cluster.Members[2].Endpoint, "snapshot", "save", cluster.Folder("backup.db")]
+        var backup = await Kvctl.Plain.RunAsync(
+            "--endpoints",
+            cluster.Members[2].Endpoint,
+            "snapshot",
+            "save",
+            cluster.Folder("backup.db")
         );
         backup.ExitCode.Should().Be(0, backup.Errors);
         await BudgetTests.EmptyAsync(late, keys);

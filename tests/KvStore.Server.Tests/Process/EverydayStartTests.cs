@@ -66,10 +66,13 @@ public sealed class EverydayStartTests
         await member.UntilReadyAsync(Timeouts.Usual);
         foreach (var command in (string[])["user add root:pw", "auth enable", "--user root:pw put k v"])
         {
-            var done = await ChildProcess.RunAsync(
-                Checkout.Ctl,
-                ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. command.Split(' ')]
-            );
+            var done = await Kvctl.Plain.RunAsync([
+                "--endpoints",
+                member.Endpoint,
+                "--dial-timeout=1m",
+                "--command-timeout=1m",
+                .. command.Split(' '),
+            ]);
             done.ExitCode.Should().Be(0, done.Errors);
         }
     }

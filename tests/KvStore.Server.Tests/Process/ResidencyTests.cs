@@ -86,9 +86,13 @@ public sealed class ResidencyTests
         await member.UntilReadyAsync();
 
         (
-            await ChildProcess.RunAsync(
-                Checkout.Ctl,
-                ["--endpoints", member.Endpoint, "--command-timeout=1m", "put", "a-key", "a-secret-value"]
+            await Kvctl.Plain.RunAsync(
+                "--endpoints",
+                member.Endpoint,
+                "--command-timeout=1m",
+                "put",
+                "a-key",
+                "a-secret-value"
             )
         )
             .ExitCode.Should()
