@@ -1,8 +1,8 @@
 namespace KvStore.Testing;
 
 /// <summary>
-/// A test's observations, kept in a file beside it for docs/reference/compatibility.md. KVSTORE_REWRITE=1 writes the
-/// file. Otherwise a run must observe everything in the file, and may observe more.
+/// Collects what a test has observed, and compares it with a checked-in file on which docs/reference/compatibility.md
+/// is based. The test must observe everything in that file, and may observe more. KVSTORE_REWRITE=1 rewrites the file.
 /// </summary>
 public sealed class Witness
 {
@@ -10,7 +10,9 @@ public sealed class Witness
 
     public void Saw(string what) => _seen.Add(what);
 
-    /// <summary>Asserts that the run has observed everything in the file. Call this at the end of the run.</summary>
+    /// <summary>
+    /// Asserts that the test has made every observation that the given file lists. Call this at the end of the test.
+    /// </summary>
     /// <param name="file">The path relative to the checkout: tests/…/testdata/witnessed-….txt.</param>
     /// <param name="test">The test, as Class.Method.</param>
     public void Hold(string file, string test)

@@ -6,13 +6,14 @@ namespace KvStore.Testing;
 
 /// <summary>
 /// A cluster of real processes on loopback, whose members are named m1, m2 and so on. The cluster owns their processes,
-/// files, links, disks and control groups. Any thread may read <see cref="Members"/> while the test changes them.
+/// files, faulty links, hanging disks and cgroups. Any thread may read <see cref="Members"/> while the test adds or
+/// removes members.
 /// </summary>
 public sealed class ProcessCluster : IDisposable
 {
     private static readonly TimeSpan _leaderTimeout = TimeSpan.FromMinutes(2);
 
-    /// <summary>A stopped member must not hold up the search for the leader.</summary>
+    /// <summary>Status calls time out, so that a frozen member cannot block the search for the leader.</summary>
     private static readonly CallOptions _statusCall = new() { Timeout = TimeSpan.FromSeconds(5) };
 
     /// <summary>Long enough for a TLS handshake on a busy machine.</summary>
@@ -36,7 +37,9 @@ public sealed class ProcessCluster : IDisposable
     /// <summary>The folder of the certificates and keys. A test may change its files.</summary>
     public string Certificates => _options.Certificates ?? Folder("certs");
 
-    /// <summary>The logs of all members, also of retired and substituted ones, since each was last started.</summary>
+    /// <summary>
+    /// The log of each member since its last start. Includes members that the test has dropped from the member list.
+    /// </summary>
     public string Logs =>
         string.Concat(
             from member in _owned
@@ -77,12 +80,17 @@ public sealed class ProcessCluster : IDisposable
             await member.UntilReadyAsync();
     }
 
-    /// <summary>A path in the cluster's folder. A member's name gives its data directory.</summary>
+    /// <summary>
+    /// Returns a path in the cluster's temporary folder. Pass a member's name to get its data directory.
+    /// </summary>
     public string Folder(string name) => _folder.Combine(name);
 
     public string Url(ServerProcess member) => $"{Scheme}://{member.Endpoint}";
 
-    /// <summary>The peer URL that the member advertises. In a cluster with links, it is the link's.</summary>
+    /// <summary>
+    /// The peer URL that the member advertises. If a FaultyLink (a TCP relay) is in front of the member, the URL has
+    /// the relay's port.
+    /// </summary>
     public string PeerUrl(ServerProcess member) =>
         $"{Scheme}://127.0.0.1:{(_options.HasLinks ? LinkOf(member).Port : member.PeerPort)}";
 
@@ -90,7 +98,10 @@ public sealed class ProcessCluster : IDisposable
     public string InitialCluster(IEnumerable<ServerProcess> members) =>
         string.Join(',', members.Select(member => $"{member.Name}={PeerUrl(member)}"));
 
-    /// <summary>Trusts the cluster's authority, and presents a certificate, which may be foreign.</summary>
+    /// <summary>
+    /// Returns TLS options that trust the cluster's CA. The client's certificate comes from the given folder, by
+    /// default from the cluster's own.
+    /// </summary>
     public TlsClientOptions ClientTls(string? certificates = null, string name = "client") =>
         new()
         {
@@ -100,7 +111,8 @@ public sealed class ProcessCluster : IDisposable
         };
 
     /// <summary>
-    /// Makes another authority of the same name, with certificates for the client and the members. Returns the folder.
+    /// Creates a second CA with the same name as the cluster's CA, and issues client and member certificates that the
+    /// cluster does not trust. Returns their folder.
     /// </summary>
     public async Task<string> MakeForeignCertificatesAsync()
     {
@@ -113,7 +125,10 @@ public sealed class ProcessCluster : IDisposable
     public GrpcChannel Connect(params IEnumerable<ServerProcess> members) =>
         new([.. members.Select(Url)], ChannelOptions);
 
-    /// <summary>kvctl with the client's certificate, and with the endpoints of all members or of only one.</summary>
+    /// <summary>
+    /// Returns a kvctl runner for the endpoints of all members, or of the given member. With TLS, kvctl presents the
+    /// client certificate.
+    /// </summary>
     public Kvctl Ctl(ServerProcess? only = null)
     {
         var endpoints = only is null ? string.Join(',', Members.Select(Url)) : Url(only);
@@ -134,7 +149,10 @@ public sealed class ProcessCluster : IDisposable
         return leader!;
     }
 
-    /// <summary>Makes the next member. The test adds it by a call to the cluster, and then starts it.</summary>
+    /// <summary>
+    /// Prepares a new member that will join the existing cluster. The test must call MemberAdd, and then start the
+    /// member.
+    /// </summary>
     public async Task<ServerProcess> MakeJoinerAsync(params string[] further)
     {
         var made = await MakeMemberAsync();
@@ -143,12 +161,14 @@ public sealed class ProcessCluster : IDisposable
         return joiner;
     }
 
-    /// <summary>Drops a member from the list. Its process runs until it exits or the cluster is disposed.</summary>
+    /// <summary>
+    /// Drops a member from <c>Members</c>. Its process runs until it exits or the cluster is disposed.
+    /// </summary>
     public void Retire(ServerProcess member) => Members = [.. Members.Where(other => other != member)];
 
     /// <summary>
-    /// Lists a variant of a member, such as <c>member.With(flags)</c>, in that member's place, and returns the variant.
-    /// No process is started or ended.
+    /// Replaces the member of the same name in <c>Members</c> with a changed copy, such as <c>member.With(flags)</c>,
+    /// and returns the copy. No process is started or ended.
     /// </summary>
     public ServerProcess Substitute(ServerProcess variant)
     {
@@ -156,7 +176,9 @@ public sealed class ProcessCluster : IDisposable
         return Own(variant);
     }
 
-    /// <summary>Returns the process, which now ends with the cluster. The caller must not dispose it.</summary>
+    /// <summary>
+    /// Takes ownership of the process, and returns it. The cluster disposes the process, so the caller must not.
+    /// </summary>
     public ServerProcess Own(ServerProcess process)
     {
         if (!_owned.Contains(process))
@@ -166,20 +188,24 @@ public sealed class ProcessCluster : IDisposable
 
     public HangingDisk DiskOf(ServerProcess member) => _disks[member.Name];
 
-    /// <summary>The link that carries the connections which peers make to this member.</summary>
+    /// <summary>The TCP relay that carries the connections which peers make to this member.</summary>
     public FaultyLink LinkOf(ServerProcess member) => _links[member.Name];
 
     /// <summary>Cuts the member off from its peers, also after a restart. Clients still reach it.</summary>
     public void CutOff(ServerProcess member)
     {
-        // End an earlier partition first. FreezeProcess would leave that partition's bytes frozen for ever.
+        // Heal any earlier partition first. FreezeProcess replaces a link's fault without releasing the bytes that the
+        // earlier fault holds back.
         Heal(losesBytes: false);
         foreach (var link in _links.Values.Where(link => link != LinkOf(member)))
             link.FreezeProcess(member.PeerPort);
         LinkOf(member).Set(LinkFault.Freezes);
     }
 
-    /// <summary>Ends the faults of all links. To lose bytes, the links first reset their connections.</summary>
+    /// <summary>
+    /// Ends the faults on all links between members. If <paramref name="losesBytes"/> is true, the connections are
+    /// reset first, so the bytes that were held back never arrive.
+    /// </summary>
     public void Heal(bool losesBytes)
     {
         if (losesBytes)
@@ -263,7 +289,10 @@ public sealed class ProcessCluster : IDisposable
         return member.With("--initial-advertise-peer-urls", PeerUrl(member));
     }
 
-    /// <summary>Returns a peer port instead of a process ID, so that a partition outlasts a restart.</summary>
+    /// <summary>
+    /// Finds the member that has connected from this port. The member is identified by its peer port, not its process
+    /// ID, so that a partition still applies after the member restarts.
+    /// </summary>
     private int? FindDialer(int port)
     {
         var started = Members.Where(static member => member.WasStarted).ToList();
@@ -285,7 +314,7 @@ public sealed class ProcessCluster : IDisposable
         return member.In(DiskOf(member).Environment);
     }
 
-    /// <summary>The test's flags come after --initial-cluster, so that they can override it too.</summary>
+    /// <summary>The test's own flags come last, so that they can override even --initial-cluster.</summary>
     private ServerProcess WithPeers(ServerProcess member, IEnumerable<ServerProcess> all) =>
         member.With(["--initial-cluster", InitialCluster(all), .. _options.Flags(member.Name)]);
 

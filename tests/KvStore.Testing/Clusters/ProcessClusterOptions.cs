@@ -1,6 +1,8 @@
 namespace KvStore.Testing;
 
-/// <summary>Describes a <see cref="ProcessCluster"/>. The options can be combined, and also apply to joiners.</summary>
+/// <summary>
+/// Describes a <see cref="ProcessCluster"/>. The options can be combined, and also apply to members that join later.
+/// </summary>
 public sealed record ProcessClusterOptions
 {
     /// <summary>The number of members that found the cluster.</summary>
@@ -9,13 +11,18 @@ public sealed record ProcessClusterOptions
     /// <summary>The server: KvStore or etcd.</summary>
     public string Program { get; init; } = Checkout.Server;
 
-    /// <summary>Gives further flags by a member's name. They override the flags that the cluster sets.</summary>
+    /// <summary>
+    /// Returns extra flags for the member with the given name. They override the flags that the cluster sets.
+    /// </summary>
     public Func<string, string[]> Flags { get; init; } = static _ => [];
 
     /// <summary>Clients and peers use mutual TLS.</summary>
     public bool HasTls { get; init; }
 
-    /// <summary>With TLS, all members present the certificate of m1, as the pods of the chart share one.</summary>
+    /// <summary>
+    /// With TLS, all members present the first member's certificate, just as the Helm chart's pods share one
+    /// certificate.
+    /// </summary>
     public bool SharesCertificate { get; init; }
 
     /// <summary>With TLS, a folder in which the test has made the certificates ca, client, m1 and so on.</summary>
@@ -27,12 +34,17 @@ public sealed record ProcessClusterOptions
     /// <summary>Each member has a <see cref="HangingDisk"/>.</summary>
     public bool HasHangingDisks { get; init; }
 
-    /// <summary>The memory budgets of m1, m2 and so on.</summary>
+    /// <summary>The memory budget of each member, in the order of the members.</summary>
     public IReadOnlyList<long>? BudgetsMebibytes { get; init; }
 
-    /// <summary>Each budget is the limit of a <see cref="ControlGroup"/> instead of a flag. This needs root.</summary>
+    /// <summary>
+    /// If true, a member's memory budget is enforced by a cgroup instead of being passed as --memory-bytes. This needs
+    /// root.
+    /// </summary>
     public bool HasControlGroups { get; init; }
 
-    /// <summary>The ports of m1, m2 and so on, for a test that depends on the IDs that follow from them.</summary>
+    /// <summary>
+    /// Fixed ports for each member. Member IDs are computed from the peer URLs, so fixed ports give a test fixed IDs.
+    /// </summary>
     public IReadOnlyList<(int Client, int Peer)>? Ports { get; init; }
 }

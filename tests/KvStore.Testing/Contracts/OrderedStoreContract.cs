@@ -59,7 +59,8 @@ public abstract class OrderedStoreContract
     }
 
     /// <summary>
-    /// The values are spread over two files and memory. In the destination, their order is the reverse of the keys'.
+    /// The values are spread over two of the store's files and its memtable. The test reads them into one buffer, in
+    /// the reverse order of their keys.
     /// </summary>
     [Fact]
     public void TryGetMany_ValuesOfAllSizes_FillTheirPlacesAndNothingElse()

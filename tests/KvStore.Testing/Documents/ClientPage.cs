@@ -10,7 +10,9 @@ public static partial class ClientPage
     public static IReadOnlyList<string> Commands { get; } =
     [.. ShellBlock().Matches(_text).Select(static block => block.Groups[1].Value)];
 
-    /// <summary>The programs in their order, each with the kind of project that its heading names.</summary>
+    /// <summary>
+    /// The example programs of docs/develop/client.md in order, each with the project type that its heading names.
+    /// </summary>
     public static IReadOnlyList<(string Project, string Code)> Programs { get; } =
     [.. NumberedSection().Matches(_text).Select(static section => (section.Groups[1].Value, section.Groups[2].Value))];
 

@@ -3,8 +3,9 @@ using System.Text.RegularExpressions;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Runs the programs 1 to 9 of docs/develop/client.md as processes. Each test first checks what its program is for. If
-/// the member belongs to the test, it then kills the member and checks what the page promises.
+/// Runs the example programs 1 to 9 of docs/develop/client.md as processes. Each test first checks its program's normal
+/// behaviour. If the test may kill the member, it then does so, and checks that the program handles the outage as
+/// documented.
 /// </summary>
 public abstract partial class PageScenarios : IDisposable
 {
@@ -111,7 +112,8 @@ public abstract partial class PageScenarios : IDisposable
         var site = await StartAsync(7);
         await Until.TrueAsync(async () =>
         {
-            // On an overloaded machine, the first load of the configuration can time out after 10 s.
+            // Restart the example program if loading its configuration has timed out after 10 s, as it can on an
+            // overloaded machine.
             if (site.HasExited && site.Errors.Contains("the configuration was not read", StringComparison.Ordinal))
                 site = await StartAsync(7);
             return Listening().IsMatch(site.Output);
@@ -175,7 +177,9 @@ public abstract partial class PageScenarios : IDisposable
         GC.SuppressFinalize(this);
     }
 
-    /// <summary>The file that runs the program with this number, followed by its first arguments.</summary>
+    /// <summary>
+    /// Returns the command line of the example program with this number: the executable and its first arguments.
+    /// </summary>
     protected abstract Task<string[]> CommandAsync(int number);
 
     private async Task<ChildProcess> StartAsync(int number)

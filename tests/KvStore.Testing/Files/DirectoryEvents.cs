@@ -24,7 +24,8 @@ public sealed class DirectoryEvents : IDisposable
         AddWatch(_events, Encoding.UTF8.GetBytes(directory + '\0'), Opened | MovedTo | Deleted).Should().BePositive();
 
     /// <summary>
-    /// The events since the last call, such as "open .", "rename to a" and "delete b". Opened files are left out.
+    /// Returns the inotify events since the last call, such as "open ." (the directory was opened), "rename to a" and
+    /// "delete b". The opening of a file is not reported.
     /// </summary>
     public List<string> Take()
     {

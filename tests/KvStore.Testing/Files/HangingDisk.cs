@@ -2,8 +2,8 @@ namespace KvStore.Testing;
 
 /// <summary>
 /// Makes system calls of one process hang on chosen files, as a dead disk or mount does, until they are released. Start
-/// the process with <see cref="Environment"/>, which preloads a small library; building that needs gcc or clang. Any
-/// thread.
+/// the process with <see cref="Environment"/>, which preloads a small library; building the library needs gcc or clang.
+/// Thread-safe.
 /// </summary>
 public sealed class HangingDisk : IDisposable
 {
@@ -73,7 +73,9 @@ public sealed class HangingDisk : IDisposable
 
     private HangingDisk() { }
 
-    /// <summary>The environment variables that preload the library into a process.</summary>
+    /// <summary>
+    /// The environment variables that make a process preload the library which blocks its disk calls.
+    /// </summary>
     public IReadOnlyDictionary<string, string> Environment =>
         new Dictionary<string, string>
         {

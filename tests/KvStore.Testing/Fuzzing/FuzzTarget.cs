@@ -1,14 +1,15 @@
 namespace KvStore.Testing;
 
 /// <summary>
-/// One parser, as a fuzzer sees it. `./build.sh fuzz etcd-log` runs the class in the file Fuzz/EtcdLogTarget.cs of a
-/// test project. The class is an ordinary test class, too, so the inputs that once failed are its tests.
+/// The base class for fuzzing one parser. For example, `./build.sh fuzz etcd-log` runs the class in the file
+/// Fuzz/EtcdLogTarget.cs of a test project. Each subclass is also a test class, with regression tests for the inputs
+/// that once failed.
 /// </summary>
 public abstract class FuzzTarget
 {
     /// <summary>
-    /// The allocation limit counts garbage and the fuzz target's own objects, so it is far above a parser's live
-    /// memory.
+    /// A parser may allocate this much for any input. The count includes garbage and the fuzz target's own objects, so
+    /// the limit is far above a parser's live memory.
     /// </summary>
     private const long BytesForAnyInput = 32 << 20;
 
@@ -17,11 +18,12 @@ public abstract class FuzzTarget
     /// <summary>The fuzzer's dictionary: strings that it cannot guess, such as field names.</summary>
     public virtual IEnumerable<string> Words => [];
 
-    /// <summary>Valid inputs, from our own writers.</summary>
+    /// <summary>The fuzzer's seed corpus: valid inputs, produced by this project's own encoders.</summary>
     public abstract IEnumerable<byte[]> StartingInputs();
 
     /// <summary>
-    /// False if the parser has refused the input with an error of its own. Any exception is a finding.
+    /// Parses one input, and returns false if the parser rejects it cleanly. An exception from this method means that
+    /// the fuzzer has found a bug.
     /// </summary>
     public bool Run(byte[] input)
     {

@@ -41,13 +41,14 @@ public sealed class FaultyLink : IAsyncDisposable
     private static readonly TimeSpan _delay = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The delay between two chunks after a freeze, so that the member starts on a request before it reads the
-    /// request's cancellation.
+    /// When a frozen link resumes, it pauses this long between the chunks that it held back. The member thus starts on
+    /// a request before it reads the request's cancellation.
     /// </summary>
     private static readonly TimeSpan _thawPause = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// A rate-limited link can catch up on this much idle time, because timers fire late on a busy machine.
+    /// A rate-limited link may send the unused bandwidth of this much time in a burst, because timers fire late on a
+    /// busy machine.
     /// </summary>
     private static readonly TimeSpan _burst = TimeSpan.FromMilliseconds(100);
 
@@ -236,7 +237,9 @@ public sealed class FaultyLink : IAsyncDisposable
         pieces.Complete();
     }
 
-    /// <summary>Books the link for these bytes. Returns how long they must wait, or null without a limit.</summary>
+    /// <summary>
+    /// Reserves bandwidth for these bytes. Returns how long they must wait, or null if the link has no rate limit.
+    /// </summary>
     private TimeSpan? Reserve(Booking booking, int bytes)
     {
         lock (_lock)
@@ -263,7 +266,9 @@ public sealed class FaultyLink : IAsyncDisposable
     {
         public LinkFault Fault => fault;
 
-        /// <summary>The fault affects only connections whose number is at most this value.</summary>
+        /// <summary>
+        /// Connections are numbered as they are accepted. The fault affects only the connections up to this number.
+        /// </summary>
         public int ConnectionsMax { get; init; } = int.MaxValue;
 
         /// <summary>If set, the connections of other processes do not have the fault.</summary>

@@ -60,7 +60,7 @@ public sealed class NameServer : IDisposable
         const byte typeAddress = 1;
         const byte typePointer = 12;
         const byte typeAddress6 = 28;
-        // The hosts have no IPv6 addresses, but their names exist.
+        // An AAAA query for a known name gets an empty answer, not NXDOMAIN: the host exists, but has no IPv6 address.
         if (question[^3] == typeAddress6 && records is not null)
             records = [];
         var message = new List<byte>(question);

@@ -96,7 +96,9 @@ public abstract class NamespaceRoom(string trial, string setup, bool needsRoot =
         GC.SuppressFinalize(this);
     }
 
-    /// <summary>Writes a line to the standard input of the setup script.</summary>
+    /// <summary>
+    /// Writes a line to the standard input of the running script that has created the network namespaces.
+    /// </summary>
     protected async Task TellAsync(string line)
     {
         await _hub!.Input.WriteLineAsync(line);

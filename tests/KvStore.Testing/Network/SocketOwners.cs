@@ -3,7 +3,9 @@ namespace KvStore.Testing;
 /// <summary>Finds the process that has made a connection, in the kernel's tables of sockets.</summary>
 public static class SocketOwners
 {
-    /// <summary>Returns the ID of the given process that has a socket with this local port, or null.</summary>
+    /// <summary>
+    /// Returns the ID of the process, among those given, that owns a TCP socket with this local port; otherwise null.
+    /// </summary>
     public static int? Find(int port, IEnumerable<int> processes)
     {
         string[] tables = ["/proc/net/tcp", "/proc/net/tcp6"];

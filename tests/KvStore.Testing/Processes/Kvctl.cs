@@ -1,15 +1,17 @@
 namespace KvStore.Testing;
 
-/// <summary>Runs kvctl as a process. An instance holds the flags and surroundings that its commands share.</summary>
+/// <summary>
+/// Runs kvctl as a process. An instance holds the flags, environment and working directory that its commands share.
+/// </summary>
 public sealed record Kvctl
 {
     /// <summary>kvctl without flags.</summary>
     public static Kvctl Plain => new();
 
-    /// <summary>Another build of kvctl than the checkout's.</summary>
+    /// <summary>The path of the kvctl executable. Null means the kvctl that was built from this checkout.</summary>
     public string? Program { get; init; }
 
-    /// <summary>The words before those of each command.</summary>
+    /// <summary>The flags that precede the arguments of every command.</summary>
     public IReadOnlyList<string> Flags { get; init; } = [];
 
     public IReadOnlyDictionary<string, string>? Environment { get; init; }

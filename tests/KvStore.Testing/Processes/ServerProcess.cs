@@ -91,7 +91,7 @@ public sealed class ServerProcess : IDisposable
             .With("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer);
     }
 
-    /// <summary>The same member, run by another program.</summary>
+    /// <summary>Returns a copy of this member with the same ports and arguments, but another executable.</summary>
     public ServerProcess RunBy(string program) => new(program, Name, ClientPort, PeerPort, _arguments, _environment);
 
     /// <summary>The same member with further flags; the last of repeated flags wins.</summary>

@@ -3,11 +3,13 @@ namespace KvStore.Testing;
 /// <summary>Creates certificates with the shipped script deploy/certs/make-certs.sh.</summary>
 public static class TestCertificates
 {
-    /// <summary>The files of a set for three members. They are made once, because openssl takes its time.</summary>
+    /// <summary>
+    /// The certificate files for a cluster of three members, by file name. Tests share them, because openssl is slow.
+    /// </summary>
     private static readonly Lazy<Task<Dictionary<string, byte[]>>> _sharedSet = new(MakeSharedSetAsync);
 
     /// <summary>
-    /// Runs the script to create a CA, member or client certificate in the folder. Throws if the script fails.
+    /// Runs make-certs.sh to create a CA, member or client certificate in the folder. Throws if the script fails.
     /// </summary>
     public static async Task MakeAsync(string folder, params string[] arguments)
     {
@@ -21,7 +23,9 @@ public static class TestCertificates
             );
     }
 
-    /// <summary>Makes an authority, the certificate "client", and certificates for m1, m2 and so on.</summary>
+    /// <summary>
+    /// Creates a CA, a client certificate named "client", and certificates for the members m1, m2 and so on.
+    /// </summary>
     public static async Task MakeSetAsync(string folder, int members)
     {
         await MakeAsync(folder, "ca");
@@ -30,7 +34,9 @@ public static class TestCertificates
             await MakeMemberAsync(folder, $"m{number}");
     }
 
-    /// <summary>The flags with which kvctl trusts the folder's authority and presents a certificate.</summary>
+    /// <summary>
+    /// Returns the flags that make kvctl trust the CA in the folder, and present the named certificate.
+    /// </summary>
     public static string[] CtlFlags(string folder, string name) =>
         [$"--cacert={folder}/ca.crt", $"--cert={folder}/{name}.crt", $"--key={folder}/{name}.key"];
 

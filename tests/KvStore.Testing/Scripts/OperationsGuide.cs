@@ -25,18 +25,20 @@ public static partial class OperationsGuide
         _pages.Select(page => File.ReadAllText(Path.Combine(Checkout.Root, $"docs/{page}.md")))
     );
 
-    /// <summary>The text of the guide, without the blocks that run Ansible playbooks.</summary>
+    /// <summary>The text of the operator's guide, without the code blocks that run Ansible playbooks.</summary>
     public static string Text { get; } = Playbook().Replace(_whole, "");
 
-    /// <summary>The commands of the blocks named <c>ansible-PLAYBOOK</c>, keyed by the playbook's name.</summary>
+    /// <summary>
+    /// The commands of the guide's code blocks named <c>ansible-PLAYBOOK</c>, keyed by the playbook's name.
+    /// </summary>
     public static IReadOnlyDictionary<string, string> Playbooks { get; } =
         Playbook()
             .Matches(_whole)
             .ToDictionary(match => match.Groups[1].Value, match => match.Groups[2].Value, StringComparer.Ordinal);
 
     /// <summary>
-    /// The commands of each block, keyed by its name. Unnamed blocks, which OperationsGuideTests rejects, have the
-    /// empty key.
+    /// The commands of each code block in the operator's guide, keyed by the block's name. Unnamed blocks, which
+    /// OperationsGuideTests rejects, have the empty key.
     /// </summary>
     public static ILookup<string, string> Blocks { get; } =
         Fence()

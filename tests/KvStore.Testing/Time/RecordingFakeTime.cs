@@ -21,5 +21,8 @@ public sealed class RecordingFakeTime : FakeTimeProvider
     }
 }
 
-/// <summary>The arguments of a timer. <paramref name="IsDelay"/> says that a task waits for it.</summary>
+/// <summary>
+/// The arguments with which a timer was created. <paramref name="IsDelay"/> is true if the timer belongs to a task, as
+/// with Task.Delay.
+/// </summary>
 public readonly record struct CreatedTimer(TimeSpan DueTime, TimeSpan Period, bool IsDelay);

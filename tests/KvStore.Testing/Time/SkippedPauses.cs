@@ -4,7 +4,7 @@ namespace KvStore.Testing;
 
 /// <summary>
 /// A fake clock that moves only by the delays of the code under test, and ends each delay at once. Timeouts never fire,
-/// so a call ends after the same attempts on any machine.
+/// so a retried call makes the same number of attempts on any machine.
 /// </summary>
 public sealed class SkippedPauses : FakeTimeProvider
 {

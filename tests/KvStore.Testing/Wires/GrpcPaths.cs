@@ -1,8 +1,8 @@
 namespace KvStore.Testing;
 
 /// <summary>
-/// The paths of gRPC methods. They are not taken from the product's code, so that a changed path fails the tests. A
-/// package or a service is the common beginning of its methods' paths.
+/// The paths of gRPC methods. They are not taken from the product's code, so that a changed path fails the tests. The
+/// constants for packages and services are path prefixes.
 /// </summary>
 public static class GrpcPaths
 {
