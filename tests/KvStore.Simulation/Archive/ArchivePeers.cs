@@ -5,8 +5,9 @@ using KvStore.Protocol.Archives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Carries the archive's questions between simulated members. A call fails if a link is cut in either direction, or if
-/// the other member is down, paused for too long, or belongs to another history.
+/// Simulates the calls in which a member asks a peer about changes that the backup archive lacks. A call fails if the
+/// link is cut in either direction, or if the peer is down, is paused for too long, or belongs to another incarnation
+/// of the cluster.
 /// </summary>
 /// <param name="world">The simulation.</param>
 /// <param name="reaches">True if a message gets from the first member to the second now.</param>
@@ -18,8 +19,8 @@ public sealed class ArchivePeers(SimulatedWorld world, Func<MemberId, MemberId, 
     private readonly Dictionary<(ulong History, MemberId Member), SimulatedArchiver> _members = [];
 
     /// <summary>
-    /// If set, finds the recipient of a question. By default, it is looked up by the sender's history and the member
-    /// ID.
+    /// If set, finds the archiver of the peer that a member calls. By default, the peer is looked up by its member ID
+    /// within the caller's cluster.
     /// </summary>
     internal Func<SimulatedArchiver, MemberId, SimulatedArchiver?>? Find { get; init; }
 
@@ -27,8 +28,8 @@ public sealed class ArchivePeers(SimulatedWorld world, Func<MemberId, MemberId, 
         _members[(archiver.ClusterHistory, archiver.Process.Member)] = archiver;
 
     /// <summary>
-    /// Sends a question. Calls <paramref name="onEnded"/> once with the answer, or with null if the call fails, unless
-    /// the sender's process ends first.
+    /// Asks a peer about the changes that it holds for the backup archive. Calls <paramref name="onEnded"/> once with
+    /// the answer, or with null if the call fails, unless the sender's process ends first.
     /// </summary>
     internal void Send(SimulatedArchiver from, PeerQuestion asked, Action<ChangesAnswer?> onEnded)
     {

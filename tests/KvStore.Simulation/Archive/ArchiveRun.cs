@@ -10,9 +10,10 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The archive of a <see cref="NodeRun"/>: a faulty store, members whose clocks differ, and restores at random times.
-/// Each restored state must be one that a member had at that time, a moment must stay restorable for the retention, a
-/// gap must have a cause, and in the end the archive must have everything.
+/// Adds a backup archive to a <see cref="NodeRun"/>, with a faulty object store, skewed clocks, and restores at random
+/// times. Each restored state must equal a state that a member had at that time. Each point in time must stay
+/// restorable for the retention period, each gap in the archive must be explained by a fault, and the archive must
+/// catch up in the end.
 /// </summary>
 public sealed class ArchiveRun
 {
@@ -47,7 +48,8 @@ public sealed class ArchiveRun
         _options = new ArchiveOptions
         {
             RingBytes = 1 << (int)chance.Between(14, 18),
-            // In a third of the runs, an outage of a few seconds fills the queue and leaves a gap.
+            // In a third of the runs, the queue of changes that wait for upload is tiny. An object store outage of a
+            // few seconds then overflows the queue, and leaves a gap in the archive.
             QueueDiskBytesMax = 1L << (int)(chance.Chance(1, 3) ? chance.Between(11, 13) : chance.Between(16, 24)),
             LogSegmentBytes = run.Options.Wal.SegmentBytes,
             FullStoreBackoffMax = TimeSpan.FromSeconds(10),
@@ -72,7 +74,8 @@ public sealed class ArchiveRun
     private DateTime Now => SimulatedArchiver.Epoch + new TimeSpan(World.Now.Ticks);
 
     /// <summary>
-    /// Creates a report with the minimum counts for a hundred seeds, each about a quarter of the average.
+    /// Creates a coverage report that requires each counted case to occur a minimum number of times in a hundred seeds.
+    /// Each minimum is about a quarter of the average.
     /// </summary>
     public static SeedReport NewReport() => new(Minimums, answeredPerSeed: 300);
 
@@ -280,7 +283,8 @@ public sealed class ArchiveRun
         });
 
     /// <summary>
-    /// Restoring to a time must give the state after the last change up to that time, with any base and clock skew.
+    /// Checks that a restore to a random time gives the state after the last change up to that time, whichever full
+    /// backup the restore starts from, and despite clock skew.
     /// </summary>
     private void CompareByTime(ArchiveReader reader, ArchiveSpan span)
     {

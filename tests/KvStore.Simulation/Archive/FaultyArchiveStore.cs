@@ -3,13 +3,14 @@ using KvStore.Platform;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One member's connection to the archive's store. It loses, delays and repeats requests, and loses their answers.
+/// One member's connection to the object store of the backup archive. It loses, delays and repeats requests, and loses
+/// their answers.
 /// </summary>
 public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore store) : IArchiveStore
 {
     /// <summary>
-    /// The delay can exceed the time for which merged segments are kept, so a late upload can recreate a deleted
-    /// object.
+    /// The longest delay of a request to the object store. The archive may delete an object sooner than this after
+    /// merging it, so a late upload can recreate a deleted object.
     /// </summary>
     private static readonly TimeSpan _delayMax = TimeSpan.FromSeconds(20);
 
@@ -61,7 +62,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
         }
         catch (StorageException)
         {
-            // The store is full.
+            // The object store is full, and the sender no longer waits for the result.
         }
     }
 

@@ -4,16 +4,20 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Tracks, independently of the archive's queue, which changes one member may lack: changes that it never applied, that
-/// a kill or power loss destroyed before they were in its files, or that did not fit into the queue. Any other gap in
-/// the archive is a bug. This object survives restarts of the member.
+/// Decides whether a gap in the backup archive is excusable, by modelling one member's upload queue. The member may
+/// lack changes that it never applied, that a kill or power loss destroyed before they were in the queue's files, or
+/// that did not fit into the queue. Any other gap is a bug. This object survives restarts of the member.
 /// </summary>
 public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions options, SimulatedDisk disk)
 {
-    /// <summary>An upper bound of the queue's overhead for each entry: a header and a user name.</summary>
+    /// <summary>
+    /// An upper bound of the bytes that the archive's upload queue adds to each log entry: a header and a user name.
+    /// </summary>
     private const int EntryBytes = 104;
 
-    /// <summary>An upper bound of the queue's overhead for each row: tags and lengths.</summary>
+    /// <summary>
+    /// An upper bound of the bytes that the archive's upload queue adds to each written row: tags and lengths.
+    /// </summary>
     private const int RowBytes = 16;
 
     private readonly Queue<(LogIndex Index, int Bytes)> _waiting = [];
@@ -29,7 +33,7 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
     private Instant? _lastFull;
 
     /// <summary>
-    /// The last archived index that the member knows of. Its queue may drop the changes up to this index.
+    /// The last archived index that the member knows of. Its upload queue may drop the changes up to this index.
     /// </summary>
     public LogIndex KnownEnd
     {
@@ -43,7 +47,8 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
 
     public void OnStart()
     {
-        // Record a power loss now: this start may fail before it opens the store, and the next start must still know.
+        // After a power loss, no change counts as safe in the upload queue's files. Record that now, because this
+        // process may fail before it opens the store.
         _applied = _inFiles = disk.PowerLosses == _powerLosses ? _inFiles : LogIndex.Zero;
         _powerLosses = disk.PowerLosses;
         _bytesInMemory = 0;
@@ -76,7 +81,8 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
         _waiting.Enqueue((index, bytes + EntryBytes));
         _waitingBytes += bytes + EntryBytes;
         _bytesInMemory += bytes + EntryBytes;
-        // Besides the waiting changes, the queue's files hold up to RingBytes of changes that are archived already.
+        // The member may lose this change if its upload queue overflows, in memory or on disk. Besides the waiting
+        // changes, the queue's files hold up to RingBytes of changes that are archived already.
         if (
             _bytesInMemory > options.RingBytes
             || _waitingBytes + options.RingBytes > options.QueueDiskBytesMax
@@ -100,16 +106,20 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
     }
 
     /// <summary>
-    /// Call this when --force-new-cluster has given the queue's files to the member's former history.
+    /// Call this when --force-new-cluster has set the member's upload queue aside for the old cluster's archive. The
+    /// new queue lacks all changes applied so far.
     /// </summary>
     public void OnQueueHandedOver() => _lackedUpTo = LogIndex.Max(_lackedUpTo, _applied);
 
-    /// <summary>True if the member may lack an entry after the archive's end.</summary>
+    /// <summary>
+    /// True if the member has a valid reason to lack an entry after <paramref name="end"/>, the last archived index.
+    /// </summary>
     public bool Excuses(LogIndex end) => _lackedUpTo > end;
 
     /// <summary>
-    /// The index up to which the member's files must have every change after the archive's end; null if they need not
-    /// have the next one. Ask this before the member's data is replaced, to learn how far the archive must get.
+    /// Returns the index up to which the member's disk must hold every change after <paramref name="end"/>, the last
+    /// archived index. Returns null if the disk need not hold even the first such change. Call this before the member's
+    /// data is replaced, to learn how far the archive must get.
     /// </summary>
     public LogIndex? HeldAfter(LogIndex end) =>
         _lastChangeInFiles > end && _droppedUpTo <= end && !Excuses(end) && disk.PowerLosses == _powerLosses
@@ -117,8 +127,8 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
             : null;
 
     /// <summary>
-    /// True if the disk is full or recently was. The queue checks the free space only once a second, and not while its
-    /// process is paused.
+    /// True if the disk is full or recently was. The archive's upload queue checks the free space only once a second,
+    /// and not while its process is paused.
     /// </summary>
     private bool IsDiskFull
     {

@@ -23,7 +23,7 @@ public sealed class MemoryArchiveStore : IArchiveStore
 
     public long UsedBytes => Objects.Values.Sum(static content => (long)content.Length);
 
-    /// <summary>Counts the calls that change something.</summary>
+    /// <summary>The number of calls that have modified the object store.</summary>
     public int Writes { get; private set; }
 
     public int Listings { get; private set; }

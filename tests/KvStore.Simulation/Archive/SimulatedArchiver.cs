@@ -8,7 +8,8 @@ using Kind = KvStore.Protocol.Archives.ChangesAnswer.Types.Kind;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The archive of one process, as the server sets it up. It is the node's observer, and so knows the node's store.
+/// Runs the backup archiver in one simulated process, wired as in the real server. The node passes its store and every
+/// applied entry to this observer.
 /// </summary>
 public sealed class SimulatedArchiver : IChangeObserver
 {
@@ -22,8 +23,8 @@ public sealed class SimulatedArchiver : IChangeObserver
     private readonly TimeSpan _gapTimeout;
 
     /// <summary>
-    /// For each member that was asked for changes: the archive's end in the question, the time of the first attempt,
-    /// and whether the member lacks the next change.
+    /// For each peer that was asked for unarchived changes: the last archived index in that request, the time of the
+    /// first attempt, and whether the peer lacks the next change.
     /// </summary>
     private readonly Dictionary<MemberId, (ulong End, Instant Since, bool Lacks)> _asked = [];
     private KvNode? _node;
@@ -55,13 +56,19 @@ public sealed class SimulatedArchiver : IChangeObserver
 
     public TimeSpan ClockError { get; set; }
 
-    /// <summary>Until this time, the archive's writer and upkeep hang in a call to the store.</summary>
+    /// <summary>
+    /// Until this time, the archive's uploads and maintenance hang, as if in a call to the object store.
+    /// </summary>
     public Instant HangsUntil { get; set; }
 
-    /// <summary>The connection to the other members. If null, every question to them fails.</summary>
+    /// <summary>
+    /// Carries this member's requests for changes that the archive lacks to its peers. If null, all such requests fail.
+    /// </summary>
     public ArchivePeers? Peers { get; init; }
 
-    /// <summary>If false, the member does not answer its peers' questions, as in an earlier release.</summary>
+    /// <summary>
+    /// If false, the member does not answer its peers' requests for unarchived changes, as in an earlier release.
+    /// </summary>
     public bool AnswersQuestions { get; set; } = true;
 
     public Archiver? Archiver { get; private set; }
@@ -69,8 +76,8 @@ public sealed class SimulatedArchiver : IChangeObserver
     public List<(ArchiveEvent Kind, string Detail)> Events { get; } = [];
 
     /// <summary>
-    /// Called with a description when the archive loses changes that it should have kept. Only a damaged store or a
-    /// clone of the cluster could justify such a loss.
+    /// Called with a description when the archive loses changes that it should have kept. Only a damaged object store
+    /// or a clone of the cluster could justify such a loss.
     /// </summary>
     public Action<string>? OnNeedlessLoss { get; init; }
 
@@ -82,7 +89,9 @@ public sealed class SimulatedArchiver : IChangeObserver
         set => _feed.ClusterHistory = value;
     }
 
-    /// <summary>Called for each gap that this member leaves, with the last archived entry before the gap.</summary>
+    /// <summary>
+    /// Called for each gap that this member leaves in the backup archive, with the last archived entry before the gap.
+    /// </summary>
     internal Action<LogIndex>? OnGap { get; init; }
 
     private LogIndex KnownEnd => Archiver?.Health.End?.Index ?? LogIndex.Zero;
@@ -110,7 +119,9 @@ public sealed class SimulatedArchiver : IChangeObserver
         Repeat(Archiver.StepUpkeep, TimeSpan.Zero);
     }
 
-    /// <summary>Returns the member's state as text. Call this between two batches of the Apply lane.</summary>
+    /// <summary>
+    /// Returns the member's state as text. Do not call this while the node is applying a batch of entries.
+    /// </summary>
     public string State(KvNode node)
     {
         using var view = node.OpenView();
@@ -141,8 +152,8 @@ public sealed class SimulatedArchiver : IChangeObserver
     }
 
     /// <summary>
-    /// Answers a peer's question, or returns null for no answer. Checks that the member does not deny a change that it
-    /// has.
+    /// Answers a peer that asks about unarchived changes, or returns null for no answer. Checks that this member never
+    /// claims to lack a change that it has.
     /// </summary>
     internal ChangesAnswer? Answer(ChangesQuestion question)
     {
@@ -170,7 +181,7 @@ public sealed class SimulatedArchiver : IChangeObserver
 
     private void Ask(PeerQuestion asked)
     {
-        // Only a request for changes carries the last archived index. For other questions, it is null.
+        // The last archived index is set only if the peer is asked to send the changes after that index.
         var end = asked.Question.Archived?.Index;
         if (end is not null && (!_asked.TryGetValue(asked.To, out var known) || known.End != end))
             _asked[asked.To] = (end.Value, _process.World.Now, Lacks: false);
@@ -189,12 +200,13 @@ public sealed class SimulatedArchiver : IChangeObserver
     }
 
     /// <summary>
-    /// AR-9: before a gap, each other member must have said that it lacks the next change, or have been asked without
-    /// success until the timeout.
+    /// Checks AR-9: a member may leave a gap in the archive only after it has asked every peer for the next change.
+    /// Each peer must have answered that it lacks the change, or have failed to supply it until the timeout.
     /// </summary>
     private void CheckPeersWereAsked(string gap)
     {
-        // A member's clock may run fast, and its first poll may count the time just before it.
+        // Accept a wait that is slightly shorter than the timeout: the member's clock may run fast, and the member may
+        // count some time from before its first request.
         var patience = (_gapTimeout * 0.9) - TimeSpan.FromSeconds(0.5);
         foreach (var member in _node!.Status.Members.Where(member => member.Id != _node.Status.Self))
         {

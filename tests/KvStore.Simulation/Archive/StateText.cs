@@ -30,7 +30,10 @@ public static class StateText
         return text.ToString();
     }
 
-    /// <summary>Restores the replay without a revision bump, and returns the state as text.</summary>
+    /// <summary>
+    /// Restores a state from the archive into a new store, without bumping the revision, and returns that state as
+    /// text.
+    /// </summary>
     public static string Of(ArchiveReplay replay)
     {
         using var store = Restore(replay);

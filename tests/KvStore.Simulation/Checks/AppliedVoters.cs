@@ -5,9 +5,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Tracks whose disks must hold each entry: those of the voters at the time when any member first applied it. The
-/// member list of a member that restarts or catches up cannot be used: that member applies many entries at once, and
-/// updates its list only afterwards.
+/// Tracks, for each log entry, who the voters were when any member first applied the entry. A majority of their disks
+/// must hold it. The member list of a member that restarts or catches up cannot be used: that member applies many
+/// entries at once, and updates its list only afterwards.
 /// </summary>
 public sealed class AppliedVoters
 {

@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The durable entries of one member's log, tracked by watching its Log lane. It outlives the member's processes. A
-/// crash drops unsynced entries. The checkers ask here whether an acknowledged entry is where it must be.
+/// The durable entries of one member's log, tracked by observing its appends and syncs. This object outlives the
+/// member's processes. A crash drops unsynced entries. The checkers ask here whether an acknowledged entry is on the
+/// member's disk.
 /// </summary>
 public sealed class DurableLog
 {

@@ -11,8 +11,8 @@ namespace KvStore.Simulation;
 public sealed class DurableQuorum(SimulatedWorld world, string walDirectory, WalOptions options)
 {
     /// <summary>
-    /// Only one in this many batches is checked. Opening all logs costs as much as hundreds of entries, and a bug
-    /// affects more than one batch.
+    /// Durability is checked for only one in this many applied batches. Opening all members' logs costs as much as
+    /// hundreds of entries, and a bug affects more than one batch.
     /// </summary>
     private const int BatchesPerCheck = 25;
 

@@ -23,7 +23,7 @@ public sealed class EventHistory(IVerdict verdict)
     private readonly ByteWriter _stored = new();
     private Revision _gapEnd;
 
-    /// <summary>The last revision that any member has published.</summary>
+    /// <summary>The latest revision that any member has made visible to readers.</summary>
     public Revision Known { get; private set; } = new(1);
 
     /// <summary>The highest compaction that any member has begun.</summary>
@@ -78,13 +78,17 @@ public sealed class EventHistory(IVerdict verdict)
             Compacted = at;
     }
 
-    /// <summary>True if the history has no gap from this revision on.</summary>
+    /// <summary>
+    /// True if every change from this revision on was recorded, and none was compacted before it could be read.
+    /// </summary>
     public bool IsWhole(Revision from) => from > _gapEnd;
 
-    /// <summary>The position of the first change at or after a revision.</summary>
+    /// <summary>
+    /// Returns the position, in the list of recorded changes, of the first change at or after a revision.
+    /// </summary>
     public int PositionOf(Revision from) => PositionIn(_changes, from);
 
-    /// <summary>The change at a position; null at the end.</summary>
+    /// <summary>Returns the recorded change at a position in revision order, or null after the last change.</summary>
     public Change? At(int position) => position < _changes.Count ? _changes[position] : null;
 
     /// <summary>The last change of a key up to a revision, which may be its deletion; null if there is none.</summary>

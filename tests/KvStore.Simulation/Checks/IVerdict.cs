@@ -1,6 +1,8 @@
 namespace KvStore.Simulation;
 
-/// <summary>Takes the findings of the checks, in a simulated run or for a history of real clients.</summary>
+/// <summary>
+/// Receives failures and coverage counts from the checkers, both in simulations and in runs with real clients.
+/// </summary>
 public interface IVerdict
 {
     /// <summary>Reports a failed check. Only the first failure is kept.</summary>

@@ -3,11 +3,11 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Checks the requests and replies of whole members for linearizability. The revisions in the replies order the writes,
-/// so no search is needed. (1) A call has no earlier revision than any call that ended before it began, and a write has
-/// a later revision. (2) Each revision belongs to one write, and each written value to one revision. (3) A read at a
-/// revision returns the key's last write up to that revision, among all puts and deletes that any client observed. (4)
-/// Every acknowledged write has happened.
+/// Checks clients' requests and replies for linearizability. The revisions in the replies order the writes, so there is
+/// no need to search for a valid order. (1) A call has no earlier revision than any call that ended before it began,
+/// and a write has a later revision. (2) Each revision belongs to one write, and each written value to one revision.
+/// (3) A read at a revision returns the key's last write up to that revision, among all puts and deletes that any
+/// client observed. (4) Every acknowledged write has happened.
 /// </summary>
 public sealed class RevisionHistory
 {

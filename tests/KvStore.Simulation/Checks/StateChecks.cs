@@ -5,8 +5,8 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Checks M3 and R1 on whole members: each term has one leader, and all members have the same state at the same applied
-/// index, regardless of batches and restarts.
+/// Checks that each term has one leader, and all members have the same state at the same applied index, regardless of
+/// batches and restarts (M3, R1).
 /// </summary>
 public sealed class StateChecks
 {
@@ -37,7 +37,10 @@ public sealed class StateChecks
             );
     }
 
-    /// <summary>A-7: no two members could ever report a difference, whenever they compare their digests.</summary>
+    /// <summary>
+    /// Checks that all members have the same digest (the running checksum of applied entries) at each index, so that
+    /// they never report corruption falsely.
+    /// </summary>
     public void OnDigest(MemberId member, IEnumerable<DigestPoint> digest)
     {
         foreach (var (index, checksum) in digest)

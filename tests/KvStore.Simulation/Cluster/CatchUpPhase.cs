@@ -20,13 +20,16 @@ internal sealed class CatchUpPhase(NodeRun run)
 
     private static readonly TimeSpan _writePause = TimeSpan.FromMilliseconds(200);
 
-    // The bytes of the leader's log that the absent member needs.
+    // The size of the part of the leader's log that the stopped follower needs in order to catch up.
     private long _neededBytes;
     private bool _isOver;
 
     private SimulatedWorld World => run.World;
 
-    /// <summary>The end of a segment stays empty if the next put does not fit into it.</summary>
+    /// <summary>
+    /// The log space that one put takes, including its share of the unused end of a WAL segment, into which no further
+    /// put fits.
+    /// </summary>
     private long PutBytesOnDisk =>
         run.Options.Wal.SegmentBytes / (run.Options.Wal.SegmentBytes / (ValueBytes + PutOverheadBytes));
 
@@ -74,8 +77,8 @@ internal sealed class CatchUpPhase(NodeRun run)
         && _neededBytes <= options.CatchUpBytes + leader.Applied.DatabaseBytes;
 
     /// <summary>
-    /// Returns the size of the segments from the given index on, including their earlier and overwritten entries. A
-    /// segment's name ends with its first index.
+    /// Returns the size of the WAL segments that hold the entries from the given index on, including their earlier and
+    /// overwritten entries. A segment's name ends with its first index.
     /// </summary>
     private long SegmentBytesFrom(NodeMember member, LogIndex first)
     {

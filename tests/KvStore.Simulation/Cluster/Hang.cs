@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>A fault that stalls some lanes of a member, or its whole process.</summary>
+/// <summary>A fault that stalls some of a member's lanes (its worker threads), or its whole process.</summary>
 /// <param name="Name">The fault's name in the transcript and the counters.</param>
 /// <param name="Lanes">The lanes that stall; empty for the whole process.</param>
 internal sealed record Hang(string Name, string[] Lanes)

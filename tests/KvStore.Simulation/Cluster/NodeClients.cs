@@ -195,8 +195,8 @@ internal sealed class NodeClients(NodeRun run)
     private void Get(NodeMember asked, int key)
     {
         var request = History.Begin(isWrite: false);
-        // A linearizable read opens a view of the member after a quorum has confirmed the read index. A member that
-        // answers alone needs no confirmation.
+        // A linearizable read looks at the member's state after a quorum has confirmed the read index. The only member
+        // of a cluster needs no confirmation once it has applied all committed entries.
         _calls[request] = (member, _) =>
         {
             using var view = member.Node!.OpenView();
@@ -257,7 +257,8 @@ internal sealed class NodeClients(NodeRun run)
 
     private void Propose(KvNode node, RequestId request, byte[] command)
     {
-        // Alternate between both overloads. A random choice would change the runs of all known seeds.
+        // Alternate between the two overloads of TryPropose. Drawing a random number here would change what every
+        // recorded seed does.
         if (
             !(
                 request.Value % 2 == 0

@@ -3,12 +3,14 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Faults that only whole members have, drawn like those of <see cref="KvStore.Simulation.FaultPlan"/>: each present or
-/// absent on its own.
+/// The faults that apply only to simulations of complete nodes, not of Raft alone. As in
+/// <see cref="KvStore.Simulation.FaultPlan"/>, the seed turns each kind of fault on or off independently.
 /// </summary>
 internal sealed record NodeFaults
 {
-    /// <summary>The mean time between two faults of a class, here and below. Null turns the class off.</summary>
+    /// <summary>
+    /// The mean time between two membership changes, or null for none. The other intervals below work the same way.
+    /// </summary>
     public TimeSpan? MembershipEvery { get; private init; }
 
     public TimeSpan? DiskFullEvery { get; private init; }
@@ -22,12 +24,17 @@ internal sealed record NodeFaults
     /// <summary>The percentage of process exits after which a bit flips in a sealed segment of the log.</summary>
     public int BitRotPercent { get; private init; }
 
-    /// <summary>A lane that takes up to <see cref="SlowLaneDelay"/> for a batch.</summary>
+    /// <summary>
+    /// The name of a lane (worker thread) that takes up to <see cref="SlowLaneDelay"/> for each batch of messages, or
+    /// null.
+    /// </summary>
     public string? SlowLane { get; private init; }
 
     public TimeSpan SlowLaneDelay { get; private init; }
 
-    /// <summary>The maximum number of messages in a lane. Null means the production capacity.</summary>
+    /// <summary>
+    /// The maximum number of messages in the queue of a lane (worker thread). Null means the production capacity.
+    /// </summary>
     public int? LaneCapacityMax { get; private init; }
 
     public static NodeFaults Of(Prng chance)

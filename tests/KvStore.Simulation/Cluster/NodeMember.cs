@@ -5,7 +5,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>A whole member across restarts: its disk, its stores, and its running node, if any.</summary>
+/// <summary>A simulated member across restarts: its disk, its stores, and its running node, if any.</summary>
 internal sealed class NodeMember : IReplies<Reply>
 {
     private readonly NodeRun _run;
@@ -116,7 +116,8 @@ internal sealed class NodeMember : IReplies<Reply>
 
     public void Prolong(RequestId request)
     {
-        // Only physical compactions and hashes are prolonged, and simulated clients request neither.
+        // The node lifts a call's timeout only for physical compactions and hashes, and simulated clients request
+        // neither.
     }
 
     public void OnApplied(LogIndex index)
@@ -195,9 +196,9 @@ internal sealed class NodeMember : IReplies<Reply>
     }
 
     /// <summary>
-    /// Flips one bit in a sealed segment. The log must either refuse to open or not need that bit. After a refusal the
-    /// bit is repaired, as from an operator's copy, so that the majority is not lost permanently. The last segment is
-    /// spared, because damage in its last record looks like a torn write.
+    /// Flips one bit in a sealed WAL segment. The log must either refuse to open or not need that bit. If the log
+    /// refuses, the bit is repaired, as an operator would do from a backup, so that the majority is not lost
+    /// permanently. The last segment is spared, because damage in its last record looks like a torn write.
     /// </summary>
     private void RotBit()
     {

@@ -1,8 +1,8 @@
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The minimum count of every fault and rare recovery path in a hundred seeds of whole members. Each is about a quarter
-/// of the average, so chance alone never fails the check, but a fault that no longer occurs does.
+/// The minimum count of every fault and rare recovery path in a hundred seeds of NodeRun. Each is about a quarter of
+/// the average, so chance alone never fails the check, but a fault that no longer occurs does.
 /// </summary>
 public static class NodeMinimums
 {

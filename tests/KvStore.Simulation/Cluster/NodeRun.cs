@@ -5,9 +5,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One run of whole members: everything but gRPC and RocksDB. First anything may fail; then everything heals, and the
-/// cluster has to elect, answer and converge, with every acknowledged write in it. Last, a member has to catch up after
-/// a long absence, and the cluster has to go on serving while a minority hangs.
+/// One seeded simulation of a cluster whose members are complete nodes, without gRPC and RocksDB. First anything may
+/// fail; then everything heals, and the cluster has to elect, answer and converge, with every acknowledged write in it.
+/// Last, a member has to catch up after a long absence, and the cluster has to go on serving while a minority hangs.
 /// </summary>
 public sealed class NodeRun
 {
@@ -61,7 +61,8 @@ public sealed class NodeRun
         Network = new SimulatedNetwork(World)
         {
             Faults = Plan.Network with { DuplicatesLogFrames = false },
-            // Use the tightest limit that the options allow: a full batch of small entries, or the largest command.
+            // Limit peer messages to the smallest size that still fits a full batch of small entries, or the largest
+            // command.
             FrameBytesMax = _ => Math.Max(Options.CommandBytesMax, AppendBytesMax) + FrameOverheadBytesMax,
             Priorities = Sites.PriorityOf,
             Distance = Sites.Distance,
@@ -115,7 +116,7 @@ public sealed class NodeRun
     /// <summary>Null unless the members have an archive.</summary>
     internal ArchiveRun? Archive { get; private set; }
 
-    /// <summary>Null unless the run has an overload instead of faults.</summary>
+    /// <summary>The scenario that floods the cluster with writes. Null in runs that inject faults instead.</summary>
     internal OverloadPhase? Overload { get; }
 
     internal bool IsHealed { get; private set; }
@@ -190,7 +191,8 @@ public sealed class NodeRun
     {
         foreach (var other in _members.Values)
             LearnVoters(other);
-        // During a membership change, the voters depend on the entry's index, so the disks are not checked.
+        // Around a membership change, it is unclear who an entry's voters are. The check that a majority has the entry
+        // on disk is then skipped.
         var isSettled = World.Now >= _operator.LastChange + _membershipSettled && World.Now >= _leadersSettled;
         var voters = _voters.Of(index, isSettled).Select(id => _members[id].Disk).ToList();
         _disks.OnApplied(index, voters, _sampling);
@@ -417,7 +419,8 @@ public sealed class NodeRun
 
     private void HangOne()
     {
-        // Only lanes hang here. A paused process cannot be resumed early, and PauseOne covers that fault.
+        // Hang only individual threads here, never the whole process. A paused process cannot be resumed early, and
+        // PauseOne covers that fault.
         if (AnyMember().Process is { } process && Hang.Any(World.Chance) is { Lanes.Length: > 0 } hang)
             hang.Begin(process, Hang.AnyDuration(World));
     }
@@ -438,7 +441,8 @@ public sealed class NodeRun
     internal NodeMember AnyMember() => _active[World.Chance.Below(_active.Count)];
 
     /// <summary>
-    /// Derives small memory limits from the drawn options. New random draws would change the runs of known seeds.
+    /// In about half of the runs, sets small memory limits. They are derived from the other random options, because
+    /// drawing more random numbers would change what every recorded seed does.
     /// </summary>
     private static NodeOptions WithLittleMemory(NodeOptions drawn) =>
         drawn.SweepVersionsMax % 2 == 0

@@ -34,7 +34,8 @@ internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
             case TraceKind.MembershipChanged when traceEvent.C > 0:
                 run.World.Sometimes("a member entered a joint membership");
                 break;
-            // N-12. One process applies each index once, so a request that it sees again is in the log twice.
+            // No request may be in the log twice (N-12). A process applies each index once, so a repeated request ID
+            // shows a duplicate entry.
             case TraceKind.EntryApplied
                 when CommandFields.TryRead(traceEvent.Data.Span, out var command) && !command.Request.IsNone:
                 if (!_applied.Add(command.Request))

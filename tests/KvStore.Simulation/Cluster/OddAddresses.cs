@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A member's addresses in a member list: a valid one, one that cannot be dialled, or both. The services refuse invalid
-/// addresses, but lists written by an older version contain them.
+/// Generates a member's peer URLs: a valid URL, a probably malformed URL, or both. The API refuses invalid URLs, but
+/// member lists written by an older version may contain them.
 /// </summary>
 internal static class OddAddresses
 {

@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A flooding client sends a healthy cluster two to four times the writes that its Apply lanes can handle, through some
-/// or all members, and then drops to half of that capacity. A quiet client writes all the time, through any member. In
+/// A flooding client sends a healthy cluster two to four times the writes that its members can apply, through some or
+/// all members, and then drops to half of that capacity. A quiet client writes all the time, through any member. In
 /// half of the runs, the disks are slow. Only the flooding client's writes may be refused, and only during the flood.
 /// </summary>
 internal sealed class OverloadPhase
@@ -55,15 +55,16 @@ internal sealed class OverloadPhase
     private TimeSpan EntryTime { get; }
 
     /// <summary>
-    /// The latency bound for the quiet client is nine commits, each with one entry from every member. The write windows
-    /// hold three such commits. A write may wait two windows for admission, and one window in the log. The extra second
-    /// covers the time until the apply rate is known.
+    /// The client that does not flood may wait for nine commits, each with one entry from every member. The members'
+    /// write windows (their limits on writes in flight) hold three such commits, and a write may wait two windows for
+    /// admission and one in the log. The extra second covers the time until the members have measured their apply rate.
     /// </summary>
     private TimeSpan QuietLatencyMax => TimeSpan.FromSeconds(1) + (9 * ((_run.Active.Count * EntryTime) + SlowSync));
 
     /// <summary>
-    /// The minimum throughput in the measured stage, as a share of the members' capacity. It is lower on slow disks,
-    /// because the write window may close during that short stage to measure a commit.
+    /// The minimum throughput under overload, as a share of what the members can apply. It is lower on slow disks,
+    /// because a member may briefly stop admitting writes in order to time a commit, and throughput is measured only
+    /// for a short time.
     /// </summary>
     private double RateShareMin => SlowSync > TimeSpan.Zero ? 0.5 : 0.75;
 
@@ -84,8 +85,8 @@ internal sealed class OverloadPhase
         );
 
     /// <summary>
-    /// Adapts the options to slow entries by keeping apply batches short. The log keeps its production limits, so that
-    /// it has room for the write windows of all members.
+    /// Adapts the options to entries that are slow to apply, by keeping apply batches short. The log keeps its
+    /// production limits, so that it can hold all writes that the members admit at once.
     /// </summary>
     public static NodeOptions Scale(NodeOptions options)
     {
@@ -146,7 +147,9 @@ internal sealed class OverloadPhase
             World.Fail($"request {request} was refused, and member {member} has applied it");
     }
 
-    /// <summary>The time that a member's Apply lane needs for the entries of its last batch.</summary>
+    /// <summary>
+    /// Returns the simulated time that a member needs to apply its last batch of entries, and forgets that batch.
+    /// </summary>
     public TimeSpan TakeApplyTime(MemberId member) =>
         _entriesOfLastBatch.Remove(member, out var entries) ? entries * EntryTime : TimeSpan.Zero;
 

@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The <see cref="WriteQueue"/> in front of a simulated member, driven as the services drive it. Each simulated entry
-/// counts as 200 kB, because it takes as long to apply as a real entry of that size.
+/// The <see cref="WriteQueue"/> in front of a simulated member, driven as the real gRPC services drive it. Each
+/// simulated entry counts as 200 kB, because it takes as long to apply as a real entry of that size.
 /// </summary>
 internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMax)
 {

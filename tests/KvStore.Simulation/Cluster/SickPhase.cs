@@ -19,12 +19,13 @@ internal sealed class SickPhase(NodeRun run)
     private static readonly TimeSpan _waitMaxWithoutPreVote = TimeSpan.FromSeconds(12);
 
     /// <summary>
-    /// A leader that receives nothing steps down after two election timeouts, and its followers miss it after one more.
-    /// They then yield to its hopeless campaign at most twice, and wait up to two timeouts each time.
+    /// A client's longest wait in a one-way partition. A leader that receives nothing steps down after two election
+    /// timeouts, and its followers notice after one more. They then give way at most twice to the old leader's
+    /// campaign, which cannot succeed, and wait up to two timeouts each time.
     /// </summary>
     private static readonly TimeSpan _waitMaxOneWay = TimeSpan.FromSeconds(8);
 
-    /// <summary>This phase's lease IDs are above those that <see cref="NodeClients"/> uses.</summary>
+    /// <summary>Lease IDs start here, so that they do not collide with those of <see cref="NodeClients"/>.</summary>
     private const long FirstLease = 1_000_000;
 
     private readonly List<SteadyClient> _clients = [];
@@ -43,7 +44,9 @@ internal sealed class SickPhase(NodeRun run)
         return false;
     }
 
-    /// <summary>Returns the delay for a lane that this phase slows down, or null for any other lane.</summary>
+    /// <summary>
+    /// Returns a random delay if the named lane (worker thread) is being slowed down, and otherwise null.
+    /// </summary>
     public TimeSpan? LaneDelay(string lane) =>
         lane == _slowLane ? World.Between(TimeSpan.FromSeconds(1.1), TimeSpan.FromSeconds(2.5)) : null;
 
@@ -144,7 +147,8 @@ internal sealed class SickPhase(NodeRun run)
     }
 
     /// <summary>
-    /// Fails if a stalled member sends its clients away. The services end streams after two election timeouts.
+    /// Fails the run if one of these members would end its clients' streams to make them switch members. The real gRPC
+    /// services do so once a hang has lasted two election timeouts.
     /// </summary>
     private void MustKeepClients(List<NodeMember> members)
     {

@@ -5,7 +5,7 @@ namespace KvStore.Simulation;
 
 /// <summary>
 /// In a third of the runs, the members are at three sites and have leader priorities, and some added members are read
-/// replicas. This class has its own random generator, so that it does not change the other runs.
+/// replicas. This class has its own random generator, so that its choices do not affect the runs without sites.
 /// </summary>
 internal sealed class Sites
 {

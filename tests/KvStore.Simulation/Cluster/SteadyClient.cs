@@ -7,8 +7,8 @@ namespace KvStore.Simulation;
 
 /// <summary>
 /// A client of one member that keeps writing and renewing a lease. A write waits for its answer up to the request
-/// timeout. As in the services, a renewal goes to the leader that the member knows, and is resent when the leader
-/// changes.
+/// timeout. As in the real gRPC services, a renewal goes to the leader that the member knows, and is resent when the
+/// leader changes.
 /// </summary>
 internal sealed class SteadyClient(NodeRun run, NodeMember member)
 {

@@ -22,7 +22,8 @@ internal sealed class WatchClient(NodeRun run, int number)
     private long _attempts;
 
     /// <summary>
-    /// The client's maximum delay before it returns a frame's credit. It applies until the faults have healed.
+    /// Simulates a slow reader: the longest time before the client returns the flow-control credit for a watch
+    /// response. The delay applies until the faults have healed.
     /// </summary>
     private TimeSpan _creditDelayMax;
 
@@ -240,7 +241,8 @@ internal sealed class WatchClient(NodeRun run, int number)
             );
 
         /// <summary>
-        /// If the Watch lane refuses a message, the stream ends, because a stream must not skip messages.
+        /// Posts a message to the node's watch thread. If that thread refuses the message, the stream ends, because a
+        /// stream must not skip messages.
         /// </summary>
         private void Post(in WatchMessage message)
         {

@@ -6,7 +6,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>A whole member that only leads, follows and accepts puts. It never restarts.</summary>
+/// <summary>
+/// A simulated member for measuring elections. It runs a complete node, gets only puts, and never restarts.
+/// </summary>
 internal sealed class ElectionMember : IReplies<Reply>, ITraceSink
 {
     private readonly ElectionRun _run;
@@ -54,7 +56,7 @@ internal sealed class ElectionMember : IReplies<Reply>, ITraceSink
 
     public void Prolong(RequestId request)
     {
-        // This member gets only puts, which are never prolonged.
+        // This member gets only puts, and the node never lifts the timeout of a put.
     }
 
     public void Emit(in TraceEvent traceEvent) => _run.OnTraced(this, traceEvent);

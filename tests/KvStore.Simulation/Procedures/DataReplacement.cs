@@ -6,8 +6,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Makes a machine's next data directory, as kvctl does when it replaces a member's data. The old files are on the same
-/// disk meanwhile, so that the changes that wait for the archive can be carried over.
+/// Makes a machine's next data directory, as kvctl does when it replaces a member's data. The old directory stays on
+/// the disk meanwhile, so that the new directory can take over the changes that are not yet uploaded to the backup
+/// archive.
 /// </summary>
 internal sealed class DataReplacement
 {
@@ -34,7 +35,7 @@ internal sealed class DataReplacement
 
     public QueueHandover WaitingChanges { get; }
 
-    /// <summary>The directories for files that a recovery needs only while it works.</summary>
+    /// <summary>Options whose data directory is a scratch folder, for the temporary files of a recovery.</summary>
     public NodeOptions Scratch => _options with { DataDirectory = _old.DataDirectory + "/copy" };
 
     public DataDirectory Finish(BootstrapPlan plan, Func<IOrderedStore, Revision> fill)

@@ -3,13 +3,16 @@ using KvStore.Node;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Rolls back, wipes, swaps and clones the directories of founding members, and stops any member for a while. Each
-/// member's own directory is kept, so no acknowledged write may be lost. <see cref="InstalledMember"/> checks that a
-/// refused directory never takes part again, and that no member exits with its own.
+/// Starts founding members on wrong data directories (rolled back, wiped, swapped or cloned), and stops any member for
+/// a while. Each member's correct directory is kept, so no acknowledged write may be lost.
+/// <see cref="InstalledMember"/> checks that a directory that was refused once never rejoins the cluster, and that no
+/// member exits while it runs on its correct directory.
 /// </summary>
 internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions additions)
 {
-    /// <summary>Long enough for peers to learn of a member's progress several times.</summary>
+    /// <summary>
+    /// How long faults are injected. In this time, peers learn of each member's applied index several times.
+    /// </summary>
     public static readonly TimeSpan FaultTime = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(5);
@@ -26,8 +29,9 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
     private SimulatedWorld World => run.World;
 
     /// <summary>
-    /// Until its first refusal, a wrong directory may reach only peers that can detect it. Nothing can protect a
-    /// cluster from a wrong directory that finds a majority first (ADR 0077).
+    /// Whether the simulation lets a member reach a peer. A member on a wiped or rolled-back data directory that is
+    /// still undetected may reach only peers that can detect it. Nothing can protect a cluster if such a member first
+    /// finds a majority that cannot (ADR 0077).
     /// </summary>
     public static bool MayMeet(InstalledMember? member, InstalledMember? peer)
     {
@@ -49,7 +53,10 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
         run.Repeat(_interval, BringStranger);
     }
 
-    /// <summary>Puts the right directories back, but may add one wiped member again in its fenced directory.</summary>
+    /// <summary>
+    /// Gives all members their correct data directories back. One wiped member may instead be added as a new member, on
+    /// the empty directory that the cluster has refused.
+    /// </summary>
     public void Mend()
     {
         Strangers.Leave();
@@ -63,7 +70,10 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
         wrong.ForEach(static member => member.Wrong = null);
     }
 
-    /// <summary>Gives up a wiped member's own directory, but only once in a run, so that a majority remains.</summary>
+    /// <summary>
+    /// Discards a wiped member's original data, and adds its machine to the cluster as a new member. This happens at
+    /// most once in a run, so that a majority remains.
+    /// </summary>
     public bool TryAddAgain(InstalledMember wiped)
     {
         if (_hasAddedAgain)
@@ -77,7 +87,8 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
     }
 
     /// <summary>
-    /// The founders that run on their own directories, and have taken part in a cluster with a history ID.
+    /// The founding members that may get a wrong data directory next. They run on their correct directories, and know
+    /// their history ID, the random ID of this incarnation of the cluster.
     /// </summary>
     private List<InstalledMember> Candidates() =>
         [

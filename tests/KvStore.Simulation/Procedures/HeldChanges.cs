@@ -6,19 +6,20 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Checks that the archive gets each change that some member still has, and that it offers no older state in the place
-/// of changes that it knows to be missing. A member also counts if a procedure has replaced its data, because the new
-/// data directory inherits its queue.
+/// Checks that the backup archive gets each change that some member still holds. If the archive knows that changes are
+/// missing, it must not offer an older state as the latest. A member still holds its changes after a recovery or
+/// restore, because the new data directory inherits the upload queue.
 /// </summary>
 internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func<ulong, ArchiveReader> openReader)
 {
     /// <summary>
-    /// A member's queue records the history ID within this many ticks after the member has learned it.
+    /// Within this many ticks after a member learns its history ID (the random ID of its cluster's incarnation), the
+    /// archive's upload queue has stored that ID.
     /// </summary>
     private const int TicksUntilRecorded = 5;
 
     /// <summary>
-    /// Polls are rare: each reads the archive, which takes more processor time than a simulated second.
+    /// The archive is polled rarely, because reading it takes more processor time than simulating a second.
     /// </summary>
     private static readonly TimeSpan _lookInterval = TimeSpan.FromSeconds(1);
 
@@ -39,12 +40,13 @@ internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func
         _ticksWithHistory[member] = _ticksWithHistory.GetValueOrDefault(member) + 1;
 
     /// <summary>
-    /// Records that a procedure has replaced a member's data. <paramref name="continuesData"/> is true if the new data
-    /// was made from the old data, and not from a backup.
+    /// Records that a recovery or restore has replaced a member's data. <paramref name="continuesData"/> is true if the
+    /// new data was made from the old data, and not from a backup.
     /// </summary>
     public void OnReplaced(InstalledMember old, InstalledMember heir, bool continuesData)
     {
-        // A queue cannot be uploaded unless it has recorded its history ID.
+        // The old member's queued changes can be uploaded only if the queue has had time to store its history ID, which
+        // names the cluster's folder in the archive.
         if (_ticksWithHistory.GetValueOrDefault(old) < TicksUntilRecorded)
             return;
         _heirs[old] = heir;
@@ -60,7 +62,8 @@ internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func
     }
 
     /// <summary>
-    /// The state that a restore of the cluster's latest change gives; null if the archive refuses it.
+    /// Returns the position that a restore of the cluster's latest archived state would reach, or null if that restore
+    /// is refused.
     /// </summary>
     public ArchivePosition? LatestOffered(TrueCluster cluster)
     {
@@ -106,7 +109,8 @@ internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func
     private string DescribeMissing() => string.Join("; ", run.Clusters.Select(WhatIsMissing).OfType<string>());
 
     /// <summary>
-    /// Describes what the archive lacks of this cluster. Null if it has every change that it can still get.
+    /// Describes which of this cluster's changes the archive lacks. Returns null if the archive has every change that
+    /// members can still supply.
     /// </summary>
     private string? WhatIsMissing(TrueCluster cluster)
     {
@@ -115,7 +119,8 @@ internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func
         if (cluster.HasMajority || cluster.History == 0)
             return null;
         using var reader = openReader(cluster.History);
-        // Changes without a base cannot be restored, and a lost cluster may be unable to write one.
+        // Require nothing if no full backup precedes the latest archived changes. They cannot be restored then, and a
+        // cluster without a majority may be unable to write a full backup.
         if (ArchiveSpans.Of(reader) is not [.., { IsLast: true, End.Index: var end }])
             return null;
         return HolderAfter(cluster, end) is { } holder
@@ -147,6 +152,9 @@ internal sealed class HeldChanges(ProcedureRun run, ArchiveOptions options, Func
         );
     }
 
-    /// <summary>A cluster that was made from the data of a member that had applied up to a revision.</summary>
+    /// <summary>
+    /// Records that the cluster Successor was created from the data of a member of Parent, which had applied up to the
+    /// revision Reached.
+    /// </summary>
     private sealed record Continuation(TrueCluster Parent, Revision Reached, TrueCluster Successor);
 }

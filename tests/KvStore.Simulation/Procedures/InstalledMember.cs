@@ -7,8 +7,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A member's data directory on a machine, and the processes that run on it. A supervisor restarts the process after a
-/// crash or the refusal of a wrong directory, but not after the member has exited on its own directory.
+/// A member's data directory on a machine, and the processes that run on it. Like a supervisor, this class restarts a
+/// process that has crashed, or has exited because it was given a wrong directory. A member that exits on its correct
+/// directory stays down.
 /// </summary>
 internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 {
@@ -44,7 +45,8 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
     public DataDirectory OwnData { get; }
 
     /// <summary>
-    /// What is mounted in place of <see cref="OwnData"/>, or null. Set it only while the member is off.
+    /// The wrong data directory that is mounted in place of <see cref="OwnData"/>, or null. Set it only while the
+    /// member is off.
     /// </summary>
     public WrongDirectory? Wrong { get; set; }
 
@@ -145,14 +147,17 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
             Process!.Run(() => node.TryAsk(_run.Expect(onReply), request));
     }
 
-    /// <summary>The answer at this member's peer URL, or null.</summary>
+    /// <summary>
+    /// Returns what this member reports about itself to a starting peer, or null if the member does not answer.
+    /// </summary>
     public MemberReport? Report()
     {
         if (!IsUp)
             return _waiting?.Report();
         var status = Status!;
         var report = Gate!.Report();
-        // No higher term exists, so a majority could confirm this leader.
+        // A leader reports that it leads only if no member has a higher term. This stands in for confirmation by a
+        // majority.
         report.Leads = status.IsLeader && !Cluster.Remaining.Any(other => other.Status?.Term > status.Term);
         var active = status.Peers.Where(static peer => peer.RecentlyActive).Select(static peer => peer.Member.Value);
         if (report.Leads)
@@ -164,7 +169,8 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
 
     public void Prolong(RequestId request)
     {
-        // Only physical compactions and hashes are prolonged, and simulated clients request neither.
+        // The node lifts a call's timeout only for physical compactions and hashes, and simulated clients request
+        // neither.
     }
 
     public void Emit(in TraceEvent traceEvent)

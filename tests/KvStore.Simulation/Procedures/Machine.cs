@@ -8,7 +8,7 @@ namespace KvStore.Simulation;
 /// </summary>
 internal sealed class Machine(int number)
 {
-    /// <summary>The machines suffice for five voters and three non-voters.</summary>
+    /// <summary>The number of simulated machines: enough for five voters and three non-voters.</summary>
     public const int Count = 8;
 
     /// <summary>The machine's key in the <see cref="SimulatedNetwork"/>. It is not the ID of any member.</summary>
@@ -21,7 +21,10 @@ internal sealed class Machine(int number)
     /// <summary>The member whose data directory is on this machine; null if there is none.</summary>
     public InstalledMember? Member { get; set; }
 
-    /// <summary>A fenced directory without a log, in which the next added member starts; usually null.</summary>
+    /// <summary>
+    /// A wiped data directory that is marked as refused by the cluster; usually null. The next member that is added on
+    /// this machine starts in it.
+    /// </summary>
     public DataDirectory? RefusedEmptyDirectory { get; set; }
 
     public bool IsAt(IReadOnlyList<string> peerUrls) => peerUrls.SequenceEqual(PeerUrls);

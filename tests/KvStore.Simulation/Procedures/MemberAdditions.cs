@@ -5,8 +5,8 @@ namespace KvStore.Simulation;
 
 /// <summary>
 /// Adds machines to clusters as the manual says: remove a lost member at that address, add a learner, and start it with
-/// an empty data directory. Each step is repeated until it has worked. Nothing is added to a cluster without a history
-/// ID, because nobody could tell its new members from those of another such cluster.
+/// an empty data directory. Each step is repeated until it has worked. Additions wait until the cluster has chosen its
+/// random history ID, because only that ID tells apart clusters that were started with the same flags.
 /// </summary>
 internal sealed class MemberAdditions(ProcedureRun run)
 {

@@ -6,8 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The procedures that begin a new cluster from an old one's data: <c>member recover</c>, --force-new-cluster, and the
-/// restore of a snapshot or of the archive. Each calls the same code of Core as kvctl and the server do.
+/// The operator's procedures that begin a new cluster from an old one's data: <c>member recover</c>,
+/// --force-new-cluster, and the restore of a snapshot or of the archive. Each calls the same production code as kvctl
+/// and the server do.
 /// </summary>
 internal sealed class NewClusters(ProcedureRun run, MemberAdditions additions)
 {
@@ -45,7 +46,10 @@ internal sealed class NewClusters(ProcedureRun run, MemberAdditions additions)
         });
     }
 
-    /// <summary>After the delay, carries out one of the procedures on the member's machine.</summary>
+    /// <summary>
+    /// After the delay, begins a new cluster on the member's machine, by a random choice of recovery, restore or
+    /// --force-new-cluster.
+    /// </summary>
     public void BeginAfter(TimeSpan delay, InstalledMember member) => After(delay, () =>
         {
             if (!member.IsInstalled)
@@ -206,7 +210,10 @@ internal sealed class NewClusters(ProcedureRun run, MemberAdditions additions)
     private List<Machine> MachinesOf(IEnumerable<Member> members) =>
         [.. members.Select(member => run.Machines.First(machine => machine.IsAt(member.PeerUrls)))];
 
-    /// <summary>Adds up to two machines, of which some still have a member of an older cluster.</summary>
+    /// <summary>
+    /// Adds members to the cluster on up to two more machines. Such a machine may still host a member of an older
+    /// cluster.
+    /// </summary>
     private void Grow(TrueCluster cluster, List<Machine> founders)
     {
         var others = run
@@ -217,7 +224,8 @@ internal sealed class NewClusters(ProcedureRun run, MemberAdditions additions)
     }
 
     /// <summary>
-    /// Only the first procedure may skip the revision bump: two restores to the same revision are indistinguishable.
+    /// Returns the amount by which the next restore or recovery bumps the revision. Only the first bump may be zero,
+    /// because two restores to the same revision are indistinguishable.
     /// </summary>
     private long NextBump() => _bumps++ == 0 && World.Chance.Chance(1, 3) ? 0 : 1_000_000L << (2 * _bumps);
 }

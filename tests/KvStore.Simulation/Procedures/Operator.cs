@@ -3,8 +3,9 @@ using KvStore.Node;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Founds the first cluster, and then carries out procedures at random moments: as a drill, while a site is cut off, or
-/// after a disaster. The operator does not check first whether the old cluster still works.
+/// A simulated operator, who founds the first cluster, and then recovers, restores or replaces members at random
+/// moments: as a drill, while a site is cut off, or after a disaster. The operator does not check first whether the old
+/// cluster still works.
 /// </summary>
 internal sealed class Operator
 {
@@ -43,14 +44,17 @@ internal sealed class Operator
             _additions.Add(cluster, machine, World.Chance.Chance(2, 3) ? AddedRole.Replica : AddedRole.Learner);
     }
 
-    /// <summary>Plans the procedures, and the backups for them, for the given time from now.</summary>
+    /// <summary>
+    /// Schedules the operator's actions, and the snapshots that restores need, at random moments within the given time.
+    /// </summary>
     public void Schedule(TimeSpan time)
     {
         _newClusters.SaveSnapshot();
         World.After(World.Between(TimeSpan.Zero, time), _newClusters.SaveSnapshot);
         for (var left = 1 + World.Chance.Below(ProceduresMax); left > 0; left--)
             World.After(World.Between(TimeSpan.Zero, time), CarryOutOne);
-        // A new member lacks the changes that wait for the archive, so runs with an archive replace more members.
+        // Runs with a backup archive replace more members, to test new members that lack the changes which are not yet
+        // archived.
         if (_run.Archive is not null && World.Chance.Chance(1, 2))
             World.After(World.Between(time / 2, time), ReplaceAny);
     }
@@ -90,7 +94,8 @@ internal sealed class Operator
 
     private void Remove(InstalledMember member)
     {
-        // A learner that awaits its promotion stays: it might be a voter by the time of its removal.
+        // Remove only learners without automatic promotion. Any other learner might be a voter by the time of its
+        // removal.
         if (
             !member.Cluster.Listed.Any(listed =>
                 listed.Id == member.Id && listed is { IsLearner: true, AutoPromote: false }

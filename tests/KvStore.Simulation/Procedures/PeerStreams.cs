@@ -133,7 +133,7 @@ internal sealed class PeerStreams : IPeerNetwork, IPeerInbox
     }
 
     /// <summary>
-    /// Opens a stream. If the link has one already, this is a probe, which is checked in the same way.
+    /// Opens a stream to a peer. If a stream is open already, the same handshake serves as a periodic probe.
     /// </summary>
     private void Dial(Link link)
     {

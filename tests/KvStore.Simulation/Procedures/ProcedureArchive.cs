@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The archive of a <see cref="ProcedureRun"/>. All clusters write to one faulty store, which is often away while the
-/// procedures happen. <see cref="HeldChanges"/> judges what the archive has in the end.
+/// The backup archive of a <see cref="ProcedureRun"/>. All clusters write to one faulty object store, which is often
+/// unavailable during recoveries and restores. <see cref="HeldChanges"/> checks the archive's final content.
 /// </summary>
 internal sealed class ProcedureArchive
 {
@@ -29,13 +29,15 @@ internal sealed class ProcedureArchive
         _options = new ArchiveOptions
         {
             RingBytes = 1 << (int)chance.Between(12, 15),
-            // In a fifth of the runs, an outage fills the queues.
+            // In a fifth of the runs, the members' upload queues are so small that an outage of the object store fills
+            // them.
             QueueDiskBytesMax = chance.Chance(1, 5) ? 1 << 10 : 1 << 20,
             LogSegmentBytes = run.Options.Wal.SegmentBytes,
             Retention = TimeSpan.Zero,
             PollInterval = TimeSpan.FromMilliseconds(150),
             CheckInterval = TimeSpan.FromSeconds(1),
-            // Longer than the faults last, so that a member never gives up on a member that still exists.
+            // How long a member asks its peers for missing changes before it leaves a gap in the archive. This outlasts
+            // the faults, so a member never gives up on a peer that still exists.
             GapTimeout = 2 * ProcedureRun.FaultTime,
             FullStoreBackoffMax = TimeSpan.FromSeconds(2),
             UpkeepInterval = TimeSpan.FromSeconds(chance.Between(4, 20)),
@@ -64,7 +66,8 @@ internal sealed class ProcedureArchive
         _isDown = false;
         _store.CapacityBytes = long.MaxValue;
         SetFaults();
-        // Members notice the store's return at different times, so a member that lacks changes is sometimes first.
+        // Let the members resume their uploads at different times, so that a member that lacks changes sometimes
+        // reaches the object store first.
         foreach (var (archiver, _) in _members.Values)
             archiver.HangsUntil = World.Now + TimeSpan.FromSeconds(World.Chance.Chance(2, 3) ? 3 : 0);
     }

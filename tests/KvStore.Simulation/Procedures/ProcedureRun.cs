@@ -7,12 +7,12 @@ namespace KvStore.Simulation;
 
 /// <summary>
 /// One short run in which an operator recovers, restores and replaces members while the usual faults happen. Then all
-/// links heal and all remaining members start, so that clusters with one past meet. Each cluster that still has a
-/// majority must serve, with every acknowledged write in it.
+/// links heal and all remaining members start, so that clusters that descend from the same data contact each other.
+/// Each cluster that still has a majority must serve, with every acknowledged write in it.
 /// </summary>
 public sealed class ProcedureRun
 {
-    /// <summary>The token with which the first cluster is founded.</summary>
+    /// <summary>The --initial-cluster-token of the run's first cluster.</summary>
     internal const string FirstToken = "first";
 
     internal static readonly TimeSpan FaultTime = TimeSpan.FromSeconds(10);
@@ -26,17 +26,17 @@ public sealed class ProcedureRun
     private static readonly TimeSpan _meetingTime = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// A lost cluster's replica may serve for seven election timeouts after the links heal: two until its leader steps
-    /// down, two until it forgets that leader, and three while an election could still succeed. This is the part of
-    /// that time which exceeds <see cref="_meetingTime"/>.
+    /// A read replica whose cluster has lost its majority may still serve for seven election timeouts after the links
+    /// heal: two until its leader steps down, two until it forgets that leader, and three while an election could still
+    /// succeed. This is the part of that time which exceeds <see cref="_meetingTime"/>.
     /// </summary>
     private static readonly TimeSpan _stragglerGrace = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan _livenessLimit = TimeSpan.FromSeconds(90);
 
     /// <summary>
-    /// How often the conditions at the end are evaluated. To evaluate them after each event would take most of the
-    /// run's processor time.
+    /// How often the end of a run polls for conditions such as convergence. To evaluate them after each event would
+    /// take most of the run's processor time.
     /// </summary>
     private static readonly TimeSpan _lookInterval = TimeSpan.FromMilliseconds(100);
 
@@ -96,7 +96,10 @@ public sealed class ProcedureRun
     public static RunResult RunWithArchive(ulong seed, TextWriter? lines = null) =>
         new ProcedureRun(seed, lines, hasArchive: true, hasDirectoryFaults: false).RunAll();
 
-    /// <summary>Members get wrong directories, and the operator begins no new cluster.</summary>
+    /// <summary>
+    /// Runs a seed in which members are started on wrong data directories, such as wiped or swapped ones. No cluster is
+    /// recovered or restored.
+    /// </summary>
     public static RunResult RunWithWrongDirectories(ulong seed, TextWriter? lines = null) =>
         new ProcedureRun(seed, lines, hasArchive: false, hasDirectoryFaults: true).RunAll();
 
@@ -178,7 +181,8 @@ public sealed class ProcedureRun
         Directories?.Strangers.Found();
         _operator.Found();
         _writes.Begin();
-        // In some runs, faults and procedures begin before the cluster has a leader or a history ID.
+        // Usually give the cluster time to form. In the other runs, faults and operator actions begin before the first
+        // election.
         if (World.Chance.Chance(7, 8))
             World.RunUntil(World.Now + _setUpTime);
         BeginFaults();
@@ -244,7 +248,7 @@ public sealed class ProcedureRun
 
     private void HangOne()
     {
-        // The Consensus lane never hangs here, because it publishes the member's status, which the checks rely on.
+        // The consensus thread never hangs here, because it publishes the member's status, which the checks rely on.
         if (AnyMember()?.Process is { } process && Hang.Any(World.Chance) is { Lanes: [not "consensus", ..] } hang)
             hang.Begin(process, World.Between(TimeSpan.FromSeconds(1), FaultTime));
     }
@@ -296,8 +300,8 @@ public sealed class ProcedureRun
     }
 
     /// <summary>
-    /// True if the cluster has a history ID. Until then, asks the leader to remove a lost member, as the archive's
-    /// status advises an operator to do.
+    /// True if the cluster has chosen its history ID, the random ID of its incarnation. A lost member can block that
+    /// choice, so this asks the leader to remove such a member, as the archive's status advises an operator to do.
     /// </summary>
     private bool HasHistoryOrRemovesLostMember(TrueCluster cluster)
     {

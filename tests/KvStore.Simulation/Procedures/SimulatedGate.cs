@@ -9,12 +9,13 @@ using KvStore.Protocol.Starts;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Connects one process's <see cref="Acquaintances"/> to its identity file and its transport, as the server's
-/// HistoryGate does with locks and threads.
+/// Decides which peers one simulated process admits. It connects <see cref="Acquaintances"/>, which verifies the
+/// identity of peers, to the identity file and the transport. This is the single-threaded counterpart of the server's
+/// HistoryGate.
 /// </summary>
 internal sealed class SimulatedGate
 {
-    // The timeout and the two intervals below match the real server's.
+    // This limit, and the save and propose intervals below, have the same values as in the real server.
     private const int ElectionTimeoutsMax = 3;
     private static readonly TimeSpan _saveInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _proposeInterval = TimeSpan.FromSeconds(1);
@@ -55,7 +56,10 @@ internal sealed class SimulatedGate
 
     public Introduction Introduce() => _known.Introduce(_node.Status);
 
-    /// <summary><paramref name="isDismissed"/> is true if the node has told its transport to drop the sender.</summary>
+    /// <summary>
+    /// Decides whether to accept a peer's stream. <paramref name="isDismissed"/> is true if the node has told its
+    /// transport to drop that peer.
+    /// </summary>
     public PeerRefusal Admit(Handshake handshake, bool isDismissed)
     {
         var status = _node.Status;
@@ -75,7 +79,10 @@ internal sealed class SimulatedGate
         return isDismissed || isLeaving ? PeerRefusal.Removed : PeerRefusal.None;
     }
 
-    /// <summary>Only a refusal of this member's directory comes with an introduction.</summary>
+    /// <summary>
+    /// Handles a peer's answer to a handshake. The introduction (what the peer knows of the members' data directories)
+    /// is set only if the peer refuses this member's directory.
+    /// </summary>
     public void OnAnswer(MemberId peer, PeerRefusal refusal, Introduction? introduction)
     {
         _known.OnAnswer(peer, refusal);
@@ -104,7 +111,8 @@ internal sealed class SimulatedGate
     }
 
     /// <summary>
-    /// Halts a fenced node. If the fence cannot be stored, the process crashes, which does not count as a refusal.
+    /// If the node's data directory was found to be wrong, halts the node and writes that verdict (the fence) to disk.
+    /// If the write fails, the process counts as crashed, not as refused.
     /// </summary>
     private void HaltIfFenced()
     {

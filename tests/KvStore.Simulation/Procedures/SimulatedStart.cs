@@ -7,7 +7,8 @@ using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Gathers the facts for <see cref="StartRules"/> in one process without a log, as the server's EmptyStart does.
+/// Simulates the start of a member that has no log. Like the server's EmptyStart, it queries the peers, so that
+/// <see cref="StartRules"/> can decide whether the member founds a cluster, joins, waits or is refused.
 /// </summary>
 internal sealed class SimulatedStart(ProcedureRun run, InstalledMember member, BootstrapPlan plan)
 {
@@ -24,7 +25,10 @@ internal sealed class SimulatedStart(ProcedureRun run, InstalledMember member, B
             _ => InitialState.Existing,
         };
 
-    /// <summary>The answers at the addresses of the members, and of those that the answers list.</summary>
+    /// <summary>
+    /// Asks for a report at each of the given peer addresses, and then at the addresses of all members that those
+    /// reports list.
+    /// </summary>
     public static List<AskedPeer> Survey(ProcedureRun run, Machine asker, IEnumerable<IReadOnlyList<string>> addresses)
     {
         var peers = new List<AskedPeer>();
@@ -44,7 +48,10 @@ internal sealed class SimulatedStart(ProcedureRun run, InstalledMember member, B
         return peers;
     }
 
-    /// <summary>Null for a process that does not listen while it waits.</summary>
+    /// <summary>
+    /// Returns what this member reports to peers while it waits to start. With --initial-cluster-state=existing it does
+    /// not listen yet, so the result is null.
+    /// </summary>
     public MemberReport? Report()
     {
         if (State == InitialState.Existing)
@@ -63,7 +70,8 @@ internal sealed class SimulatedStart(ProcedureRun run, InstalledMember member, B
     {
         var now = run.World.Now;
         var directory = new DirectoryFence(member.Data.Disk, run.Options);
-        // The operator keeps the flags of an added member current.
+        // For a member that was added later, assume that the operator keeps --initial-cluster equal to the current
+        // member list.
         var listed = plan.IsFounder ? plan.Members : member.Cluster.Listed;
         var witnesses = (directory.StoredWithoutLog?.Witnesses ?? []).Select(static address => address.Split(','));
         var peers = Survey(run, member.Machine, [.. listed.Select(static other => other.PeerUrls), .. witnesses]);

@@ -1,8 +1,8 @@
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The members of an earlier cluster on the founders' machines, which return for a while in place of the present
-/// members. With the same token, they have the same cluster ID and member IDs.
+/// The members of an earlier, unrelated cluster that ran on the same machines. They come back for a while in place of
+/// the present members. If both clusters used the same cluster token, they have the same cluster ID and member IDs.
 /// </summary>
 internal sealed class Strangers(ProcedureRun run)
 {
@@ -11,7 +11,10 @@ internal sealed class Strangers(ProcedureRun run)
 
     private SimulatedWorld World => run.World;
 
-    /// <summary>In half of the runs, runs the earlier cluster until it has a history ID, and stops it.</summary>
+    /// <summary>
+    /// In half of the runs, founds an unrelated cluster before the cluster under test. That cluster is stopped once it
+    /// has chosen the random ID that distinguishes it (its history ID).
+    /// </summary>
     public void Found()
     {
         if (World.Chance.Chance(1, 2))
@@ -38,8 +41,8 @@ internal sealed class Strangers(ProcedureRun run)
     public bool Contains(InstalledMember member) => _members.Contains(member);
 
     /// <summary>
-    /// Does nothing while a founder lacks its history ID, because that founder could not tell its cluster from the
-    /// strangers' (ADR 0039).
+    /// Runs a member of an unrelated cluster at this member's address for a while. Does nothing until all founding
+    /// members know their cluster's random history ID, which they need to tell the two clusters apart (ADR 0039).
     /// </summary>
     public void Displace(InstalledMember member, TimeSpan time)
     {

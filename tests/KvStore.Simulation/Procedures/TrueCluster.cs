@@ -6,8 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The members that were founded, recovered or restored together, and those added to them. The checks take this from
-/// what the operator did, never from IDs: two such clusters may have the same cluster ID and the same member IDs.
+/// The ground truth about one cluster: the members that were founded, recovered or restored together, and those added
+/// to them. Membership follows from what the operator did, never from IDs: two such clusters may have the same cluster
+/// ID and the same member IDs.
 /// </summary>
 internal sealed class TrueCluster(SimulatedWorld world, string name, IEnumerable<AcknowledgedWrite> inherited)
 {
@@ -27,17 +28,22 @@ internal sealed class TrueCluster(SimulatedWorld world, string name, IEnumerable
     public Instant LastServed { get; set; }
 
     /// <summary>
-    /// The highest revision from which a successor continues. It may include entries that were never committed, and the
-    /// archive then takes this cluster's history for incomplete until the cluster has reached that revision too.
+    /// The highest revision at which a new cluster was forked from a member's data. That data may include uncommitted
+    /// entries. The archive then considers this cluster's backup incomplete until this cluster reaches the same
+    /// revision.
     /// </summary>
     public Revision HighestBranch { get; private set; }
 
-    /// <summary>The ID that the members have chosen for their history; zero until one of them knows it.</summary>
+    /// <summary>
+    /// The history ID: the random ID that the members choose for this incarnation of the cluster. Zero until a member
+    /// knows it.
+    /// </summary>
     public ulong History { get; private set; }
 
     /// <summary>
-    /// A lost member that may keep the cluster from getting a history ID, or null. A leader that has restarted before
-    /// there was an ID proposes one only after it has heard from all members (ADR 0039).
+    /// A lost member that may keep the cluster from choosing its history ID (the random ID of its incarnation), or
+    /// null. A leader that restarted before the ID was chosen proposes an ID only after it has heard from all members
+    /// (ADR 0039).
     /// </summary>
     public Member? AwaitedForHistory =>
         History == 0 ? Listed.FirstOrDefault(listed => Remaining.All(member => member.Id != listed.Id)) : null;
@@ -55,7 +61,7 @@ internal sealed class TrueCluster(SimulatedWorld world, string name, IEnumerable
 
     /// <summary>
     /// True if the remaining members can elect a leader. A member may not know yet of the last change of the voters, so
-    /// they must be a majority of each member's own list too.
+    /// the remaining members must also be a majority in each voter's own member list.
     /// </summary>
     public bool HasMajority =>
         IsMajorityOf(Listed)
@@ -138,7 +144,8 @@ internal sealed class TrueCluster(SimulatedWorld world, string name, IEnumerable
         $"{name}, {(HasMajority ? "with" : "without")} a majority: {string.Join(", ", Remaining.Select(static member => member.Describe()))}";
 
     /// <summary>
-    /// A member that was removed before it had joined may know neither its history ID nor whom to dial.
+    /// A member can learn of its removal only if it knows the leader and the cluster's random history ID. A member that
+    /// was removed before it had joined may know neither.
     /// </summary>
     private static bool CanHearOfRemoval(InstalledMember member, MemberId leader) =>
         member.Gate is { History: > 0 } && member.Status!.Members.Any(known => known.Id == leader);

@@ -7,11 +7,12 @@ internal sealed class WrongDirectory(WrongKind kind, DataDirectory data)
 
     public DataDirectory Data => data;
 
-    /// <summary>How many processes have exited because of this directory.</summary>
+    /// <summary>How many processes have exited because this data directory was detected as wrong.</summary>
     public int Refusals { get; set; }
 
     /// <summary>
-    /// True while a process cannot know that the directory is wrong, because only a peer can tell it.
+    /// True if a process may still run on this data directory: it is rolled back or wiped, which only a peer can
+    /// detect, and no peer has refused it yet.
     /// </summary>
     public bool MayRun => Refusals == 0 && kind is WrongKind.RolledBack or WrongKind.Wiped;
 }

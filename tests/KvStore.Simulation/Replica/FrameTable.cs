@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Replaces the peer codec for replicas: each message stays in a table, and a frame carries only its index and a
-/// checksum. The real codec has its own tests; here a damaged frame only has to be detected.
+/// Replaces the peer codec in the simulation of Raft alone: each message stays in a table, and a frame carries only its
+/// index and a checksum. The real codec has its own tests; here a damaged frame only has to be detected.
 /// </summary>
 internal sealed class FrameTable
 {

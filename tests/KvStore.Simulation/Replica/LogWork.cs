@@ -3,7 +3,7 @@ using KvStore.Raft;
 
 namespace KvStore.Simulation;
 
-/// <summary>A message to a replica's Log lane.</summary>
+/// <summary>A task for the simulated thread that writes a RaftReplica's write-ahead log.</summary>
 internal abstract record LogWork
 {
     public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark? Mark)

@@ -6,8 +6,8 @@ using KvStore.Wal;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One process of a minimal member: only consensus, log and disk, on two lanes. It is cheap enough for thousands of
-/// seeds, and finds bugs between raft and the log that raft's scripted tests cannot.
+/// One process of a minimal member: only consensus, log and disk, on two simulated threads. It is cheap enough for
+/// thousands of seeds, and finds bugs between raft and the log that raft's scripted tests cannot.
 /// </summary>
 internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
 {
@@ -86,8 +86,8 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
     public bool TryPost(ReplicaMessage message) => _consensus.TryPost(message);
 
     /// <summary>
-    /// Posts a message from the replica's own lanes, retrying while the inbox is full. Only clients and peers are
-    /// refused.
+    /// Posts an internal message to the consensus thread, retrying while its inbox is full. Only messages of clients
+    /// and peers may be dropped.
     /// </summary>
     public void MustPost(ReplicaMessage message)
     {
@@ -242,7 +242,8 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
             return;
         _snapshots.Save(_state.Save());
         _snapshotIndex = _state.Applied;
-        // The snapshot mark goes through the Log lane, so that it follows the entries that are still queued there.
+        // Record the snapshot's index in the WAL through the log thread's queue, so that the record follows the entries
+        // that are still queued.
         _log.TryPost(new LogWork.Start(_state.Mark(_raft.Membership), RemovePrefix: true));
         if (_snapshotIndex.Value > _options.KeptEntries)
             _raft.CompactLog(new LogIndex(_snapshotIndex.Value - _options.KeptEntries));
@@ -299,8 +300,8 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
         );
     }
 
-    // When the state is ahead of the log (a crash between installing a snapshot and marking it in the log), the state
-    // wins.
+    // Builds Raft's state after a restart. The state machine is ahead of the log if the process crashed between
+    // installing a snapshot and recording it in the log. The log then continues from that snapshot.
     private RaftState Restored(WriteAheadLog log, DurableLog durable, WalRecovery recovered, Membership membership)
     {
         var snapshot = _state.Mark(membership);

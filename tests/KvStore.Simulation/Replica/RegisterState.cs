@@ -17,7 +17,7 @@ internal sealed class RegisterState
     public Term AppliedTerm { get; private set; }
 
     /// <summary>
-    /// The initial state of founding members. Their common first entry, which is never sent, is already applied.
+    /// The initial state of founding members. They all start with entry 1 applied, so that entry is never replicated.
     /// </summary>
     public static RegisterState Founding() => new() { Applied = new LogIndex(1), AppliedTerm = new Term(1) };
 

@@ -4,7 +4,8 @@ using KvStore.Wal;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A replica's Log lane: writes a batch, syncs once, and then sends the messages that waited for the sync.
+/// The simulated thread that owns a replica's write-ahead log. It writes a batch, syncs once, and then sends the
+/// messages that waited for the sync.
 /// </summary>
 internal sealed class ReplicaLogLane(RaftReplica replica, WriteAheadLog log, DurableLog durable) : ILaneHandler<LogWork>
 {

@@ -3,7 +3,7 @@ using KvStore.Raft;
 
 namespace KvStore.Simulation;
 
-/// <summary>A message to a replica's Consensus lane.</summary>
+/// <summary>A message to the simulated thread that runs a RaftReplica's consensus.</summary>
 internal abstract record ReplicaMessage
 {
     public sealed record Tick : ReplicaMessage;

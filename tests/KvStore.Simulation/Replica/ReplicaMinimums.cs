@@ -1,6 +1,8 @@
 namespace KvStore.Simulation;
 
-/// <summary>The minimum coverage of a hundred seeds of consensus, log and disk.</summary>
+/// <summary>
+/// The cases that must occur in a hundred seeds of ReplicaRun, the simulation of only consensus, log and disk.
+/// </summary>
 public static class ReplicaMinimums
 {
     private const int AnsweredPerSeed = 500;

@@ -5,7 +5,7 @@ namespace KvStore.Simulation;
 
 /// <summary>
 /// An ordered store in memory that tracks which batches are flushed. Reads on any thread see the last written state. A
-/// crash of the provider closes the store.
+/// simulated crash closes the store.
 /// </summary>
 public sealed class SimulatedStore : IOrderedStore
 {

@@ -15,7 +15,9 @@ public sealed record FaultPlan
 
     public NetworkFaults Network { get; private init; } = NetworkFaults.None;
 
-    /// <summary>The mean time between two faults of a class, here and below. Null turns the class off.</summary>
+    /// <summary>
+    /// The mean time between two crashes, or null for none. The other intervals below work the same way.
+    /// </summary>
     public TimeSpan? CrashEvery { get; private init; }
 
     public TimeSpan? DiskFaultEvery { get; private init; }

@@ -10,8 +10,9 @@ public sealed record NetworkFaults
     public int DuplicatedPerMille { get; init; }
 
     /// <summary>
-    /// If true, frames of the Log channel are duplicated too. Runs of whole members turn this off, because a duplicated
-    /// forwarded proposal would be applied twice. The real transport never duplicates a frame.
+    /// If true, messages on the channel for log entries are duplicated too. Simulations of complete nodes turn this
+    /// off, because a duplicated forwarded proposal would be applied twice. The real transport never duplicates a
+    /// frame.
     /// </summary>
     public bool DuplicatesLogFrames { get; init; } = true;
 

@@ -3,7 +3,8 @@ using KvStore.Platform;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A simulated lane. Each batch runs as one action of the world, some time after its first message was posted.
+/// Simulates a lane: a bounded message queue with one consumer thread. Each batch of messages runs as one event of the
+/// simulation, some time after its first message was posted.
 /// </summary>
 internal sealed class SimulatedLane<TMessage> : ILane<TMessage>, ISimulatedLane
 {

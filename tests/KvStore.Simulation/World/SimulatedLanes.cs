@@ -2,7 +2,7 @@ using KvStore.Platform;
 
 namespace KvStore.Simulation;
 
-/// <summary>The lanes of one process.</summary>
+/// <summary>Creates the lanes (message queues with one consumer thread each) of one simulated process.</summary>
 public sealed class SimulatedLanes : ILaneFactory
 {
     private readonly SimulatedProcess _process;

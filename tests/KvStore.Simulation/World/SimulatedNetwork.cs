@@ -213,8 +213,8 @@ public sealed class SimulatedNetwork
         }
 
         /// <summary>
-        /// Like the real transport, refuses removed members and answers unknown members at the addresses they give. A
-        /// lagging member has no other way to reach a leader that joined later.
+        /// Like the real transport, refuses removed members and accepts an unknown sender as a new peer. A lagging
+        /// member has no other way to reach a leader that joined later.
         /// </summary>
         public bool Admits(MemberId sender)
         {

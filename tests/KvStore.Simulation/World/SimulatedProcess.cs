@@ -37,18 +37,21 @@ public sealed class SimulatedProcess
 
     public Instant Now => new(_clockStart + (long)(World.Now.Ticks * _clockRate));
 
-    /// <summary>Time a lane needs for its next batch, by the lane's name.</summary>
+    /// <summary>Returns the time that the named lane (worker thread) needs for its next batch of messages.</summary>
     public Func<string, TimeSpan> LaneDelay { get; set; } = static _ => TimeSpan.FromMicroseconds(50);
 
     /// <summary>
-    /// Overrides a lane's capacity, given its name and its requested capacity. Small values make refusals common.
+    /// Overrides the queue capacity of a lane (worker thread), given its name and its requested capacity. Small values
+    /// make full queues common.
     /// </summary>
     public Func<string, int, int> LaneCapacity { get; set; } = static (_, capacity) => capacity;
 
     /// <summary>Suspends the whole process for the given time, like SIGSTOP or a stalled machine.</summary>
     public void Pause(TimeSpan span) => _pausedUntil = World.Now + span;
 
-    /// <summary>Stalls the lanes for the given time, like hanging file I/O. Replaces any earlier hang.</summary>
+    /// <summary>
+    /// Stalls the named lanes (worker threads) for the given time, like hanging file I/O. Replaces any earlier hang.
+    /// </summary>
     public void Hang(TimeSpan span, params ReadOnlySpan<string> lanes)
     {
         Resume();
@@ -72,7 +75,9 @@ public sealed class SimulatedProcess
         _hanging.Clear();
     }
 
-    /// <summary>If the lane hangs, defers the batch until the lane resumes, and returns true.</summary>
+    /// <summary>
+    /// If the named lane (worker thread) hangs, defers its batch of messages until the lane resumes, and returns true.
+    /// </summary>
     public bool TryPutOff(string lane, Action batch)
     {
         if (!_hanging.TryGetValue(lane, out var waiting))

@@ -3,7 +3,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>Events of Core become lines of the transcript.</summary>
+/// <summary>Counts a member's trace events, and writes each event to the simulation's transcript.</summary>
 public sealed class WorldTrace(SimulatedWorld world, MemberId member) : ITraceSink
 {
     public void Emit(in TraceEvent traceEvent)
