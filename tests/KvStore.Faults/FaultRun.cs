@@ -100,7 +100,10 @@ internal sealed class FaultRun : IAsyncDisposable
         await witness.CatchUpAsync();
     }
 
-    /// <summary>Starts each client library on each route, and the .NET client also behind the load balancer.</summary>
+    /// <summary>
+    /// Starts the workload with each client library on each route: direct, through faulty TCP relays, and through the
+    /// gRPC proxy. The .NET client also runs through the load balancer.
+    /// </summary>
     private async Task<List<Task>> StartApplicationsAsync(WitnessClient witness, Prng chance)
     {
         (string Name, string[] Endpoints)[] routes =
@@ -169,7 +172,10 @@ internal sealed class FaultRun : IAsyncDisposable
         }
     }
 
-    /// <summary>On a busy machine, a short run goes on until each client has had each kind of answer.</summary>
+    /// <summary>
+    /// Waits until each client has had an answer to each kind of call, and the run has enough answers in total. A busy
+    /// machine may need this extra time.
+    /// </summary>
     private async Task UntilEnoughWasDoneAsync()
     {
         foreach (var application in _applications)

@@ -1,6 +1,8 @@
 namespace KvStore.Faults;
 
-/// <summary>The cases that the checker counts, to show that its rules had something to judge.</summary>
+/// <summary>
+/// The names of the situations that the history checker counts, to show that a run has exercised its rules.
+/// </summary>
 internal static class Cases
 {
     public const string PastRead = "reads in the past";

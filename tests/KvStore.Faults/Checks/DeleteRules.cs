@@ -5,8 +5,9 @@ using KvStore.Simulation;
 namespace KvStore.Faults;
 
 /// <summary>
-/// Checks that each deletion of a shared key belongs to a distinct call. A delete carries no value, so a deletion that
-/// no answer claims is matched with the oldest unanswered delete of its key.
+/// Checks that each deletion of a key under "shared/" was caused by a distinct call. A delete carries no value that
+/// identifies its call. So a deletion whose revision is in no response is attributed to the oldest unanswered delete of
+/// its key.
 /// </summary>
 internal sealed class DeleteRules(EventHistory events, ReadRules reads, Evidence evidence)
 {

@@ -24,7 +24,8 @@ internal sealed class Evidence : IVerdict
     }
 
     /// <summary>
-    /// Adds an entry and the other entries of its call. For a watch, adds only the entry and the request.
+    /// Adds a history entry to the evidence for a failure, with the other entries of its call. For a watch, adds only
+    /// the entry and the request.
     /// </summary>
     public void Add(Entry? entry)
     {
@@ -34,7 +35,10 @@ internal sealed class Evidence : IVerdict
         _calls.Add(entry.Call);
     }
 
-    /// <summary>Adds the witness's event of a change, and the call that wrote it.</summary>
+    /// <summary>
+    /// Adds a change to the evidence for a failure: the watch event that reported the change, and the call that wrote
+    /// it.
+    /// </summary>
     public void Add(EventHistory.Change? change)
     {
         if (change is null)
@@ -47,7 +51,10 @@ internal sealed class Evidence : IVerdict
 
     public void Sometimes(string path) => Reached[path] = Reached.GetValueOrDefault(path) + 1;
 
-    /// <summary>Picks the evidence from the history, with the latest note before each entry.</summary>
+    /// <summary>
+    /// Returns the history entries that show the failure. Each is preceded by the latest note on what the run did to
+    /// the cluster, such as a fault.
+    /// </summary>
     public IEnumerable<Entry> Select(IEnumerable<Entry> history)
     {
         Entry? note = null;

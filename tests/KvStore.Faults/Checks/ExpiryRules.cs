@@ -5,9 +5,9 @@ using KvStore.Simulation;
 namespace KvStore.Faults;
 
 /// <summary>
-/// A key that was put with a time to live exists for at least that time, also if the put had no answer, and also if an
-/// earlier put of the key expires meanwhile. The time counts from the start of the call until the witness sees the
-/// deletion, so a slow machine cannot break the rule.
+/// Checks that a key that was put with a time to live exists for at least that time, also if the put had no answer, and
+/// also if an earlier put of the key expires meanwhile. The time counts from the start of the call until the client
+/// that watches all keys sees the deletion, so a slow machine cannot break the rule.
 /// </summary>
 internal sealed class ExpiryRules(EventHistory events, Evidence evidence)
 {

@@ -233,7 +233,8 @@ internal sealed class HistoryChecker
 
     private void OnWatchResponse(Entry entry, WatchResponse response)
     {
-        // Skip creations and refusals: each watch request names its start revision, and a member may refuse a watch.
+        // Skip responses that only confirm or refuse a watch. The start revision is known from the request, and a
+        // member is allowed to refuse a watch.
         if (response.CompactRevision == 0 && (response.Created || response.Canceled))
             return;
         var at = response.Events.Count > 0 ? new Revision(response.Events[^1].Kv.ModRevision) : RevisionOf(entry);

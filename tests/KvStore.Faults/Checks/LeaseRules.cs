@@ -6,8 +6,8 @@ namespace KvStore.Faults;
 
 /// <summary>
 /// Checks that a lease's keys are deleted together and permanently and, unless the lease is revoked, not before its TTL
-/// has passed. The time counts from the start of the grant or renewal until the witness's watch sees the deletion, so a
-/// slow machine cannot break the rule.
+/// has passed. The time counts from the start of the grant or renewal until the client that watches all keys sees the
+/// deletion, so a slow machine cannot break the rule.
 /// </summary>
 internal sealed class LeaseRules(EventHistory events, Evidence evidence)
 {

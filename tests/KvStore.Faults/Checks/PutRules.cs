@@ -5,9 +5,9 @@ using KvStore.Simulation;
 namespace KvStore.Faults;
 
 /// <summary>
-/// The rules for puts, alone or in a transaction with one comparison. Each value names its call, so these hold with or
-/// without an answer: a put takes effect at most once, after it was asked, and only if its comparison holds. A put
-/// under a lock takes effect only while its holder is the first in the lock's queue.
+/// The rules for puts, alone or in a transaction with one comparison. Each value contains the number of the call that
+/// wrote it, so the rules also cover unanswered calls: a put takes effect at most once, after it was sent, and only if
+/// its comparison holds. A put under a lock takes effect only while its holder is the first in the lock's queue.
 /// </summary>
 internal sealed class PutRules(EventHistory events, RevisionHistory order, ReadRules reads, Evidence evidence)
 {
@@ -15,7 +15,7 @@ internal sealed class PutRules(EventHistory events, RevisionHistory order, ReadR
     private readonly Dictionary<string, int> _keyNumbers = [];
     private readonly HashSet<long> _unasked = [];
 
-    /// <summary>Finds the call of each put that happened.</summary>
+    /// <summary>Maps each put that took effect to the call that sent it.</summary>
     public void IndexChanges()
     {
         for (var position = 0; events.At(position) is { } change; position++)
@@ -69,7 +69,7 @@ internal sealed class PutRules(EventHistory events, RevisionHistory order, ReadR
         evidence.Add(events.At(events.PositionOf(at)));
         events.MustContain(at, key, isDelete: false);
         order.OnWritten(NumberOf(key), at, (ulong)call.Asked.Call);
-        // A put with a time to live does not return the previous entry.
+        // Check prev_kv, except for the .NET client's put with a time to live, which does not return it.
         if (call.Asked.Method != Method.ExpiringPut)
             reads.MustShow(key, "", new Revision(at.Value - 1), response.PrevKv is null ? [] : [response.PrevKv]);
     }

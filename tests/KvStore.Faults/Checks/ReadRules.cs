@@ -8,7 +8,8 @@ namespace KvStore.Faults;
 
 /// <summary>
 /// Checks that a read shows exactly the state of its revision, and that errors about compacted or future revisions are
-/// true. Each state of a local copy is checked like a read, and one client's copies must never go back in time.
+/// true. Each state of a LocalCopy (a client's cache of a prefix) is checked like a read, and one client's copies must
+/// never go back in time.
 /// </summary>
 internal sealed class ReadRules(EventHistory events, Evidence evidence)
 {

@@ -5,8 +5,9 @@ using KvStore.Simulation;
 namespace KvStore.Faults;
 
 /// <summary>
-/// <c>TryLockAsync</c> gives a lock only to a key that was the first in the lock's queue. It gives up only if a key has
-/// entered the queue behind another key during the call.
+/// Checks <c>TryLockAsync</c>. As in etcd, the contenders for a lock queue up as keys under its prefix. A call may get
+/// the lock only if its key was first in that queue. It may give up only if some key was queued behind another during
+/// the call.
 /// </summary>
 internal sealed class TryLockRules(EventHistory events, Evidence evidence)
 {

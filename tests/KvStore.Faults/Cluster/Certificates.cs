@@ -17,7 +17,7 @@ internal static class Certificates
         await TestCertificates.MakeAsync(Folder, "ca");
         await TestCertificates.MakeAsync(Folder, "member", "member", $"localhost,127.0.0.1,{string.Join(',', hosts)}");
         await TestCertificates.MakeAsync(Folder, "client", "client");
-        // The proxy's certificate must have no common name.
+        // The gRPC proxy requires a client certificate without a common name, so call openssl directly.
         await Shell.RunAsync(
             $"""
             cd {Folder}

@@ -16,8 +16,8 @@ internal sealed class FaultInjector(
     private const string Peers = "ip saddr 10.0.0.1-10.0.0.4";
 
     /// <summary>
-    /// Injects a fault, and waits for the recovery. Pass a forked generator, so that the fault's random choices do not
-    /// depend on earlier faults.
+    /// Injects a fault, and waits for the recovery. Pass a separate random generator for each fault, so that the
+    /// fault's random choices do not depend on earlier faults.
     /// </summary>
     public async Task InjectAsync(FaultKind kind, Prng chance)
     {
@@ -160,7 +160,8 @@ internal sealed class FaultInjector(
     }
 
     /// <summary>
-    /// Each lookup waits 5 s for the first name server. A restart makes the members look each other up.
+    /// Drops all packets to the first of the two name servers, so that each DNS lookup waits 5 s. Then restarts the
+    /// victim, to make the members resolve each other's names.
     /// </summary>
     private async Task SlowDnsAsync(Member victim, Prng chance)
     {

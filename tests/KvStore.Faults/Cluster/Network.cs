@@ -11,7 +11,9 @@ internal sealed class Network : IAsyncDisposable
 {
     public const int Clients = 9;
 
-    /// <summary>The first name server listens on a second address of the clients' machine.</summary>
+    /// <summary>
+    /// The first of the run's two DNS servers. This is an additional address of the machine that runs the clients.
+    /// </summary>
     public const string FirstNameServer = "10.0.0.8";
 
     /// <summary>

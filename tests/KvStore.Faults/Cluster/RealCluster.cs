@@ -149,7 +149,7 @@ internal sealed class RealCluster(RunOptions options) : IDisposable
             $"--initial-cluster-state={state}",
             .. TlsFlags(""),
             .. TlsFlags("peer-"),
-            // So that the store is flushed often, and members catch up by snapshots.
+            // These low limits make members flush their stores often, and catch up by snapshots.
             "--snapshot-count=300",
             "--snapshot-catchup-entries=100",
             "--watch-progress-notify-interval=1s",

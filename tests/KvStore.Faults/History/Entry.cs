@@ -23,7 +23,10 @@ internal enum Step
 /// </summary>
 internal sealed record Entry(long Micros, long Call, string Client, Step Step, Method Method)
 {
-    /// <summary>The client whose watch of all keys tells what happened. All other answers must agree with it.</summary>
+    /// <summary>
+    /// The name of the client that watches all keys. Its events are the reference with which all other answers must
+    /// agree.
+    /// </summary>
     public const string Witness = "witness";
 
     public IMessage? Message { get; init; }

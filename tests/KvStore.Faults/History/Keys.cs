@@ -20,7 +20,8 @@ internal static class Keys
     public const int ExpirySeconds = 2;
 
     /// <summary>
-    /// The queues of locks. The libraries and the server write them with calls that are not recorded.
+    /// The prefix of the keys that hold or wait for a lock. The client libraries and the server write these keys with
+    /// calls that the history does not record.
     /// </summary>
     public const string Locks = "locks/";
 

@@ -17,14 +17,14 @@ internal enum Method
     LeaseRevoke,
     Watch,
 
-    /// <summary>One attempt of <c>UpdateAsync</c>.</summary>
+    /// <summary>One compare-and-swap attempt of the .NET client's <c>UpdateAsync</c>.</summary>
     Update,
 
     /// <summary>A put with a time to live. The client chooses the lease, so the request has none.</summary>
     ExpiringPut,
     TryLock,
 
-    /// <summary>One state that a local copy has shown.</summary>
+    /// <summary>One observed state of a LocalCopy, the .NET client's cache of a prefix.</summary>
     Copy,
 }
 

@@ -60,7 +60,8 @@ internal sealed class Application(Caller caller, WitnessClient witness)
     private static TimeSpan AnyTimeout(Prng chance) => TimeSpan.FromMilliseconds(chance.Pick(_timeoutsMilliseconds));
 
     /// <summary>
-    /// Lock names change over time, so that the checker has few old keys to skip in each lock's queue.
+    /// Lock names change every 2000 revisions, so that the checker has few deleted keys to skip under each lock's
+    /// prefix.
     /// </summary>
     private string AnyLock(Prng chance) => $"{Keys.Locks}{witness.Revision / 2000}-{chance.Below(3)}";
 
@@ -108,8 +109,8 @@ internal sealed class Application(Caller caller, WitnessClient witness)
     }
 
     /// <summary>
-    /// Before a watch is stopped, it must catch up with the witness. So a watch that has silently stalled fails the
-    /// run.
+    /// Runs one random watch after another. Before a watch is stopped, it must catch up with the client that watches
+    /// all keys, so a watch that has silently stalled fails the run.
     /// </summary>
     private async Task WatchAsync(Prng chance, CancellationToken stop)
     {
@@ -197,7 +198,8 @@ internal sealed class Application(Caller caller, WitnessClient witness)
             return;
         for (var writes = 0; writes < 2; writes++)
         {
-            // A holder may pause for longer than its lease lasts without a renewal.
+            // Sometimes the lock's holder pauses for longer than its lease's TTL, so it may have lost the lock when it
+            // writes.
             await Waits.PassAsync(chance.Milliseconds(0, chance.Chance(1, 20) ? 4000 : 200), stop);
             var key = AnyKey(chance);
             var outcome = await caller.WriteAsync<TxnResponse>(
@@ -228,7 +230,9 @@ internal sealed class Application(Caller caller, WitnessClient witness)
         }
     }
 
-    /// <summary>The keys are so few that some are put again before they expire.</summary>
+    /// <summary>
+    /// Puts keys with a time to live. There are so few keys that some are put again before they expire.
+    /// </summary>
     private static async Task PutExpiringKeysAsync(DotNetCalls calls, Prng chance, CancellationToken stop)
     {
         while (await Waits.PassAsync(chance.Milliseconds(200, 2000), stop))
@@ -248,8 +252,8 @@ internal sealed class Application(Caller caller, WitnessClient witness)
     }
 
     /// <summary>
-    /// Before a copy is closed, it must catch up with a read of its keys. So a copy that has silently stalled fails the
-    /// run.
+    /// Opens one LocalCopy (a client-side cache) after another. Before a copy is closed, it must catch up with a read
+    /// of its keys, so a copy that has silently stalled fails the run.
     /// </summary>
     private async Task KeepCopiesAsync(DotNetCalls calls, Prng chance, CancellationToken stop)
     {
@@ -270,7 +274,10 @@ internal sealed class Application(Caller caller, WitnessClient witness)
         }
     }
 
-    /// <summary>The reader pauses, so that the copy skips states and the history stays small.</summary>
+    /// <summary>
+    /// Records the states of a client-side cache. Pausing after each state skips some states, which keeps the recorded
+    /// history small.
+    /// </summary>
     private static async Task RecordStatesAsync(DotNetCalls calls, LocalCopy copy, Prng chance)
     {
         await foreach (var state in copy.WatchAsync())

@@ -76,7 +76,8 @@ internal sealed class DotNetCalls(Caller caller, DotNetClient client)
         {
             var timeToLive = TimeSpan.FromSeconds(RealClient.LockSeconds);
             held = await Waits.ForAsync($"the end of call {call}", _library.TryLockAsync(name, timeout, timeToLive));
-            // The call returns no revision, so a read tells the checker by which revision the call had ended.
+            // TryLockAsync returns no revision. A read right after it gives the checker an upper bound for the revision
+            // at which it ended.
             var after = await WithinAsync(Waits.CallTimeout, late => _library.Kv.RangeAsync(queue, late));
             var answer = new RangeResponse { Header = after.Header };
             if (held is not null)
@@ -92,7 +93,8 @@ internal sealed class DotNetCalls(Caller caller, DotNetClient client)
     }
 
     /// <summary>
-    /// Opens a local copy, and records its first state as a linearizable read. Returns null if that read fails.
+    /// Opens a client-side cache of the shared keys, and records its first state as a linearizable read. Returns null
+    /// if that read fails.
     /// </summary>
     public async Task<LocalCopy?> OpenCopyAsync()
     {
@@ -110,14 +112,18 @@ internal sealed class DotNetCalls(Caller caller, DotNetClient client)
         }
     }
 
-    /// <summary>A later state of a copy may be old, so it is recorded as a serializable read.</summary>
+    /// <summary>
+    /// Records a state of a client-side cache as a serializable read, because any state after the first may be stale.
+    /// </summary>
     public void Record(LocalCopyState state)
     {
         var call = caller.Ask(Method.Copy, static _ => Requests.Range(Keys.Shared, isSerializable: true));
         caller.Answer(call, Method.Copy, ResponseOf(state));
     }
 
-    /// <summary>Whether the copy has all changes up to a read of the shared keys.</summary>
+    /// <summary>
+    /// True if the client-side cache has reached the revision of the read, or has the same key-value pairs.
+    /// </summary>
     public static bool HasReached(LocalCopyState state, RangeResponse read) =>
         state.Revision.Value >= read.Header.Revision || ResponseOf(state).Kvs.Equals(read.Kvs);
 

@@ -8,7 +8,9 @@ namespace KvStore.Faults;
 /// </summary>
 internal sealed class WitnessClient(Caller caller)
 {
-    /// <summary>Compactions keep so few revisions that watchers and historical reads run into them.</summary>
+    /// <summary>
+    /// Compactions keep so few revisions that some watches and historical reads fail with a compaction error.
+    /// </summary>
     private const int KeptRevisions = 300;
 
     private static readonly TimeSpan _compactionInterval = TimeSpan.FromSeconds(7);
