@@ -7,7 +7,8 @@ using static KvStore.Faults.Tests.SmallHistory;
 namespace KvStore.Faults.Tests;
 
 /// <summary>
-/// Tests each rule on a small history. A case whose finding is null is the most similar valid history.
+/// Tests each rule of the history checker on a small history. A test case with a null <c>finding</c> is a nearly
+/// identical valid history, which the checker must accept.
 /// </summary>
 public sealed class HistoryCheckerTests
 {

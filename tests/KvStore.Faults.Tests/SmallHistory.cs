@@ -79,7 +79,7 @@ internal sealed class SmallHistory
         );
     }
 
-    /// <summary>A put that is asked, applied and answered.</summary>
+    /// <summary>Records a successful put: its request, its effect on the store, and its response.</summary>
     public KeyValue Put(string key = Key, long lease = 0)
     {
         var call = AskPut(key, lease);
@@ -100,7 +100,9 @@ internal sealed class SmallHistory
             }
         );
 
-    /// <summary>A local copy of the shared keys shows a state.</summary>
+    /// <summary>
+    /// Records that a client-side cache (a LocalCopy) has shown these key-value pairs at this revision.
+    /// </summary>
     public void Show(bool isFirst, long revision, params KeyValue[] shown) =>
         Answer(
             Ask(Method.Copy, Requests.Range(Keys.Shared, isSerializable: !isFirst)),
