@@ -4,7 +4,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Testing;
 
-/// <summary>The replies to one member's callers; the first answer counts, as in PendingCalls.</summary>
+/// <summary>
+/// Collects one member's replies by request ID. As in the real server, only the first reply to a request counts.
+/// </summary>
 public sealed class Answers : IReplies<Reply>
 {
     private readonly Dictionary<RequestId, Reply> _answers = [];
@@ -18,7 +20,7 @@ public sealed class Answers : IReplies<Reply>
             Completed?.Invoke(request);
     }
 
-    /// <summary>Calls whose time limit was lifted.</summary>
+    /// <summary>The calls that the node has exempted from the request timeout, such as physical compactions.</summary>
     public HashSet<RequestId> Prolonged { get; } = [];
 
     public void Prolong(RequestId request) => Prolonged.Add(request);

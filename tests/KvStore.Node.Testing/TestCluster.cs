@@ -4,7 +4,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Testing;
 
-/// <summary>Members in a simulated world, driven by a test: one thread, one seed, time is the world's.</summary>
+/// <summary>
+/// A simulated cluster that a test drives. It runs on one thread in simulated time, and one seed decides all random
+/// choices.
+/// </summary>
 public sealed class TestCluster
 {
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -37,7 +40,8 @@ public sealed class TestCluster
     }
 
     /// <summary>
-    /// Creates a cluster without starting its members. A long domain spreads the founding entries over several sectors.
+    /// Creates a cluster without starting its members. The domain is appended to the peers' host names, so a long
+    /// domain spreads the initial membership entries over several disk sectors.
     /// </summary>
     public static TestCluster Founded(
         int members,
