@@ -24,8 +24,8 @@ internal static class FirstStates
             };
 
         /// <summary>
-        /// Joins a running cluster. Its log ends before the first entry of the founding members, so the leader sends it
-        /// a snapshot first.
+        /// The state of a member that joins a running cluster. It lacks entry 1, which is never replicated, so the
+        /// leader sends it a snapshot first.
         /// </summary>
         public static RaftState Joining() =>
             new()

@@ -27,7 +27,8 @@ public sealed class RaftStateTests
     public void Start_StoreAheadOfTheLog_IsQuarantined() =>
         Start(commit: 2, applied: 9, entries: 2).Quarantine.Should().NotBeNull();
 
-    // R11: the store was flushed before the commit index was written.
+    // R11: the applied index can exceed the stored commit index, if the store was flushed before the hard state was
+    // written.
     [Fact]
     public void Start_AppliedAheadOfTheCommitIndex_CountsAsCommitted()
     {
@@ -48,7 +49,7 @@ public sealed class RaftStateTests
         core.TryTakeReady(out _).Should().BeFalse();
     }
 
-    // Otherwise the member could vote, or lead, in a term that has had a leader.
+    // A member that kept the hard state's older term could vote, or lead, in a term that has already had a leader.
     [Fact]
     public void Start_EntriesOfALaterTermThanTheHardState_RaiseTheTerm()
     {

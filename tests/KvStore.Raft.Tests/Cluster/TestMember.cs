@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Raft.Tests;
 
 /// <summary>
-/// One member as a node would run it, without threads: a core, a log on a disk that keeps what was synced, and a state
-/// machine that is a list of applied entries. Writes wait in a queue until <see cref="PersistNext"/>, so that a test
-/// decides when (or whether) the disk is done.
+/// One member as a node would run it, without threads: a RaftCore, a log on a disk that keeps what was synced, and a
+/// state machine that is a list of applied entries. Writes wait in a queue until <see cref="PersistNext"/>, so that a
+/// test decides when (or whether) each write completes.
 /// </summary>
 internal sealed class TestMember
 {
@@ -64,8 +64,8 @@ internal sealed class TestMember
     public IReadOnlyList<LogEntry> DiskEntries => _diskEntries;
 
     /// <summary>
-    /// Takes one Ready: messages that may go at once are returned, everything else is queued. Null when no Ready is
-    /// pending.
+    /// Takes one Ready, sends the messages that need not wait for the disk, and queues the remaining work. Returns null
+    /// if no Ready is pending.
     /// </summary>
     public Ready? TakeReady(Action<RaftMessage> send)
     {
@@ -118,7 +118,9 @@ internal sealed class TestMember
         return true;
     }
 
-    /// <summary>Applies the oldest entry that was handed out.</summary>
+    /// <summary>
+    /// Applies the oldest committed entry that a Ready has delivered. Returns false if there is none.
+    /// </summary>
     public bool ApplyNext(Action<LogEntry>? onApplied = null)
     {
         if (!_toApply.TryDequeue(out var entry))
@@ -140,7 +142,10 @@ internal sealed class TestMember
         return (new SnapshotMetadata(AppliedIndex, term, Membership), [.. Applied]);
     }
 
-    /// <summary>Puts the accepted snapshot in place, on disk and in the core.</summary>
+    /// <summary>
+    /// Installs the snapshot that Raft has accepted: replaces the state machine and the log on disk, and tells
+    /// RaftCore.
+    /// </summary>
     public void Install(List<LogEntry> state)
     {
         var snapshot = ToInstall ?? throw new InvalidOperationException("no snapshot was accepted");
@@ -149,7 +154,7 @@ internal sealed class TestMember
         Applied = [.. state];
         AppliedIndex = snapshot.Index;
         Membership = snapshot.Membership;
-        // The Log lane writes in order, so queued entries reach the disk before the snapshot mark discards them.
+        // A real node writes its log in order, so pending entries reach the disk before the snapshot discards them.
         while (_writes.Count > 0)
             PersistNext(static _ => { });
         _diskStart = snapshot;
@@ -165,7 +170,8 @@ internal sealed class TestMember
 
     public void Compact(LogIndex upTo)
     {
-        // The log is cut only below what the store has on disk (N-1).
+        // Flush first if needed: the log may be compacted only up to the index that the state machine has on disk
+        // (N-1).
         if (upTo > _flushed.Index)
             Flush();
         var term = Core.TermAt(upTo) ?? _diskStart.Term;

@@ -11,7 +11,7 @@ public sealed class ProposalCostTests(ITestOutputHelper output)
     private const int Batch = 2_000;
     private const int Batches = 50;
 
-    // The slot of an entry is 40 bytes, and growing a chunk copies it once more.
+    // An entry takes 40 bytes in the arrays of the in-memory log, and is copied once more when its array grows.
     private const long BytesPerProposalMax = 120;
 
     [Fact]
@@ -62,7 +62,7 @@ public sealed class ProposalCostTests(ITestOutputHelper output)
         output.WriteLine(
             $"{perProposal} bytes per proposal on three members, {Batch * Batches / elapsed.TotalSeconds:N0} proposals/s"
         );
-        // Each member allocates its own log, and nothing else for each entry.
+        // For each proposal, each of the three members may allocate only the space in its own log.
         perProposal.Should().BeInRange(0, 3 * BytesPerProposalMax);
         Assert.All(cores, core => core.CommitIndex.Should().Be(cores[0].CommitIndex));
     }

@@ -69,8 +69,8 @@ public sealed class StepFuzzTests
             Term = new Term(MessageRules.CarriesNoTerm(kind) && !prng.Chance(1, 30) ? 0 : term),
             Index = new LogIndex(index),
             LogTerm = new Term(logTerm),
-            // A heartbeat whose commit index is beyond the log quarantines the member, which would end the run too
-            // soon. So such heartbeats are rare here, and a script tests them.
+            // A heartbeat whose commit index is beyond the log makes the member stop taking part in Raft, which would
+            // end the run too soon. So such heartbeats are rare here, and a scripted test covers them.
             Commit = new LogIndex(
                 kind == RaftMessageKind.Heartbeat && !prng.Chance(1, 500)
                     ? prng.Below(core.LastIndex.Value + 1)

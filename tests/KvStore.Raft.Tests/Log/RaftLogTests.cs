@@ -169,7 +169,8 @@ public sealed class RaftLogTests
         runs.UpTo(new LogIndex(9)).Should().BeEmpty();
     }
 
-    // The result matters: a follower accepts entries beyond its limit only after a heartbeat that committed nothing.
+    // Followers rely on the result of CommitTo: they exceed their limit on uncommitted entries only after a heartbeat
+    // that did not move the commit index.
     [Fact]
     public void CommitTo_SaysWhetherTheCommitIndexHasMoved()
     {
@@ -178,7 +179,7 @@ public sealed class RaftLogTests
         (log.CommitTo(new LogIndex(1)), log.CommitTo(new LogIndex(1))).Should().Be((true, false));
     }
 
-    // R12, RAFT-6: what is committed but not on this disk is not applied.
+    // R12, RAFT-6: a member applies a committed entry only after the entry is on its own disk.
     [Fact]
     public void TakeEntriesToApply_CommittedButNotOnDisk_TakesNothing()
     {
@@ -304,7 +305,9 @@ public sealed class RaftLogTests
             .Be((4UL, 4UL, 4UL));
     }
 
-    /// <summary>Each entry costs 32 bytes, and its term equals its index. A chunk holds four.</summary>
+    /// <summary>
+    /// Each entry counts as 32 bytes, and its term equals its index. The log stores the entries in chunks of four.
+    /// </summary>
     private static RaftLog TenEntries()
     {
         var entries = Enumerable.Range(1, 10).Select(index => Entry((ulong)index, (ulong)index));

@@ -7,8 +7,9 @@ using KvStore.Testing;
 namespace KvStore.Raft.Tests;
 
 /// <summary>
-/// The cluster that the scripts in testdata drive. Members process their Readies when told (ready, stabilize), messages
-/// lie in one list until they are delivered or dropped; the order of everything is the order of the script.
+/// The cluster that the scripts in testdata drive. A member processes its Ready only on a command such as "ready" or
+/// "stabilize". Messages wait in one list until they are delivered or dropped, so the script decides the order of all
+/// events.
 /// </summary>
 internal sealed class ScriptedCluster
 {
@@ -275,7 +276,8 @@ internal sealed class ScriptedCluster
     }
 
     /// <summary>
-    /// Reports appends from disk: last= lists the last index of each, and bytes= is the size of each.
+    /// Tells a leader that the appends whose entries had to be read from disk were sent. The option last= lists the
+    /// last index of each append, and bytes= is the size of each append.
     /// </summary>
     private void SentFromDisk(ScriptCommand command)
     {
@@ -299,7 +301,8 @@ internal sealed class ScriptedCluster
     }
 
     /// <summary>
-    /// Prints one Ready and sends its messages. Then persists and applies, unless the script holds those steps.
+    /// Prints one Ready and sends its messages. Then persists and applies its entries, unless the script has paused
+    /// those steps for this member.
     /// </summary>
     private bool Process(TestMember member)
     {
