@@ -56,7 +56,10 @@ public sealed class OldSignedTokenTests
         return outcomes;
     }
 
-    /// <summary>Creates the users, and returns their tokens, which were issued before one user was deleted.</summary>
+    /// <summary>
+    /// Creates the test's users, logs each of them in, and then deletes the user "gone". Returns the tokens by user
+    /// name. All of the tokens predate that deletion.
+    /// </summary>
     private static async Task<Dictionary<string, string>> FillAsync(GrpcChannel channel)
     {
         await AskAsync(channel, "Lease/LeaseGrant", new LeaseGrantRequest { ID = 7, TTL = 600 });

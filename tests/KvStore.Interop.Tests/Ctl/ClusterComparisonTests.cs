@@ -9,11 +9,15 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ClusterComparisonTests
 {
-    /// <summary>Without this minimum, the comparison would pass even if the script had lost its lines (C18).</summary>
+    /// <summary>
+    /// The fewest command lines that the test must compare. Without this minimum, an empty or truncated script of
+    /// commands would pass (C18 in testing/failures.md).
+    /// </summary>
     private const int StepsMin = 180;
 
     /// <summary>
-    /// kvctl does not run against etcd here, because the script for a single member covers that pair.
+    /// This test does not run kvctl against etcd, because CtlComparisonTests covers that combination on a single
+    /// member.
     /// </summary>
     [Fact]
     public async Task ScriptOfACluster_ByBothToolsAgainstBothServers_PrintsTheSame()

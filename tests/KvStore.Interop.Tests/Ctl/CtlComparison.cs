@@ -73,7 +73,8 @@ internal static class CtlComparison
     }
 
     /// <summary>
-    /// Checks that the commands and flags of the successful steps match the list in a file of testdata.
+    /// Checks that each command and flag that the given file in testdata lists was used by a successful step of the
+    /// script. The manual's compatibility page relies on those files.
     /// </summary>
     public static void Hold(IReadOnlyList<ScriptStep> steps, string file, string test)
     {

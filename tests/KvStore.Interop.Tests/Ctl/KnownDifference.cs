@@ -76,7 +76,10 @@ internal sealed partial class KnownDifference
     /// <summary>Converts text to the form of recorded outputs, which have one char for each UTF-8 byte.</summary>
     private static string Bytes(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
 
-    /// <summary>Turns a line's output in 3.5 into the output expected here.</summary>
+    /// <summary>
+    /// Rewrites the output that etcd 3.5 gave for a script step into the output expected from kvctl or KvStore. Returns
+    /// the output unchanged if this known difference does not apply to the step.
+    /// </summary>
     public string Apply(ScriptStep step, string expected, bool isOurTool, bool isOurServer)
     {
         var applies = _who switch

@@ -7,8 +7,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Takes keys from etcd to KvStore and back, with kvctl in 128 MiB. With KVSTORE_EXPORT_KEYS, which needs root, a
-/// control group enforces that limit. Otherwise only the heap has the limit that .NET gives it in such a group.
+/// Exports and imports keys from etcd to KvStore and back, with kvctl limited to 128 MiB of memory. If
+/// KVSTORE_EXPORT_KEYS sets the number of keys, a cgroup enforces that limit, which needs root. Otherwise only kvctl's
+/// heap is limited, to the size that .NET would choose in such a cgroup.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LargeExportTests : IDisposable

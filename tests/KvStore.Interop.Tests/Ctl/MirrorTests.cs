@@ -96,12 +96,12 @@ public sealed class MirrorTests
 
             mirror.Signal(ChildProcess.SignalTerminate);
             await mirror.WaitForExitAsync(Timeouts.Shorter);
-            // If the signal came before the destination acknowledged the last transaction, the next run mirrors that
-            // transaction again.
+            // If SIGTERM stopped make-mirror before the destination acknowledged the last transaction, the next run of
+            // make-mirror copies that transaction again.
             var revision = (await source.Kv.GetAsync("m/z"))!.ModRevision.Value;
             if (mirror.Errors.Contains($"revision {revision - 1};", StringComparison.Ordinal))
                 revision--;
-            // kvctl exits with the code that a shell reports for etcdctl, which the signal kills.
+            // SIGTERM kills etcdctl, so a shell reports 128 plus the signal's number. kvctl must exit with that code.
             (mirror.ExitCode, mirror.Output, mirror.Errors)
                 .Should()
                 .Be(

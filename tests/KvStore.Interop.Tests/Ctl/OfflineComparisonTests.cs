@@ -11,7 +11,10 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class OfflineComparisonTests
 {
-    /// <summary>Without this minimum, the comparison would pass even if the script had lost its lines (C18).</summary>
+    /// <summary>
+    /// The fewest command lines that the test must compare. Without this minimum, an empty or truncated script of
+    /// commands would pass (C18 in testing/failures.md).
+    /// </summary>
     private const int LinesMin = 40;
 
     private static string Etcdutl => Path.Combine(Path.GetDirectoryName(Checkout.Etcdctl)!, "etcdutl");
@@ -38,7 +41,7 @@ public sealed class OfflineComparisonTests
     /// <summary>
     /// Offline commands refuse the directory of a running member, and leave it unharmed. For a stopped member, they
     /// print the hash that the member reported, also after defrag has shrunk the data. The member then restarts on the
-    /// directory (C10, D12).
+    /// directory (C10, D12 in testing/failures.md).
     /// </summary>
     [Fact]
     public async Task DataDirectory_OfAMember_IsReadAndRewrittenOnlyWhileItIsStopped()

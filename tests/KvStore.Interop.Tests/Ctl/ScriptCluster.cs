@@ -10,9 +10,10 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// A <see cref="ProcessCluster"/> of three with TLS for a script, which may start a fourth member. IDs follow from
-/// ports, so the ports are chosen to make the outputs of two clusters comparable: m1 to m3 are sorted by ID, and all
-/// IDs have the same length in every format. m1 leads from the second term on.
+/// A <see cref="ProcessCluster"/> with TLS and the members m1 to m3, against which a script of command lines runs. The
+/// script may start a fourth member. Member IDs are derived from peer URLs, so the ports are chosen to make the outputs
+/// of two clusters comparable: m1 to m3 are sorted by ID, and all IDs have the same length in every output format. m1
+/// is the leader from term 2 on.
 /// </summary>
 internal sealed partial class ScriptCluster : IDisposable
 {
@@ -76,8 +77,9 @@ internal sealed partial class ScriptCluster : IDisposable
     }
 
     /// <summary>
-    /// The placeholders that script lines may use in braces: ids of members m1 to m3, client URLs e1 to e4 and peer
-    /// URLs p1 to p4, h1 to h4 without a scheme.
+    /// The values of the placeholders in script lines: {m1} to {m3} are member IDs, {e1} to {e4} client URLs, {h1} to
+    /// {h4} client URLs without a scheme, and {p1} to {p4} peer URLs. {cluster} is the cluster ID, and {all} lists the
+    /// first three client URLs.
     /// </summary>
     public Dictionary<string, string> Names { get; } = new(StringComparer.Ordinal);
 
@@ -92,7 +94,7 @@ internal sealed partial class ScriptCluster : IDisposable
                 or "--insecure-skip-tls-verify"
                 or "--insecure-transport";
 
-    /// <summary>A number as protobuf writes it, one char for each byte.</summary>
+    /// <summary>Encodes a number as a protobuf varint, in a string with one char for each byte.</summary>
     public static string Encoded(ulong number)
     {
         var text = new StringBuilder();
@@ -126,15 +128,16 @@ internal sealed partial class ScriptCluster : IDisposable
     }
 
     /// <summary>
-    /// Masks the parts of an output that vary between runs: which of several members answered, the encoded length of a
-    /// new ID, and the error by which a refused certificate shows.
+    /// Masks the parts of a command's output that vary between runs: which of several members answered, the encoded
+    /// length of a new member's ID, and which connection error a rejected certificate caused.
     /// </summary>
     public static string WithoutChance(string text, string[] words)
     {
         var endpoints = words.SkipWhile(word => word != "--endpoints").Skip(1).FirstOrDefault("");
         if (!words.Contains("endpoint") && endpoints.Contains(',', StringComparison.Ordinal))
             text = Answering().Replace(text, "$1<any>");
-        // Raft indexes vary: a starting member may repeat an entry, and KvStore adds an entry for its history ID.
+        // Mask the raft indexes, which vary: a starting member may propose an entry twice, and KvStore writes an extra
+        // entry that gives the cluster's history a random ID.
         if (words.Contains("status"))
             text = RaftIndexes().Replace(text, "<number>");
         if (words.Any(IsOfTls))
@@ -143,8 +146,8 @@ internal sealed partial class ScriptCluster : IDisposable
     }
 
     /// <summary>
-    /// Splits an answer into one part for each member, and sorts the parts. A new member's ID may sort anywhere, and
-    /// health results arrive in any order.
+    /// Splits a command's output into one part for each member, and sorts the parts. The original order cannot be
+    /// compared, because a new member's ID differs between clusters and health results arrive in any order.
     /// </summary>
     public static string Ordered(string text) =>
         string.Join(
@@ -185,8 +188,8 @@ internal sealed partial class ScriptCluster : IDisposable
     private static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Matches where a member's part begins in JSON, protobuf or fields. It also matches after an empty line, and after
-    /// each line of an output without fields.
+    /// Matches the positions at which to split a command's output by member: the start of a member in the formats json,
+    /// protobuf and fields, the end of an empty line, and each line end in an output without quoted field names.
     /// </summary>
     [GeneratedRegex(
         "(?s)(?=\\{\"(?:ID|Endpoint|endpoint)\":)|(?=[\u0012\u001a].\\x08<)|(?=\"ID\" : <)|(?<=\n\n)|(?<=^[^\"]*\n)"
@@ -196,7 +199,9 @@ internal sealed partial class ScriptCluster : IDisposable
     [GeneratedRegex(@"(?<=false[^\da-z]+2[^\da-z]+(?:\d+[^\da-z]+)?)\d+")]
     private static partial Regex RaftIndexes();
 
-    /// <summary>Matches the blanks that pad a short ID.</summary>
+    /// <summary>
+    /// Matches the spaces that pad a new member's ID to a fixed width, after that ID has been masked.
+    /// </summary>
     [GeneratedRegex(" +(?=<new>)")]
     private static partial Regex DigitsOfNew();
 

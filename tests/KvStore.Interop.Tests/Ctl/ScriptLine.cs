@@ -87,7 +87,8 @@ internal sealed record ScriptLine
     }
 
     /// <summary>
-    /// If the line begins with the mark, removes the first word and returns that word without the mark.
+    /// If the line begins with the character <c>mark</c>, removes the line's first word and returns that word without
+    /// its first character.
     /// </summary>
     private static bool TryTake(ref string line, char mark, out string text)
     {

@@ -87,7 +87,7 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
             yield return flag;
     }
 
-    /// <summary>The first id that is printed, in hexadecimal digits.</summary>
+    /// <summary>Returns the first ID in a command's output as a hexadecimal number, or "none".</summary>
     private static string IdIn(string output) =>
         DecimalId().Match(output) is { Success: true } match
             ? ulong.Parse(match.Groups[1].Value, CultureInfo.InvariantCulture)
@@ -132,7 +132,8 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
             return text;
         if (_line.Words.Contains("status"))
             text = Status().Replace(text, "<number>");
-        // A cell's width depends on the address, number or time in it.
+        // Collapse the borders and padding of tables, because a column's width depends on the addresses, numbers and
+        // times in it. The odd strings are the UTF-8 bytes of box-drawing characters.
         return Blanks().Replace(Rules().Replace(text, "â\u0094\u0080"), "â\u0094\u0082");
     }
 

@@ -1,6 +1,8 @@
 namespace KvStore.Interop.Tests;
 
-/// <summary>One command line in one format, with its exit code, standard output and standard error.</summary>
+/// <summary>
+/// One run of a script's command line in one output format, with its exit code, standard output and standard error.
+/// </summary>
 internal sealed record ScriptStep(string Title, string Result, bool NeedsNoServer, bool IsByKvctl)
 {
     /// <summary>Whether this run skipped the step, because another run covers it.</summary>

@@ -36,7 +36,8 @@ internal sealed record ToolProcess(int ExitCode, string Output, string Errors)
                 await output.ConfigureAwait(false),
                 await errors.ConfigureAwait(false)
             );
-            // The script must count all lines: how many extra lines are printed before the signal depends on timing.
+            // A tool that gets SIGTERM after a given number of output lines must not print more lines than that.
+            // Whether extra lines appear before the signal depends on timing, so the comparison would be flaky.
             (lines == 0 || seen <= lines)
                 .Should()
                 .BeTrue($"'{string.Join(' ', start.ArgumentList)}' prints {seen} lines, not {lines}");

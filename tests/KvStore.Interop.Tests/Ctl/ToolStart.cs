@@ -9,8 +9,8 @@ internal enum ToolStart
     Always,
 
     /// <summary>
-    /// Lines that need a process, and the first format of each line with a new command or flag. The remaining lines
-    /// send no new kind of request to the server.
+    /// Starts the tool as a process for script lines that need one, and for lines that use a command or flag for the
+    /// first time (in their first output format only). Other lines send no new kind of request to the server.
     /// </summary>
     WhereNew,
 

@@ -5,10 +5,10 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Brings two answers to the same form. Clears server-specific values: cluster and member ids, the raft term, and the
-/// remaining seconds of a lease. Orders keys that are equal under the requested sort, because etcd returns them in any
-/// order. Differences between etcd 3.5 and 3.7 by design are the numbered ones below;
-/// docs/internals/testing/differential.md lists them.
+/// Normalizes the responses of etcd and KvStore so that they can be compared. Clears server-specific values: cluster
+/// and member IDs, the raft term, and the remaining seconds of a lease. Orders keys that tie under the requested sort,
+/// because etcd returns them in any order. docs/internals/testing/differential.md numbers the intended differences
+/// between etcd 3.5 and KvStore, which follows 3.7.
 /// </summary>
 internal static class AnswerComparison
 {
@@ -59,7 +59,7 @@ internal static class AnswerComparison
                 break;
             case HashKVResponse hash:
                 Clean(hash.Header);
-                // By design 6: etcd 3.5 has no hash_revision field.
+                // etcd 3.5 has no hash_revision field (difference by design 6 in differential.md).
                 hash.HashRevision = 0;
                 break;
             case StatusResponse status:
@@ -105,8 +105,8 @@ internal static class AnswerComparison
             || request.SortTarget != RangeRequest.Types.SortTarget.Key;
         if (!sorted || request.SortTarget == RangeRequest.Types.SortTarget.Key)
             return;
-        // Go's sort is not stable: keys equal under the target may come in any order, and with a limit any of them may
-        // be left out.
+        // Go's sort is not stable, so etcd returns keys that tie on the sort target in any order. If the request has a
+        // limit, any of the tied keys may be cut off.
         var truncated = request.Limit > 0 && response.More;
         var kvs = response.Kvs.ToArray();
         var last = kvs.Length > 0 ? SortField(request, kvs[^1]) : "";
@@ -123,7 +123,8 @@ internal static class AnswerComparison
     }
 
     /// <summary>
-    /// Keeps only a key's sort field. If the limit cuts through keys that sort equally, nothing else can be compared.
+    /// Reduces a key-value pair to the field that the range was sorted by. If a range's limit falls among keys that tie
+    /// on that field, the two servers may return different keys, so only that field can be compared.
     /// </summary>
     private static KeyValue Anonymous(RangeRequest request, KeyValue kv) =>
         new() { Value = ByteString.CopyFromUtf8(SortField(request, kv)) };
@@ -140,7 +141,7 @@ internal static class AnswerComparison
             RangeRequest.Types.SortTarget.Mod => kv.ModRevision.ToString(
                 System.Globalization.CultureInfo.InvariantCulture
             ),
-            // With keys only, the values that were sorted by are not in the answer.
+            // A keys-only response has no values, so all keys count as tied in a sort by value.
             RangeRequest.Types.SortTarget.Value => request.KeysOnly ? "" : kv.Value.ToBase64(),
             _ => kv.Key.ToBase64(),
         };

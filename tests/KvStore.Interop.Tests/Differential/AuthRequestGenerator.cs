@@ -15,7 +15,7 @@ internal sealed class AuthRequestGenerator(ulong seed)
 {
     public const string Nobody = "";
 
-    /// <summary>The caller whose token no server has issued.</summary>
+    /// <summary>The name of a test caller that sends an invalid auth token, which no server has issued.</summary>
     public const string Stranger = "stranger";
 
     /// <summary>Names the caller that still uses a user's previous token.</summary>
@@ -30,8 +30,9 @@ internal sealed class AuthRequestGenerator(ulong seed)
     private static readonly string[] _users = ["root", "u1", "u2", "u3"];
     private static readonly string[] _roles = ["r1", "r2", "r3"];
 
-    // By design 11: etcd keeps two grants for one range if another range with the same key lies between them. So each
-    // start key appears only once in this list.
+    // The key ranges on which roles get permissions. Each start key appears only once, because etcd may keep a
+    // duplicate permission if a role has several ranges with the same start key (difference by design 11 in
+    // compatibility.md).
     private static readonly (string Key, string End)[] _ranges =
     [
         ("k/", "k0"),
@@ -125,7 +126,8 @@ internal sealed class AuthRequestGenerator(ulong seed)
             6 or 7 => new(Service + "UserGet", new AuthUserGetRequest { Name = User() }, AuthUserGetResponse.Parser),
             8 => new(Service + "UserList", new AuthUserListRequest(), AuthUserListResponse.Parser),
             9 => new(Service + "RoleList", new AuthRoleListRequest(), AuthRoleListResponse.Parser),
-            // By design 12: etcd 3.5 shows no permission for the root role, so RoleGet never asks for that role.
+            // etcd 3.5 shows no permission for the root role, so RoleGet never asks for that role (difference by design
+            // 12 in differential.md).
             10 or 11 => new(Service + "RoleGet", new AuthRoleGetRequest { Role = Role() }, AuthRoleGetResponse.Parser),
             12 => new(Service + "RoleAdd", new AuthRoleAddRequest { Name = Role() }, AuthRoleAddResponse.Parser),
             13 => new(

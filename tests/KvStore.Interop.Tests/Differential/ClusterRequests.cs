@@ -54,8 +54,9 @@ internal sealed class ClusterRequests(Prng random, Membership members)
     private static RandomRequest Add(MemberAddRequest add) => new(Service + "MemberAdd", add, MemberAddResponse.Parser);
 
     /// <summary>
-    /// An update never has an invalid URL, because etcd accepts it and then crashes (by design 16). It never names a
-    /// learner, because etcd would list the learner as a voter afterwards (by design 17).
+    /// Generates a MemberUpdate request. The request never has an invalid URL, because etcd accepts one and then
+    /// crashes (difference by design 16 in compatibility.md). It never names a learner, because etcd would list the
+    /// learner as a voter afterwards (by design 17).
     /// </summary>
     private RandomRequest Update()
     {

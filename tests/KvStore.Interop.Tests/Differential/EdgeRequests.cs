@@ -20,10 +20,11 @@ internal sealed class EdgeRequests(Prng random)
     private const int TxnOpsMax = 128;
     private const int RequestBytesMax = 1_572_864;
 
-    // A margin for the log record around a request. The record adds about 20 bytes, depending on the request's ID.
+    // A margin for requests at the size limit. The server wraps each request in a raft log record, which adds about 20
+    // bytes, depending on the request's ID.
     private const int RecordBytes = 64;
 
-    // The number of kinds of request in the two groups that Next cycles through.
+    // This generator cycles through OfKeys general kinds of request, and then OfMembers kinds that concern the cluster.
     private const int OfKeys = 26,
         OfMembers = 7;
 
@@ -33,8 +34,8 @@ internal sealed class EdgeRequests(Prng random)
     public bool HasAskedAll => _asked >= OfKeys + OfMembers;
 
     /// <summary>
-    /// By design 7: for the revision of a compaction, etcd returns the hash that it computed while compacting. So
-    /// HashKV never asks for such a revision.
+    /// Generates the next request. A HashKV request never names a revision at which the store was compacted, because
+    /// etcd would return the hash that it cached during that compaction (difference by design 7 in compatibility.md).
     /// </summary>
     public RandomRequest Next(long revision, IReadOnlySet<long> compactions)
     {
@@ -58,7 +59,8 @@ internal sealed class EdgeRequests(Prng random)
             5 => Put(RequestBytesMax + RecordBytes),
             6 => Put(RequestBytesMax + (512 * 1024) + RecordBytes),
             7 => Put(RequestBytesMax - (16 * 1024)),
-            // Delete the large value, or hundreds of later answers would contain it.
+            // Delete the key "large" that the previous request has put, or hundreds of later responses would contain
+            // its value.
             8 => new(GrpcPaths.DeleteRange, new DeleteRangeRequest { Key = Key("large") }, DeleteRangeResponse.Parser),
             9 => new(
                 GrpcPaths.Range,
@@ -86,7 +88,8 @@ internal sealed class EdgeRequests(Prng random)
             19 => HashKv(revision + 1 + random.Below(2)),
             20 => HashKv(1),
             21 => Alarm(AlarmRequest.Types.AlarmAction.Get, 0),
-            // Alarm requests never have an unknown action, because that crashes etcd 3.5 (by design 9).
+            // Alarm requests never have an unknown action, because that crashes etcd 3.5 (difference by design 9 in
+            // differential.md).
             22 => Alarm(AlarmRequest.Types.AlarmAction.Get, 1),
             23 => Alarm(AlarmRequest.Types.AlarmAction.Deactivate, 1),
             24 => new(GrpcPaths.MemberRemove, new MemberRemoveRequest { ID = 77 }, MemberRemoveResponse.Parser),

@@ -19,8 +19,8 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
         .ToDictionary(group => group.Key, group => group.Order(StringComparer.Ordinal).ToArray());
 
     /// <summary>
-    /// Every request has a deadline, because etcd answers a membership change that its raft dropped only when the
-    /// deadline passes (by design 24).
+    /// The timeout header of every request. If etcd's raft drops a membership change, etcd does not answer until the
+    /// request times out (difference by design 24 in compatibility.md).
     /// </summary>
     private static readonly (string, string) _deadline = ("Grpc-Timeout", "10S");
 

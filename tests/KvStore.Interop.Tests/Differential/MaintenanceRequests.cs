@@ -6,7 +6,7 @@ namespace KvStore.Interop.Tests;
 
 /// <summary>
 /// Generates requests for status, hashes, alarms, defragmentation and invalid downgrades. Only one alarm is raised at a
-/// time, because in etcd 3.5 clearing any alarm allows all requests again (by design 15).
+/// time, because in etcd 3.5 clearing any alarm allows all requests again (difference by design 15 in differential.md).
 /// </summary>
 internal sealed class MaintenanceRequests(Prng random)
 {
@@ -14,7 +14,7 @@ internal sealed class MaintenanceRequests(Prng random)
 
     private static readonly string[] _versions = ["", "abc", "3", "3.9.0", "9.9.9", "2.0.0", "3.0.0"];
 
-    /// <summary>The alarm that is on; null for none.</summary>
+    /// <summary>The alarm that this generator has raised on the servers, or null if no alarm is active.</summary>
     private AlarmMember? _alarm;
 
     public bool HasAlarm => _alarm is not null;
@@ -59,7 +59,7 @@ internal sealed class MaintenanceRequests(Prng random)
 
     /// <summary>
     /// A CORRUPT alarm always names another member, because an alarm for member 0 stops reads in KvStore but not in
-    /// etcd (by design 83).
+    /// etcd (difference by design 83 in compatibility.md).
     /// </summary>
     private RandomRequest Activate()
     {
@@ -74,7 +74,8 @@ internal sealed class MaintenanceRequests(Prng random)
     }
 
     /// <summary>
-    /// Asks for the hash at a random revision, but never at the revision of a compaction (by design 7).
+    /// Asks for the hash at a random revision, but never at the revision of a compaction (difference by design 7 in
+    /// compatibility.md).
     /// </summary>
     private RandomRequest HashKv(long revision, IReadOnlySet<long> compactions)
     {

@@ -6,7 +6,10 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class MemberIds
 {
-    /// <summary>The first member number. Requests use lower values as IDs that belong to no member.</summary>
+    /// <summary>
+    /// The lowest of the numbers that stand in for member IDs in both compared clusters. Requests use lower values as
+    /// IDs that belong to no member.
+    /// </summary>
     private const ulong NumberMin = 9_000;
 
     private readonly List<ulong>[] _ids =
@@ -15,7 +18,10 @@ internal sealed class MemberIds
         [],
     ];
 
-    /// <summary>Returns the shared number for a member's two IDs, and assigns a number if the member is new.</summary>
+    /// <summary>
+    /// Takes a member's IDs in etcd (expected) and KvStore (actual), and returns the one number that stands in for
+    /// both. A new member gets the next free number.
+    /// </summary>
     public ulong Add(ulong expected, ulong actual)
     {
         if (_ids[0].IndexOf(expected) is >= 0 and var known)

@@ -30,7 +30,10 @@ internal sealed class Membership
             _running[member.Name] = Ids.Add(member.ID, actual.Members.Single(other => other.Name == member.Name).ID);
     }
 
-    /// <summary>Replaces the member numbers in a request with the IDs of one cluster.</summary>
+    /// <summary>
+    /// Generated requests name members by stand-in numbers. This replaces those numbers with the real member IDs of
+    /// etcd (side 0) or KvStore (side 1).
+    /// </summary>
     public IMessage ForSide(int side, IMessage message)
     {
         switch (message)

@@ -2,5 +2,5 @@ using Google.Protobuf;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>One unary request of the sequence that both servers are sent.</summary>
+/// <summary>A randomly generated unary gRPC request, which is sent to both etcd and KvStore.</summary>
 internal sealed record RandomRequest(string Path, IMessage Message, MessageParser Response);

@@ -18,7 +18,10 @@ internal static class RefusalComparison
     public static bool AreEqual(IMessage request, string expected, string actual) =>
         expected == actual || Explanation(request, expected, actual) is not null;
 
-    /// <summary>The number of the intended difference, or null if no such difference applies.</summary>
+    /// <summary>
+    /// Returns the number of the intended difference (see differential.md) that explains why the errors of etcd
+    /// (expected) and KvStore (actual) differ, or null if none does.
+    /// </summary>
     public static int? Explanation(IMessage request, string expected, string actual) =>
         IsOtherCauseOfTheSameTxn(request, expected, actual) ? 2
         : IsUnknownSort(request, actual) ? 3
@@ -28,8 +31,9 @@ internal static class RefusalComparison
         : null;
 
     /// <summary>
-    /// By design 2: a transaction with several faults may get another error. etcd 3.5 checks all puts before all
-    /// ranges, and the key before the lease. Since 3.6, operations are checked in order, and the lease before the key.
+    /// A transaction with several faults may get another error. etcd 3.5 checks all puts before all ranges, and the key
+    /// before the lease. Since 3.6, operations are checked in order, and the lease before the key (difference by design
+    /// 2 in differential.md).
     /// </summary>
     private static bool IsOtherCauseOfTheSameTxn(IMessage request, string expected, string actual) =>
         request is TxnRequest txn && CanCause(txn, expected) && CanCause(txn, actual);
@@ -46,7 +50,10 @@ internal static class RefusalComparison
                 }
             );
 
-    /// <summary>By design 3: since 3.6 an unknown sort order or target is refused; 3.5 does not sort then.</summary>
+    /// <summary>
+    /// Since 3.6 an unknown sort order or target is refused; 3.5 does not sort then (difference by design 3 in
+    /// differential.md).
+    /// </summary>
     private static bool IsUnknownSort(IMessage request, string actual) =>
         actual == SortOption
         && request switch
@@ -57,14 +64,18 @@ internal static class RefusalComparison
             _ => false,
         };
 
-    /// <summary>By design 13: etcd 3.5 requires root for Status and AuthStatus, but later versions do not.</summary>
+    /// <summary>
+    /// etcd 3.5 requires root for Status and AuthStatus, but later versions do not (difference by design 13 in
+    /// differential.md).
+    /// </summary>
     private static bool IsOpenToAll(IMessage request, string expected, string actual) =>
         request is StatusRequest or AuthStatusRequest
         && actual.Length == 0
         && (expected == "PermissionDenied: etcdserver: permission denied" || CodedAs(expected) is not null);
 
     /// <summary>
-    /// By design 21: etcd's error for a member that is added twice depends on whether a second has passed.
+    /// etcd's error for a member that is added twice depends on whether a second has passed (difference by design 21 in
+    /// compatibility.md).
     /// </summary>
     private static bool IsAddedTwice(IMessage request, string expected, string actual) =>
         request is MemberAddRequest
@@ -72,13 +83,16 @@ internal static class RefusalComparison
         && actual == "FailedPrecondition: etcdserver: Peer URLs already exists";
 
     /// <summary>
-    /// By design 14: the Maintenance service of etcd 3.5 refuses a caller with the code Unknown and another text.
+    /// The Maintenance service of etcd 3.5 refuses a caller with the code Unknown and another text (difference by
+    /// design 14 in differential.md).
     /// </summary>
     private static bool IsMaintenanceRefusal(IMessage request, string expected, string actual) =>
         request is HashKVRequest or HashRequest or DefragmentRequest or StatusRequest or SnapshotRequest
         && CodedAs(expected) == actual;
 
-    /// <summary>The error that replaces this 3.5 error since 3.6; null for other errors.</summary>
+    /// <summary>
+    /// Maps an auth error of etcd 3.5 to the code and text that etcd returns since 3.6. Returns null for other errors.
+    /// </summary>
     private static string? CodedAs(string refusal) =>
         refusal switch
         {

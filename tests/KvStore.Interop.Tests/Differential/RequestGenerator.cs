@@ -40,7 +40,9 @@ internal sealed class RequestGenerator(ulong seed)
 
     public IReadOnlySet<long> Compactions => _compactions;
 
-    /// <summary>Learns the revision from an answer, and what was compacted.</summary>
+    /// <summary>
+    /// Tracks the store's current revision and its compactions from a successful request and its response.
+    /// </summary>
     public void Observe(RandomRequest request, IMessage response)
     {
         Revision = response switch
@@ -58,7 +60,7 @@ internal sealed class RequestGenerator(ulong seed)
 
     public LeaseKeepAliveRequest KeepAlive() => new() { ID = Lease() };
 
-    /// <summary>Whether every kind of request was drawn.</summary>
+    /// <summary>Whether this generator has produced every kind of request at least once.</summary>
     public bool HasAskedAll => _usual.Count == UsualKinds && _edges.HasAskedAll;
 
     public RandomRequest Next()
@@ -104,7 +106,8 @@ internal sealed class RequestGenerator(ulong seed)
             default:
                 var left = Key();
                 var right = Key();
-                // One in five reversed ranges stays reversed. The server must return an empty result, not an error.
+                // Put the two random keys in order, but sometimes leave the range's end before its start. For such a
+                // range, the server must return an empty result, not an error.
                 return left.Span.SequenceCompareTo(right.Span) < 0 || (!isOrdered && _random.Chance(1, 5))
                     ? (left, right)
                     : (right, left);
@@ -216,7 +219,8 @@ internal sealed class RequestGenerator(ulong seed)
 
     /// <summary>
     /// Avoids a transaction that crashes every etcd member for good: an open-ended delete, followed by a put that keeps
-    /// the value or lease of a deleted key. etcd misses the overlap, while KvStore refuses it (by design 4).
+    /// the value or lease of a deleted key. etcd misses the overlap, while KvStore refuses it (difference by design 4
+    /// in compatibility.md).
     /// </summary>
     private static TxnRequest WithoutEtcdCrash(TxnRequest txn)
     {
@@ -289,7 +293,8 @@ internal sealed class RequestGenerator(ulong seed)
             Revision = _random.Below(8) switch
             {
                 0 => Revision + 5,
-                // Never compact at revision zero, where the servers differ (by design 8).
+                // Never compact at revision zero, where the servers differ (difference by design 8 in
+                // compatibility.md).
                 1 => Math.Max(1, Compacted),
                 _ => _random.Between(Math.Max(1, Revision - 60), Revision),
             },

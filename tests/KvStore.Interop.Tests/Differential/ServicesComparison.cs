@@ -28,7 +28,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
 
     public int Denied { get; private set; }
 
-    /// <summary>How many different rpcs were asked.</summary>
+    /// <summary>The number of distinct RPC methods that were called.</summary>
     public int Rpcs => _paths.Count;
 
     public string Summary =>
@@ -106,16 +106,21 @@ internal sealed class ServicesComparison(Prng random, Membership members)
             && Form(request, left.Form) != Form(request, right.Form)
         )
             Differences.Add(where, left.Form, right.Form);
-        // The meaning of a corrupted request is unknown, and so is its effect.
+        // If the test corrupted the request's JSON, the servers may have read it as another request. So return no
+        // response, except for puts and deletes.
         return isSpoiled && request.Message is not (PutRequest or DeleteRangeRequest) ? null : answer;
     }
 
-    /// <summary>By design 24: whether etcd dropped a membership change, which must then be retried.</summary>
+    /// <summary>
+    /// Whether etcd dropped a membership change, which must then be retried (difference by design 24 in
+    /// compatibility.md).
+    /// </summary>
     private bool WasDropped(RandomRequest request, string error)
     {
         var isDropped =
             request.Message is MemberAddRequest or MemberRemoveRequest or MemberUpdateRequest or MemberPromoteRequest
-            // The error is CANCEL if the reset of the stream overtakes the answer. etcdctl also shows both errors.
+            // A timeout shows as the HTTP/2 error CANCEL if the stream's reset arrives before the response. etcdctl
+            // also reports either error.
             && (
                 error == "DeadlineExceeded: context deadline exceeded"
                 || error.Contains("error code 'CANCEL'", StringComparison.Ordinal)
@@ -198,9 +203,10 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     }
 
     /// <summary>
-    /// Removes the fields that may differ from an answer's JSON form. KvStore has the fields of 3.6 (by design 6 and
-    /// 19). If a limit cuts through keys that sort equally, the servers may return different keys (see
-    /// <see cref="AnswerComparison"/>), with or without a lease or value.
+    /// Takes the list of a JSON response's fields and types, and removes the fields that may differ between the
+    /// servers. KvStore has the fields that etcd added in 3.6 (differences by design 6 and 19 in differential.md). If a
+    /// range's limit falls among keys that tie in the sort, the servers may return different keys, with or without a
+    /// lease or value (see <see cref="AnswerComparison"/>).
     /// </summary>
     private static string Form(RandomRequest request, string form) =>
         request.Message switch
@@ -215,7 +221,8 @@ internal sealed class ServicesComparison(Prng random, Membership members)
                     StringComparison.Ordinal
                 )
                 .Replace(" .kvs[].value:String", "", StringComparison.Ordinal),
-            // A transaction may contain sorted ranges with a limit, at any depth.
+            // Ignore whether returned keys have a lease or value. A transaction may contain sorted ranges with a limit
+            // at any depth, and for those the servers may return different keys.
             TxnRequest => string.Join(
                 ' ',
                 form.Split(' ')
@@ -233,7 +240,8 @@ internal sealed class ServicesComparison(Prng random, Membership members)
         && actual == "InvalidArgument: etcdserver: invalid sort option";
 
     /// <summary>
-    /// Requests that are safe to corrupt: no server chooses an id, no lease expires, and etcd does not crash.
+    /// Whether the test may corrupt this request's JSON. A corrupted request must not make a server choose an ID, make
+    /// a lease expire, or crash etcd.
     /// </summary>
     private static bool IsHarmless(IMessage message) =>
         message

@@ -45,7 +45,8 @@ public sealed class ServicesDifferentialTests(ITestOutputHelper output)
 
         output.WriteLine($"seed {seed}, {requests} requests: {mix.Comparison.Summary}");
         mix.Comparison.Differences.AssertNone();
-        // A run proves little unless enough requests were accepted and enough were refused (C18).
+        // A run proves little unless enough requests were accepted and enough were refused (C18 in
+        // testing/failures.md).
         mix.Comparison.Answered.Should()
             .BeGreaterThan(requests / 4, $"{mix.Comparison.Answered} of {requests} were answered");
         mix.Comparison.Denied.Should()

@@ -6,7 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Draws the next request of some service and some caller by weights, and learns from the answers what to ask next.
+/// Sends a weighted random mix of requests to all services of etcd and KvStore, as various callers. It tracks the
+/// servers' state from the responses, and chooses later requests to fit that state.
 /// </summary>
 internal sealed class ServicesMix
 {
@@ -104,8 +105,9 @@ internal sealed class ServicesMix
     }
 
     /// <summary>
-    /// Lets one short lease with keys expire on both servers. Its TTL outlasts the puts on a busy machine. The result
-    /// is deterministic: one revision deletes the keys in order. Several leases could expire in any order.
+    /// Grants a short lease on both servers, attaches keys, and waits until it expires. The TTL leaves time to attach
+    /// the keys on a busy machine. Only one lease expires at a time, because several leases could expire in a different
+    /// order on each server.
     /// </summary>
     public async Task ExpireAsync(int number)
     {
@@ -190,24 +192,27 @@ internal sealed class ServicesMix
     }
 
     /// <summary>
-    /// By design 18: etcd 3.5 checks no permissions while an alarm is active. So an alarm is raised only while root has
-    /// a token. Root then sends every request, and no request may invalidate the token.
+    /// etcd 3.5 checks no permissions while an alarm is active. So an alarm is raised only while root has a token. Root
+    /// then sends every request, and no request may invalidate the token (difference by design 18 in differential.md).
     /// </summary>
     private bool IsComparable(RandomRequest request) =>
         request.Message switch
         {
             AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Activate } => !_isAuthOn || _isRootIn,
-            // By design 23: etcd may accept the login of a user that was deleted soon after it was added.
+            // etcd may accept the login of a user that was deleted soon after it was added (difference by design 23 in
+            // compatibility.md).
             AuthenticateRequest login => !_deletedUsers.Contains(login.Name),
             AuthEnableRequest or AuthUserChangePasswordRequest { Name: Root } => !_maintenance.HasAlarm,
-            // By design 20: etcd does not count the puts of a nested transaction against the quota.
+            // etcd does not count the puts of a nested transaction against the quota (difference by design 20 in
+            // differential.md).
             TxnRequest txn => !_maintenance.HasAlarm
                 || !txn.Success.Concat(txn.Failure).Any(operation => operation.RequestTxn is not null),
             _ => true,
         };
 
     /// <summary>
-    /// By design 22: whether etcd permits a user's reversed range depends on the shape of its tree of permissions.
+    /// Whether etcd permits a user's reversed range depends on the shape of its tree of permissions (difference by
+    /// design 22 in compatibility.md).
     /// </summary>
     private static bool HasRangeThatEndsBeforeItBegins(IMessage request) =>
         request switch

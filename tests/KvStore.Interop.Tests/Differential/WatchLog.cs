@@ -8,9 +8,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// A watch stream with several watchers that lives as long as the sequence. Responses are recorded per watcher: the
-/// events in their order (how they are grouped into responses differs between servers), and how the watcher began and
-/// ended.
+/// A watch stream with several watchers that stays open for a whole test run. For each watcher, it records the
+/// creation, the events in order, and the cancellation. It ignores how events are grouped into responses, which differs
+/// between servers.
 /// </summary>
 internal sealed class WatchLog : IAsyncDisposable
 {
@@ -75,7 +75,7 @@ internal sealed class WatchLog : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until the stream was told that a watcher began or ended.</summary>
+    /// <summary>Waits until the server has reported on this stream that a watcher was created or canceled.</summary>
     public Task UntilToldAsync(long watcher, string what, TimeSpan limit) =>
         Until.TrueAsync(() => WasTold(watcher, what), limit, TimeSpan.FromMilliseconds(10));
 

@@ -6,9 +6,10 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Creates and cancels the same watchers on both servers while the sequence runs. They vary in filters, previous values
-/// and start revision. Watchers that are refused or compacted use a second stream, because etcd reports no progress on
-/// a stream that ever had such a watcher (by design 5).
+/// Creates and cancels the same watchers on etcd and KvStore during a run of random requests. The watchers vary in
+/// filters, previous values and start revision. Watchers that are refused or start at a compacted revision use a second
+/// stream, because etcd reports no progress on a stream that ever had such a watcher (difference by design 5 in
+/// compatibility.md).
 /// </summary>
 internal sealed class WatchPair : IAsyncDisposable
 {
@@ -39,7 +40,8 @@ internal sealed class WatchPair : IAsyncDisposable
             await _actualRefused.CreateAsync(refused.Clone());
             if (refused.WatchId != _steps || refused.StartRevision >= generator.Compacted)
                 return;
-            // The cancellation names the compacted revision, so wait for it before another compaction can run.
+            // The server cancels a watcher of a compacted revision, and reports the current compact revision. Wait for
+            // that response, because another compaction would change it.
             await _expectedRefused.UntilToldAsync(_steps, WatchLog.Canceled, Timeouts.Usual);
             await _actualRefused.UntilToldAsync(_steps, WatchLog.Canceled, Timeouts.Usual);
         }
@@ -51,7 +53,7 @@ internal sealed class WatchPair : IAsyncDisposable
             _alive.Add(_steps);
             await _expected.CreateAsync(watch);
             await _actual.CreateAsync(watch.Clone());
-            // Wait for both watchers before the next request, so that both start at the same revision.
+            // Wait until both servers have created the watcher, so that it starts at the same revision on both.
             await _expected.UntilToldAsync(_steps, WatchLog.Created, Timeouts.Usual);
             await _actual.UntilToldAsync(_steps, WatchLog.Created, Timeouts.Usual);
         }
@@ -69,8 +71,8 @@ internal sealed class WatchPair : IAsyncDisposable
         async Task CatchUpAsync(WatchLog log)
         {
             await log.UntilSeenAsync(revision, Timeouts.Usual);
-            // A watcher of a future revision blocks progress reports. The attempts then give the other watchers time to
-            // catch up.
+            // The server ignores progress requests while a watcher waits for a future revision, so limit the attempts.
+            // Even unanswered attempts give the stream's other watchers time to catch up.
             await log.TryUntilProgressAsync(revision, attempts: 20);
         }
     }
@@ -117,7 +119,8 @@ internal sealed class WatchPair : IAsyncDisposable
     }
 
     /// <summary>
-    /// Polls for a limited time until the streams of refused watchers are equal, because they report no progress.
+    /// Waits up to five seconds until etcd and KvStore have sent the same responses to their refused watchers. It must
+    /// poll, because a stream with a refused watcher gets no progress notifications.
     /// </summary>
     private async Task UntilRefusedEqualAsync()
     {

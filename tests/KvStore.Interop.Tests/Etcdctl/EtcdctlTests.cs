@@ -8,7 +8,10 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class EtcdctlTests
 {
-    /// <summary>Without this minimum, the comparison would pass even if the script had lost its lines (C18).</summary>
+    /// <summary>
+    /// The fewest command lines that the test must compare. Without this minimum, an empty or truncated script of
+    /// commands would pass (C18 in testing/failures.md).
+    /// </summary>
     private const int StepsMin = 60;
 
     /// <summary>

@@ -92,8 +92,9 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
     }
 
     /// <summary>
-    /// Fills in server-specific placeholders: the server (@self), the member it added last (@member), the leadership it
-    /// gave last (@leader), the version below its own (@down).
+    /// Replaces the placeholders in a request body with values from this server's earlier responses. @self is its
+    /// member ID, @member the ID of the member added last, @leader the latest leader key of the Election service, and
+    /// @down the version to downgrade to.
     /// </summary>
     private byte[] Named(byte[] body)
     {

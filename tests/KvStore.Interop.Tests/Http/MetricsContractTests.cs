@@ -57,7 +57,8 @@ public sealed partial class MetricsContractTests
             var name = row[0];
             var kind = row[1];
             var labels = row[2] == "-" ? [] : row[2].Split(", ").Order(StringComparer.Ordinal).ToArray();
-            // Also check the table against etcd 3.5, if that version has the metric family.
+            // Also check the metric type that metrics.txt lists against etcd 3.5, if that version has the metric
+            // family.
             if (theirs.TryGetValue(name, out var their) && their.Kind != kind)
                 wrong.Add($"{name}: the table says {kind}, etcd {their.Kind}");
             if (

@@ -27,7 +27,7 @@ public sealed class LockServers : IDisposable
         return server;
     }
 
-    /// <summary>A name that no test had before.</summary>
+    /// <summary>Returns a lock or election name that no other test has used.</summary>
     public string Name(string stem) => $"{stem}{++_names}";
 
     public void Dispose()

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// `lock` and `elect` of etcdctl and of kvctl share one queue. Each waits for the other, prints what etcdctl prints and
-/// ends with its exit codes, on our server and on etcd.
+/// Tests that the `lock` and `elect` commands of etcdctl and kvctl work together, against KvStore and etcd. Each tool
+/// waits while the other tool holds the lock or leadership. kvctl has etcdctl's output and exit codes.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServers>
@@ -76,7 +76,8 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
     [InlineData("kvctl")]
     public async Task Lock_WithAProgram_GivesItTheKeyAndTakesItsExitCode(string tool)
     {
-        // Use a new member, so that the lock's revision, which the program receives, is known.
+        // `lock` passes the lock's revision to the program that it runs. Use a fresh server, so that this revision is
+        // predictable.
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         member.Start();

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Tests the detection of corruption with real processes (C15). To simulate a faulty disk, one of three members is
-/// restored from a snapshot that differs in one value.
+/// Tests the detection of corruption with real processes (C15 in testing/failures.md). To simulate a faulty disk, one
+/// of three members is restored from a snapshot that differs in one value.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CorruptMemberTests : IDisposable
@@ -27,8 +27,8 @@ public sealed class CorruptMemberTests : IDisposable
     public async Task MemberThatDiffers_IsFoundByThePeriodicCheck()
     {
         await RestoreAsync("--corrupt-check-time", "300ms");
-        // The two healthy members start first. A check between one of them and the corrupt m3 would have no majority,
-        // and would name no member.
+        // Start the two healthy members first. If the corruption check compared only one of them with the corrupt m3,
+        // neither hash would have a majority, and the alarm would name no member.
         _members[0].Start();
         _members[1].Start();
         await _members[0].UntilReadyAsync();

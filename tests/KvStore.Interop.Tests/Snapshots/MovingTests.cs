@@ -58,7 +58,7 @@ public sealed class MovingTests
 
         // Move the data back to etcd, including a key that KvStore wrote.
         await here.Kv.PutAsync(Put("written", "here"));
-        // A prefix limit adds a bucket to the snapshot, which etcd must ignore.
+        // KvStore's limit on the keys under a prefix adds a bbolt bucket to the snapshot, which etcd must ignore.
         await here.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Keys = 1 });
         var back = folder.Combine("ours.db");
         await RunAsync(
@@ -191,7 +191,8 @@ public sealed class MovingTests
                         (await first.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision })).Hash
                     );
                 (await client.Limits.ListAsync()).Limits.Should().Equal(limit.Use);
-                // C11: a client that watched the former cluster learns that its revisions are gone.
+                // A client that still has a revision from before the restore must be told that the revision is gone
+                // (C11 in testing/failures.md).
                 var refused = (
                     await Awaiting(() =>
                             client.Kv.RangeAsync(
@@ -228,7 +229,9 @@ public sealed class MovingTests
         Directory.Exists(Path.Combine(data, "member")).Should().BeFalse();
     }
 
-    /// <summary>Covers a damaged snapshot (D10), and a restore into a directory that already has data.</summary>
+    /// <summary>
+    /// Covers a damaged snapshot (D10 in testing/failures.md), and a restore into a directory that already has data.
+    /// </summary>
     [Fact]
     public async Task Restore_Refusals_AreThoseOfEtcdutl()
     {
@@ -281,7 +284,10 @@ public sealed class MovingTests
         Directory.Exists(folder.Combine("named")).Should().BeTrue();
     }
 
-    /// <summary>etcdutl 3.5 counts records in place of keys, and shows no version.</summary>
+    /// <summary>
+    /// Returns the output that `etcdutl snapshot status` has since 3.6. It is derived from that of etcdutl 3.5, which
+    /// counts database records instead of keys and shows no version.
+    /// </summary>
     private static async Task<string> StatusSince36Async(string file, KvClient source, string version)
     {
         var fields = (await RunAsync(Etcdutl, "snapshot", "status", file)).Output.TrimEnd().Split(", ");
@@ -344,7 +350,7 @@ public sealed class MovingTests
 
     /// <summary>
     /// A snapshot carries users, roles, permissions, the auth revision and whether authentication is on. Passwords stay
-    /// valid, and other callers are still refused (C12).
+    /// valid, and other callers are still refused (C12 in testing/failures.md).
     /// </summary>
     [Fact]
     public async Task Users_MoveInAndOut()

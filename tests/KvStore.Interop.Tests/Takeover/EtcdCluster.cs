@@ -29,8 +29,8 @@ internal sealed class EtcdCluster : IDisposable
         [.. TestCertificates.CtlFlags(_cluster.Certificates, "root"), "--dial-timeout=1m", "--command-timeout=1m"];
 
     /// <summary>
-    /// Starts etcd with the users "root" and "writer", who may read and write all keys. <paramref name="flags"/> gives
-    /// further flags by a founder's data directory.
+    /// Starts an etcd cluster with the users "root" and "writer", who may read and write all keys. <paramref
+    /// name="flags"/> takes an initial member's data directory, and returns further flags for that member.
     /// </summary>
     public static async Task<EtcdCluster> StartAsync(
         int members,
@@ -60,7 +60,9 @@ internal sealed class EtcdCluster : IDisposable
         }
     }
 
-    /// <summary>Polls often, because some stages of a takeover are short.</summary>
+    /// <summary>
+    /// Waits for a condition. It polls every 10 ms, because some stages of converting etcd's data are short.
+    /// </summary>
     public static Task UntilAsync(Func<bool> condition, Func<string> details) =>
         Until.TrueAsync(condition, Timeouts.Longer, TimeSpan.FromMilliseconds(10), details);
 
@@ -85,7 +87,7 @@ internal sealed class EtcdCluster : IDisposable
     public static string FlagOf(ServerProcess member, string flag) =>
         member.Arguments[member.Arguments.ToList().LastIndexOf(flag) + 1];
 
-    /// <summary>etcd's files in a directory, with their hashes.</summary>
+    /// <summary>Lists the path and SHA-256 hash of each file that etcd wrote in a data directory.</summary>
     public static List<string> Fingerprint(string directory) =>
         [
             .. EtcdFiles(directory)
@@ -96,10 +98,15 @@ internal sealed class EtcdCluster : IDisposable
                 }),
         ];
 
-    /// <summary>The current path of a file of etcd, which a takeover may have set aside.</summary>
+    /// <summary>
+    /// Returns the current path of one of etcd's files. When KvStore takes over etcd's data directory, it may rename
+    /// the file with the suffix ".before-takeover".
+    /// </summary>
     public static string SetAsideOr(string path) => File.Exists(path + SetAside) ? path + SetAside : path;
 
-    /// <summary>The paths that etcd gave its files.</summary>
+    /// <summary>
+    /// Lists etcd's files in a data directory under their original names, without the files that KvStore added.
+    /// </summary>
     public static IEnumerable<string> EtcdFiles(string directory) =>
         Directory
             .EnumerateFiles(directory, "*", SearchOption.AllDirectories)
@@ -112,7 +119,7 @@ internal sealed class EtcdCluster : IDisposable
 
     public string PathOf(string name) => _cluster.Folder(name);
 
-    /// <summary>Starts a program in the place of a member, which must have ended.</summary>
+    /// <summary>Restarts a member that has exited with the given program: etcd or KvStore.</summary>
     public ServerProcess Start(int member, string program) =>
         _cluster.Substitute(StartBeside(Members[member], program));
 
@@ -155,7 +162,9 @@ internal sealed class EtcdCluster : IDisposable
         );
     }
 
-    /// <summary>Follows "Go back to etcd" of the guide, with its own commands.</summary>
+    /// <summary>
+    /// Moves the cluster from KvStore back to etcd, with the commands of "Go back to etcd" in docs/operate/takeover.md.
+    /// </summary>
     public async Task GoBackAsync()
     {
         await RunAsync(
@@ -172,7 +181,10 @@ internal sealed class EtcdCluster : IDisposable
         await StartAllAsync(Checkout.Etcd);
     }
 
-    /// <summary>Runs the block of "Go back to etcd" for one member, in a shell that goes on after a failure.</summary>
+    /// <summary>
+    /// Runs the commands of "Go back to etcd" in docs/operate/takeover.md for one member, in a shell without <c>set
+    /// -e</c>.
+    /// </summary>
     public async Task<ProcessResult> RunWayBackAsync(ServerProcess member)
     {
         var guide = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/operate/takeover.md"));

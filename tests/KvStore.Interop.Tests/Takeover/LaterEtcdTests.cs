@@ -23,8 +23,8 @@ public sealed class LaterEtcdTests : IDisposable
     private readonly List<ServerProcess> _members = [];
 
     /// <summary>
-    /// The members were killed under writes. A list has the keys that they had acknowledged by then, with their
-    /// revisions.
+    /// The stored data directories come from three etcd members that were killed during writes. The file
+    /// three-killed.acknowledged lists the keys and revisions that etcd had acknowledged by then.
     /// </summary>
     [Theory]
     [InlineData("3.6.14")]

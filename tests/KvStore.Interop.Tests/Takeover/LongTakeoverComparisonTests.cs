@@ -6,7 +6,8 @@ using static KvStore.Interop.Tests.TakeoverComparisonTests;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The cases of <see cref="TakeoverComparisonTests"/> that wait for slow elections, or for members that do not come.
+/// The slow cases of <see cref="TakeoverComparisonTests"/>, which wait for long election timeouts or for members that
+/// never start.
 /// </summary>
 [Trait("Tier", "soak")]
 public sealed class LongTakeoverComparisonTests
@@ -14,8 +15,8 @@ public sealed class LongTakeoverComparisonTests
     private static bool IsLongRun => Environment.GetEnvironmentVariable("KVSTORE_TAKEOVERS") is not null;
 
     /// <summary>
-    /// The damaged member leads because the other members have a far longer election timeout. It is killed while its
-    /// repair writes the new store, and must then repeat the repair.
+    /// The member with a damaged database becomes leader, because the other members have a far longer election timeout.
+    /// The test kills it while it writes a repaired store. After its restart, it must repeat the repair.
     /// </summary>
     [Fact]
     public async Task Leader_ThatDiffers_IsRepaired_AlsoAfterAKillDuringTheRepair()

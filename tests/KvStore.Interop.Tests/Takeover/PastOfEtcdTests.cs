@@ -143,7 +143,7 @@ public sealed class PastOfEtcdTests
     }
 
     /// <summary>
-    /// Starts a member, and returns its hashes after a write, and after a compaction and another write.
+    /// Starts a member, and returns two results of HashKV: one after a put, and one after a compaction and another put.
     /// </summary>
     private static async Task<uint[]> HashesAsync(ServerProcess member)
     {
@@ -159,7 +159,7 @@ public sealed class PastOfEtcdTests
         return [first.Hash, (await client.Maintenance.HashKvAsync(new HashKVRequest())).Hash];
     }
 
-    /// <summary>The different hashes in the snapshots of the members.</summary>
+    /// <summary>Returns the distinct password hashes of the user "writer" in the members' snapshots.</summary>
     private static async Task<HashSet<string>> HashesOfWriterAsync(EtcdCluster cluster) =>
         [
             .. await Task.WhenAll(

@@ -19,7 +19,8 @@ public sealed class TakeoverComparisonTests
     internal static readonly RangeRequest Key = new() { Key = ByteString.CopyFromUtf8("key") };
 
     /// <summary>
-    /// The initial corruption check, which kubeadm switches on, would stop the damaged member before its repair.
+    /// The test enables the initial corruption check, as kubeadm does. That check must not stop a member with a damaged
+    /// database before the member can be repaired from its peers.
     /// </summary>
     [Fact]
     public async Task Member_ThatDiffersFromAMajority_IsRepaired_AndKeepsItsOldStore()
@@ -45,7 +46,10 @@ public sealed class TakeoverComparisonTests
         Directory.GetFiles(kept, "*.sst").Should().NotBeEmpty();
     }
 
-    /// <summary>The first member is behind, and so receives the store of the second, which has another value.</summary>
+    /// <summary>
+    /// m2 has a corrupted value. m1 lags behind, and so gets a copy of m2's store. The two equal stores must not count
+    /// as a majority against the healthy m3.
+    /// </summary>
     [Fact]
     public async Task DamagedLeader_AndItsCopy_DoNotOutvoteTheHealthyMember()
     {

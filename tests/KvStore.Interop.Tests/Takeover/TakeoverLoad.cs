@@ -61,7 +61,9 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
         await UntilMoreAsync();
     }
 
-    /// <summary>Waits for further writes and a renewal.</summary>
+    /// <summary>
+    /// Waits until the given number of further writes and one further lease renewal have been acknowledged.
+    /// </summary>
     public async Task UntilMoreAsync(int writes = 30)
     {
         var written = _acknowledged.Count;
@@ -184,7 +186,10 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
             Interlocked.Increment(ref _renewals);
     }
 
-    /// <summary>The TTL is below etcd's minimum, and the leases expire before, during and after the takeover.</summary>
+    /// <summary>
+    /// On every fifth call, puts a key with a lease whose requested TTL is below etcd's minimum. Such leases expire
+    /// before, during and after the switch from etcd to KvStore.
+    /// </summary>
     private async Task PutWithShortLeaseAsync(int i, CancellationToken limit)
     {
         if (i % 5 == 0)

@@ -5,7 +5,10 @@ using static KvStore.Interop.Tests.EtcdCluster;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>The commands that replace a member's data, on a directory that still has etcd's files.</summary>
+/// <summary>
+/// Tests `kvctl member recover` and `kvctl snapshot restore` on a data directory that KvStore has taken over from etcd,
+/// and that still has etcd's files.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class TakeoverRecoveryTests
 {

@@ -8,7 +8,8 @@ using static KvStore.Interop.Tests.EtcdCluster;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Tests starts on directories that etcd 3.5 wrote, the refusals of such starts, and the return to etcd.
+/// Tests how KvStore starts on data directories that etcd 3.5 wrote, when it refuses to, and how a member goes back to
+/// etcd.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class TakeoverStartTests
@@ -20,7 +21,8 @@ public sealed class TakeoverStartTests
     };
 
     /// <summary>
-    /// etcd does not save its database after the users were added, so the lease and the keys are only in the log.
+    /// --backend-batch-interval=1h keeps etcd from committing its database after the test's users were added. So
+    /// KvStore finds the test's lease and keys only in etcd's write-ahead log.
     /// </summary>
     [Fact]
     public async Task LoneMember_WithItsOwnLogDirectory_IsTakenOverAndCleanedUp()
@@ -113,14 +115,14 @@ public sealed class TakeoverStartTests
         (await RefusalAsync(Etcdutl, copy)).Should().Contain("failed to open database");
         (await RefusalAsync(Checkout.Ctl, database + SetAside)).Should().Contain("is outdated");
 
-        // Earlier KvStore releases left etcd's database under its original name.
+        // Simulate an earlier KvStore release, which did not rename etcd's database after converting it.
         File.Move(database + SetAside, database, overwrite: true);
         (await RefusalAsync(Checkout.Ctl, database)).Should().Contain("is outdated");
     }
 
     /// <summary>
-    /// The only voter goes to KvStore and back to etcd, by the guide. Then the restored directory is taken over before
-    /// etcd has used it.
+    /// A single-member cluster moves from etcd to KvStore, and back by a snapshot, as docs/operate/takeover.md says.
+    /// Then KvStore takes over a directory that etcdutl has restored and etcd has never opened.
     /// </summary>
     [Fact]
     public async Task WayBack_AfterTheTakeover_KeepsWhatKvStoreWrote()
@@ -215,8 +217,9 @@ public sealed class TakeoverStartTests
     }
 
     /// <summary>
-    /// Two members start on empty directories, as after a wrong mount, while no member runs that could warn them. Their
-    /// log grows longer than etcd's, in the same term.
+    /// While all three members are down, two of them start as KvStore on empty directories, as after a wrong mount.
+    /// They form a majority, whose raft log grows longer than etcd's old log in the same term. The third member must
+    /// still keep etcd's data.
     /// </summary>
     [Fact]
     public async Task ConvertedMember_BesideAMajorityOnEmptyDirectories_KeepsItsData()
@@ -285,7 +288,8 @@ public sealed class TakeoverStartTests
     }
 
     /// <summary>
-    /// The second voter never starts. The first one is converted on a disk that hangs, and then asks for votes in vain.
+    /// The cluster has two voters, of which the second never starts. The test probes the first voter while a hanging
+    /// disk holds up the conversion of etcd's data, and again while the voter cannot win an election.
     /// </summary>
     [Fact]
     public async Task Member_ThatConvertsOrWaits_IsAliveAndNotReady_AndLeavesTheWayBackOpen()

@@ -16,7 +16,8 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     private const string Converted = "converted etcd's data directory";
 
     /// <summary>
-    /// The longest allowed pause of writes. The goal is 3 s with 200 MB, and the rest allows for a busy machine.
+    /// The longest allowed pause of writes during the switch from etcd to KvStore. The goal is 3 s with 200 MB of data.
+    /// The limit is higher to allow for a busy machine.
     /// </summary>
     private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(10);
 
@@ -30,14 +31,15 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     ];
 
     /// <summary>
-    /// Seed 0 has three members. Further seeds also use five members, change the order of conversion, and go back to
-    /// etcd.
+    /// The seeds of the runs. Seed 0 uses three members. Other seeds also use five members, convert the members to
+    /// KvStore in another order, and go back to etcd.
     /// </summary>
     public static TheoryData<int> Seeds =>
         [.. Enumerable.Range(Number("KVSTORE_SEED", 0), Number("KVSTORE_TAKEOVERS", 1))];
 
     /// <summary>
-    /// The size of the data. If it is set, no member is killed while it converts, and the pause of writes is checked.
+    /// How many megabytes of data etcd gets before KvStore takes over. If the variable is set, no member is killed
+    /// while it converts its data, and the test checks how long writes pause.
     /// </summary>
     private static int Megabytes => Number("KVSTORE_TAKEOVER_MB", 0);
 
@@ -55,8 +57,8 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         await using var load = new TakeoverLoad(writer);
         await load.StartAsync();
 
-        // The pause is measured in the guide's order. Five conversions at once would measure how the members share this
-        // machine.
+        // Some seeds convert all members at once. A run that measures how long writes pause always converts a minority
+        // first, as the manual advises, because simultaneous conversions would compete for this one machine.
         var (minority, rest) =
             seed % 5 == 4 && Megabytes == 0 ? ([], [.. Enumerable.Range(0, count)]) : await OrderAsync(cluster);
         await Task.WhenAll(minority.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))));
@@ -102,7 +104,8 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
             (await members[^1].Maintenance.HashKvAsync(new HashKVRequest { Revision = hash.Revision }))
                 .Hash.Should()
                 .Be(hash.Value);
-            // Use a new client. The old client would hang, because etcd waits for the log index in that client's token.
+            // Use a new client. The old client's auth token contains a raft index that the restored etcd has not
+            // reached, and etcd would wait for that index.
             using var restarted = cluster.Client("writer", cluster.Members);
             await restarted.Kv.PutAsync(TakeoverLoad.Put("back"));
         }
@@ -223,7 +226,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         {
             var target = Path.Combine(copy, Path.GetRelativePath(data, file));
             Directory.CreateDirectory(Path.GetDirectoryName(target)!);
-            // KvStore still holds etcd's lock on the database, which File.Copy would need.
+            // Use cp, because File.Copy needs a file lock on etcd's database, and KvStore still holds that lock.
             await EtcdCluster.RunAsync("cp", EtcdCluster.SetAsideOr(file), target);
         }
 

@@ -33,7 +33,8 @@ public sealed class MembersDifferentialTests(ITestOutputHelper output)
 
         output.WriteLine($"seed {seed}, {steps} steps: {mix.Summary}");
         mix.Comparison.Differences.AssertNone();
-        // A run proves little unless enough requests were accepted and enough were refused (C18).
+        // A run proves little unless enough requests were accepted and enough were refused (C18 in
+        // testing/failures.md).
         mix.Comparison.Answered.Should()
             .BeGreaterThan(steps / 4, $"{mix.Comparison.Answered} of {steps} were granted");
         mix.Comparison.Refused.Should().BeGreaterThan(steps / 10, $"{mix.Comparison.Refused} of {steps} were refused");

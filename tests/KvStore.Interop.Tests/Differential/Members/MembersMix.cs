@@ -5,9 +5,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Plays the seeded sequence: single requests from random callers to random members, and regularly a scene in which a
-/// real member joins, is promoted, is killed or leaves. Both clusters settle before each request, so that answers do
-/// not depend on timing.
+/// Sends the same seeded requests to an etcd cluster and a KvStore cluster, from random callers to random members. At
+/// regular intervals it plays a scene: a scenario in which a real member joins, is promoted, is killed or leaves. Both
+/// clusters settle before each request, so that answers do not depend on timing.
 /// </summary>
 internal sealed class MembersMix
 {
@@ -31,7 +31,8 @@ internal sealed class MembersMix
     private bool _isAuthOn;
 
     /// <summary>
-    /// False after a member has started: etcd counts it as healthy once it was connected for five seconds.
+    /// Whether the clusters are known to pass the health check for membership changes. It is false after a member has
+    /// started, because etcd counts a member as healthy only after five seconds of connection.
     /// </summary>
     private bool _isKnownHealthy;
 
@@ -116,7 +117,8 @@ internal sealed class MembersMix
     }
 
     /// <summary>
-    /// By design 32: removes a member that only KvStore agreed to add, so that both clusters are equal again.
+    /// Removes a member that only KvStore agreed to add, so that both clusters are equal again (difference by design 32
+    /// in differential.md).
     /// </summary>
     private async Task UndoAddAsync(ulong id)
     {
@@ -138,8 +140,9 @@ internal sealed class MembersMix
     }
 
     /// <summary>
-    /// Plays the next scene. Each round has every scene once, and begins with a kill and a toggle of authentication. So
-    /// the first kill hits the three founding members, and the rest of the first round has authentication on.
+    /// Plays the next scene, which is a scenario such as killing or adding a member. Each round has every scene once,
+    /// in random order. The first round begins with the kill, so that the cluster still has its three initial members,
+    /// and then enables authentication for its remaining scenes.
     /// </summary>
     private async Task PlayAsync()
     {
@@ -215,7 +218,7 @@ internal sealed class MembersMix
         return await _clusters.JoinAsync(number, prepared);
     }
 
-    /// <summary>A learner that has caught up is promoted, or removed.</summary>
+    /// <summary>Promotes or removes the running learner, if the clusters have one.</summary>
     private async Task PromoteAsync()
     {
         if (_clusters.Learner is not { } learner)
@@ -315,8 +318,9 @@ internal sealed class MembersMix
     }
 
     /// <summary>
-    /// Polls each voter until it refuses a MemberAdd with the given text. The request has a peer URL that is in use, so
-    /// it changes nothing. The refusal names that cause only when all voters have been connected for long enough.
+    /// Sends MemberAdd to each running voter until the error ends with the given text. The request reuses the leader's
+    /// peer URL, so it always fails and changes nothing. A server reports the duplicate URL only after all voters have
+    /// been connected for long enough.
     /// </summary>
     private async Task UntilRefusedAsync(string text)
     {

@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The differences by design that only clusters of several members show, numbered as in
-/// docs/internals/testing/differential.md.
+/// Recognizes intended differences between the errors of etcd and KvStore that only occur in clusters of several
+/// members. The numbers are those of docs/internals/testing/differential.md.
 /// </summary>
 internal static class MembersRefusals
 {
@@ -14,7 +14,9 @@ internal static class MembersRefusals
     /// </summary>
     public const int GrowsWithAMemberDown = 32;
 
-    /// <summary>Refusals from checks that run only after the cluster's health check has passed.</summary>
+    /// <summary>
+    /// The errors that MemberAdd can return only after it has passed the check for an unhealthy cluster.
+    /// </summary>
     private static readonly string[] _laterRefusals =
     [
         "FailedPrecondition: etcdserver: too many learner members in cluster",
@@ -23,7 +25,10 @@ internal static class MembersRefusals
 
     private const string NotForLearners = "etcdserver: rpc not supported for learner";
 
-    /// <summary>The number of the intended difference, or null if no such difference applies.</summary>
+    /// <summary>
+    /// Returns the number of the intended difference (see differential.md) that explains why the errors of etcd
+    /// (expected) and KvStore (actual) differ, or null if none does.
+    /// </summary>
     public static int? Explanation(IMessage request, string expected, string actual, bool isAVoterDown)
     {
         if (expected == "Unavailable: " + NotForLearners && actual == "FailedPrecondition: " + NotForLearners)

@@ -102,7 +102,8 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
         );
 
     /// <summary>
-    /// The target is never a voter that is down, because that call would only end with the client's deadline.
+    /// Generates a leader transfer. Its target is never a voter that is down, because such a call would block until the
+    /// client's deadline.
     /// </summary>
     public RandomRequest MoveLeader() =>
         MoveLeader(
@@ -167,8 +168,8 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
     }
 
     /// <summary>
-    /// An update of a running member repeats its current URLs. No update has an invalid URL (by design 16) or names a
-    /// learner (by design 17).
+    /// An update of a running member repeats its current URLs. No update has an invalid URL (difference by design 16 in
+    /// compatibility.md) or names a learner (by design 17).
     /// </summary>
     private RandomRequest Update()
     {
@@ -210,11 +211,14 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
             : [TwinAnswers.PeerOf(AnyMember().Name)];
 
     /// <summary>
-    /// Picks a voter or an absent member. It never picks the running learner, which a separate scene promotes.
+    /// Picks a voter, or a member that does not run. It never picks the running learner, whose promotion MembersMix
+    /// tests separately.
     /// </summary>
     private ulong VoterOrAbsentMember() => random.Chance(1, 3) ? AnyVoter().Number : Absent();
 
-    /// <summary>Members that do not run: unknown, removed, never started.</summary>
+    /// <summary>
+    /// Picks a member that does not run: one that is unknown, was removed, or was added but never started.
+    /// </summary>
     private ulong Absent() =>
         random.Below(6) switch
         {

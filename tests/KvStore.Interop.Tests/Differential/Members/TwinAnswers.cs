@@ -84,8 +84,8 @@ internal sealed class TwinAnswers(MemberIds ids)
         id == 0 ? "none" : ids.NumberOf(side, id).ToString(CultureInfo.InvariantCulture);
 
     /// <summary>
-    /// Each cluster sorts members by its own IDs. This sorts them by their shared numbers, and notes if the server's
-    /// order was wrong.
+    /// Formats a member list for comparison. Member IDs differ between etcd and KvStore, so the members are sorted by
+    /// the numbers that the test gave them. The text also says if the server's list was not sorted by ID.
     /// </summary>
     private string Show(int side, IReadOnlyList<Member> members)
     {

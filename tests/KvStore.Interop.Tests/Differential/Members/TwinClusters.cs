@@ -45,16 +45,18 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
 
     public TwinMember Leader { get; private set; } = null!;
 
-    /// <summary>The learner that runs; null for none.</summary>
+    /// <summary>The running learner, or null if the clusters have none.</summary>
     public TwinMember? Learner { get; set; }
 
-    /// <summary>Gives root's token for a side, or null while authentication is off.</summary>
+    /// <summary>Gives root's auth token for etcd (0) or KvStore (1), or null while authentication is off.</summary>
     public Func<int, string?> RootToken { get; set; } = _ => null;
 
     /// <summary>The last action, for failure messages.</summary>
     public string LastAsked { get; set; } = "the start";
 
-    /// <summary>How often the sides had different leaders, so that KvStore's leader was moved.</summary>
+    /// <summary>
+    /// How many times the test had to move KvStore's leadership to match the leader of the etcd cluster.
+    /// </summary>
     public int Alignments { get; private set; }
 
     public async Task StartAsync()
@@ -88,7 +90,9 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
         await SettleAsync();
     }
 
-    /// <summary>Makes the next member of each side, which is neither added nor started yet.</summary>
+    /// <summary>
+    /// Prepares one new member for the etcd cluster and one for the KvStore cluster, without adding or starting them.
+    /// </summary>
     public async Task<ServerProcess[]> PrepareAsync()
     {
         var prepared = await Task.WhenAll(_sides.Select(static side => side.MakeJoinerAsync()));
@@ -186,7 +190,8 @@ internal sealed class TwinClusters(string[] programs) : IDisposable
     }
 
     /// <summary>
-    /// Returns a side's leader if all running members follow that leader and have applied all its entries.
+    /// Returns the leader of the etcd cluster (side 0) or the KvStore cluster (side 1). The leader is null until all
+    /// running members follow it and have applied all its entries.
     /// </summary>
     private async Task<(TwinMember? Leader, string Seen)> LeaderAsync(int side)
     {

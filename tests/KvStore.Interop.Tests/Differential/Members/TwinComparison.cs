@@ -21,7 +21,7 @@ internal sealed class TwinComparison(Prng random, TwinAnswers answers)
 
     public Differences Differences { get; } = new();
 
-    /// <summary>Set while a member is killed, or was added as a voter and never started.</summary>
+    /// <summary>Whether a member is currently killed, or a voter was added but never started.</summary>
     public bool IsAVoterDown { get; set; }
 
     public int Answered { get; private set; }
@@ -115,7 +115,10 @@ internal sealed class TwinComparison(Prng random, TwinAnswers answers)
             Differences.Add($"{where}: {request.Path} {request.Message}", want, got);
     }
 
-    /// <summary>By design 6 and 19: removes the fields that etcd added in 3.6 from an answer's JSON form.</summary>
+    /// <summary>
+    /// Removes the fields that etcd added in 3.6 from an answer's JSON form (differences by design 6 and 19 in
+    /// differential.md).
+    /// </summary>
     private static string Form(RandomRequest request, string form) =>
         request.Message switch
         {

@@ -7,7 +7,9 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class TwinMember(ulong number, ServerProcess[] processes) : IDisposable
 {
-    /// <summary>The number that replaces this member's id on both sides.</summary>
+    /// <summary>
+    /// The number that stands in for this member's ID, which differs between the etcd and KvStore clusters.
+    /// </summary>
     public ulong Number { get; } = number;
 
     public string Name => Processes[0].Name;
