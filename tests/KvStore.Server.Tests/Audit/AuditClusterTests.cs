@@ -12,8 +12,8 @@ namespace KvStore.Server.Tests;
 
 /// <summary>
 /// Two users per member make random calls, and cancel some. A lease expires, and the leadership moves. Then the three
-/// audit logs are compared with the history from a watch. A user's name begins with that of its member, and each value
-/// names its writer.
+/// members' audit logs are compared with the events from a watch of all keys. To trace each change, a user's name
+/// begins with the name of the member that it calls, and each value names the user who wrote it.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class AuditClusterTests
@@ -24,7 +24,7 @@ public sealed class AuditClusterTests
     private static readonly int _seed = Setting("KVSTORE_SEED", 1);
     private static readonly int _calls = Setting("KVSTORE_AUDIT", 30);
 
-    /// <summary>The users of acknowledged deletes, by revision.</summary>
+    /// <summary>The user who made each acknowledged delete, by the delete's revision.</summary>
     private readonly ConcurrentDictionary<long, string> _deleters = new();
 
     [Fact]
@@ -54,7 +54,8 @@ public sealed class AuditClusterTests
         TestContext.Current.TestOutputHelper!.WriteLine(
             $"seed {_seed}: {history.Count} revisions, {lines.Count(line => line["resolves"] is not null)} applied after their call ended"
         );
-        // A call that was given up may still be applied after the history was read.
+        // Ignore audit lines beyond the last revision that the test's watch saw, because a cancelled call may still be
+        // applied later.
         var changes = lines
             .Where(line => line["changed"] is not null && Revision(line) <= history.Keys.Max())
             .OrderBy(line => (long)line["index"]!)
@@ -80,7 +81,10 @@ public sealed class AuditClusterTests
             File.ReadLines(folder.Combine(stopped.Name)).Last().Should().Contain("\"event\":\"stop\"");
     }
 
-    /// <summary>Waits for the line of a new command. The lines of all earlier commands come before it.</summary>
+    /// <summary>
+    /// Waits until a member's audit log is complete. It sends one last delete and waits for its audit line, which
+    /// follows the lines of all earlier requests.
+    /// </summary>
     private static async Task UntilWrittenAsync(ProcessCluster cluster, ServerProcess member, string path)
     {
         using var channel = cluster.Connect(member);
@@ -114,7 +118,7 @@ public sealed class AuditClusterTests
             }
             catch (HttpRequestException) when (!patience.IsCancellationRequested)
             {
-                // A busy member ends a handshake that takes too long.
+                // On a busy machine, the member may time out the TLS handshake. The caller then retries.
                 return false;
             }
         }
@@ -198,8 +202,8 @@ public sealed class AuditClusterTests
             }
             catch (GrpcException) when (++failures < 100)
             {
-                // The history tells whether the call took effect. After many failures, a read waits until there is a
-                // leader.
+                // A failed call needs no retry, because a watch later shows whether it took effect. After every ten
+                // failures in a row, wait for a leader by retrying a read.
                 if (failures % 10 == 0)
                     await RetryAsync(channel, "KV/Range", new RangeRequest { Key = Bytes("a") });
             }
@@ -291,7 +295,8 @@ public sealed class AuditClusterTests
     }
 
     /// <summary>
-    /// Returns all events up to the current revision, and at least up to the expiry of the leased key.
+    /// Returns all watch events up to the current revision, by revision. If the test's leased key still exists, the
+    /// watch goes on until that key expires.
     /// </summary>
     private static async Task<SortedDictionary<long, List<Event>>> HistoryAsync(GrpcChannel channel)
     {
@@ -331,7 +336,8 @@ public sealed class AuditClusterTests
     }
 
     /// <summary>
-    /// Retries a call that fails during an election. The answer is empty for "exists", "not found" and "not leader".
+    /// Retries a call that fails, for example during an election. Errors such as "already exists", "not found" and "not
+    /// leader" are not retried, and give an empty result.
     /// </summary>
     private static async Task<ReadOnlyMemory<byte>> RetryAsync(GrpcChannel channel, string method, IMessage request)
     {

@@ -8,12 +8,16 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A <see cref="ProcessCluster"/> with TLS and links, whose members have --initial-cluster-state=auto and a probe port.
-/// A member is named by its index, and is not started until the test says so.
+/// A <see cref="ProcessCluster"/> with TLS and peer connections that a test can cut. Its members have
+/// --initial-cluster-state=auto and an HTTP port for health probes. Tests refer to members by index, and start each
+/// member explicitly.
 /// </summary>
 internal sealed class AutoCluster : IDisposable
 {
-    /// <summary>With a shorter election timeout, a leader on a busy machine does not last for a replacement.</summary>
+    /// <summary>
+    /// The election timeout for a busy machine. With a shorter one, leaders change before they can finish replacing a
+    /// member.
+    /// </summary>
     public const int ElectionMillisWhenBusy = 600;
 
     private static readonly HttpClient _http = new() { Timeout = TimeSpan.FromSeconds(60) };
@@ -21,7 +25,9 @@ internal sealed class AutoCluster : IDisposable
 
     private readonly ProcessCluster _cluster;
 
-    /// <summary>Each start copies one of these members, which never run themselves.</summary>
+    /// <summary>
+    /// A template with the flags of each member. A template never runs: each start of a member runs a copy of it.
+    /// </summary>
     private readonly ServerProcess[] _settings;
     private readonly int[] _probePorts;
     private int _wipes;
@@ -90,7 +96,10 @@ internal sealed class AutoCluster : IDisposable
     public void Start(int index, params string[] further) =>
         _cluster.Substitute(_settings[index].With(further)).Start();
 
-    /// <summary>Afterwards the member counts as not started, so <see cref="UntilAsync"/> accepts its exit.</summary>
+    /// <summary>
+    /// Kills a member and marks it as not started, so that <see cref="UntilAsync"/> does not report its exit as a
+    /// failure.
+    /// </summary>
     public async Task KillAsync(int index)
     {
         await this[index].KillAsync();
@@ -111,7 +120,9 @@ internal sealed class AutoCluster : IDisposable
 
     public void Heal(bool losesBytes) => _cluster.Heal(losesBytes);
 
-    /// <summary>The status is null if the member does not listen.</summary>
+    /// <summary>
+    /// Sends an HTTP GET to a member's port for health probes. The status is null if the member does not listen.
+    /// </summary>
     public async Task<(HttpStatusCode? Status, string Text)> ProbeAsync(int index, string path)
     {
         try
@@ -143,7 +154,7 @@ internal sealed class AutoCluster : IDisposable
         }
     }
 
-    /// <summary>Fails at once if a member exits.</summary>
+    /// <summary>Waits until the condition holds, and fails at once if a member exits.</summary>
     public Task UntilAsync(string what, Func<Task<bool>> condition, TimeSpan? interval = null) =>
         Until.TrueAsync(
             () =>
@@ -156,7 +167,9 @@ internal sealed class AutoCluster : IDisposable
             what: what
         );
 
-    /// <summary>Makes a call that is safe to repeat, until no election or slow member fails it.</summary>
+    /// <summary>
+    /// Makes an idempotent call to a member, and retries it while it fails with Unavailable or DeadlineExceeded.
+    /// </summary>
     public async Task<T> CallAsync<TRequest, T>(int index, string path, TRequest request, MessageParser<T> parser)
         where TRequest : IMessage<TRequest>
         where T : class, IMessage<T>

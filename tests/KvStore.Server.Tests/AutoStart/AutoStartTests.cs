@@ -39,7 +39,10 @@ public sealed class AutoStartTests
         cluster.HasLog(0).Should().BeFalse();
     }
 
-    /// <summary>The founder's flags list no other member to ask, and still allow founding.</summary>
+    /// <summary>
+    /// The cluster's first member loses its data. Its --initial-cluster lists no peer that it could ask, and
+    /// --allow-founding permits it to bootstrap a new cluster. It must remember that it has seen the old cluster.
+    /// </summary>
     [Fact]
     public async Task WipedFounder_ThatHasSeenItsCluster_DoesNotFoundAfterARestart()
     {
@@ -63,7 +66,8 @@ public sealed class AutoStartTests
     }
 
     /// <summary>
-    /// --initial-cluster lists only the first member, which would found a cluster alone in a blank log.
+    /// An empty write-ahead log simulates a member that was killed while joining. --initial-cluster lists only this
+    /// member, so it could wrongly bootstrap a single-member cluster in that log.
     /// </summary>
     [Fact]
     public async Task JoiningMember_KilledBeforeItsFirstEntry_DoesNotWriteFoundingEntries()
@@ -104,7 +108,8 @@ public sealed class AutoStartTests
         replica.ID.Should().NotBe(before["m4"].ID);
         replica.IsReadReplica.Should().BeTrue();
 
-        // Only the other members' attempts to connect tell the founder that its cluster exists.
+        // Wipe the first member, whose --initial-cluster lists no peers. It learns that its cluster exists only when
+        // the other members connect to it.
         var oldDirectory = await cluster.WipeAsync(0);
         cluster.Start(0);
         await cluster[0].UntilLoggedAsync(Replaces);

@@ -10,8 +10,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The rounds of <see cref="WipeTests"/> on one cluster of three. After each round, either three voters hold every
-/// acknowledged write, or the members without data wait and say why.
+/// Runs the rounds of <see cref="WipeTests"/> on one cluster of three. Each round wipes the data of some members.
+/// Afterwards, either three voters hold every acknowledged write, or the wiped members wait and report why.
 /// </summary>
 internal sealed partial class WipeRounds : IAsyncDisposable
 {
@@ -108,7 +108,8 @@ internal sealed partial class WipeRounds : IAsyncDisposable
                 await SettleAsync(Expected.Waits);
                 break;
             case 1:
-                // With --allow-founding, three empty members are a first installation.
+                // Drop --allow-founding, because with that flag three wiped members would rightly bootstrap a new
+                // cluster.
                 _allowsFounding = false;
                 await WipeAsync(_all);
                 await SettleAsync(Expected.Waits);
@@ -132,7 +133,10 @@ internal sealed partial class WipeRounds : IAsyncDisposable
     [GeneratedRegex("\"history-id\":\"([0-9a-f]+)\"")]
     private static partial Regex HistoryId();
 
-    /// <summary>Waits for a random step of a replacement. During a partition, no step may ever come.</summary>
+    /// <summary>
+    /// Waits until the automatic replacement of a wiped member reaches a randomly chosen stage. During a network
+    /// partition it only pauses, because the replacement may make no progress.
+    /// </summary>
     private async Task UntilSomeStepAsync(int victim)
     {
         int Successors() =>
@@ -242,12 +246,15 @@ internal sealed partial class WipeRounds : IAsyncDisposable
         return (await Task.WhenAll(_all.Select(member => _cluster.HasVotersAsync(member, 3)))).All(static has => has);
     }
 
-    /// <summary>True if each member without data has heard from all voters, and has found no majority.</summary>
+    /// <summary>
+    /// True if every wiped member reports on /readyz that it waits: all voters have answered it, but no majority has
+    /// data.
+    /// </summary>
     private async Task<bool> DoEmptyMembersWaitAsync()
     {
         var empty = _all.Where(member => !_cluster.HasLog(member));
         var probes = await Task.WhenAll(empty.Select(member => _cluster.ProbeAsync(member, "/readyz")));
-        // A reason is out of date if it names a member as empty that has started since.
+        // A /readyz text is stale if it names a member as having no data, although that member has a log by now.
         var started = _all.Where(_cluster.HasLog).Select(member => _cluster[member].Name).ToList();
         return probes.Length > 0
             && probes.All(probe =>
@@ -278,7 +285,8 @@ internal sealed partial class WipeRounds : IAsyncDisposable
     }
 
     /// <summary>
-    /// The put waits for many grace periods, which gives an empty member enough time to start wrongly.
+    /// Asserts that a put fails, and that the wiped members keep waiting. The put's timeout is ten times
+    /// --replace-after, so a wiped member that wrongly starts has time to do so.
     /// </summary>
     private async Task AssertNothingIsServedAsync()
     {
@@ -294,7 +302,10 @@ internal sealed partial class WipeRounds : IAsyncDisposable
         }
     }
 
-    /// <summary>A second cluster would choose another history ID, and give out the same revisions again.</summary>
+    /// <summary>
+    /// Asserts that the members never bootstrapped a second cluster. Each new cluster logs a random ID for its history,
+    /// and would hand out the same revisions again.
+    /// </summary>
     private void AssertOneCluster()
     {
         var histories = HistoryId().Matches(_cluster.Logs).Select(static match => match.Groups[1].Value);

@@ -15,7 +15,8 @@ public sealed class WipeTests(ITestOutputHelper output)
     {
         var size = Environment.GetEnvironmentVariable("KVSTORE_WIPES");
         var wipesLeft = Number(size ?? "4");
-        // A long run has the machine to itself, and its duration is mostly election timeouts.
+        // A long run (KVSTORE_WIPES) uses a short election timeout, because it has the machine to itself and spends
+        // most of its time waiting for such timeouts.
         var electionMillis = size is null ? AutoCluster.ElectionMillisWhenBusy : 250;
         var chance = new Random(Number(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1"));
         while (wipesLeft > 0)

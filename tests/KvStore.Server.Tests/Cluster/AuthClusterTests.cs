@@ -71,7 +71,7 @@ public sealed class AuthClusterTests
         await cluster.Members[2].KillAsync();
         cluster.Members[2].Start();
         await cluster.Members[2].UntilReadyAsync();
-        // A restarted member loads its users and permissions before it serves (C12).
+        // A restarted member loads its users and permissions before it serves (C12 in testing/failures.md).
         (await RefusalAsync(channels[2], GrpcPaths.Put, Put("secret"), token: null)).Should().Be(Denied);
         foreach (var channel in channels)
             channel.Dispose();
@@ -120,7 +120,9 @@ public sealed class AuthClusterTests
         await AskAsync(channel, auth + "AuthEnable", new AuthEnableRequest());
     }
 
-    /// <summary>CVE-2018-16886: the common name of a certificate is nobody's through the JSON gateway.</summary>
+    /// <summary>
+    /// CVE-2018-16886: over the JSON gateway, a client certificate's common name must not authenticate a user.
+    /// </summary>
     private static async Task AssertGatewayIgnoresTheCertificateAsync(ProcessCluster cluster)
     {
         using var authority = X509Certificate2.CreateFromPem(
@@ -168,7 +170,10 @@ public sealed class AuthClusterTests
         return (response.StatusCode, await response.Content.ReadAsStringAsync());
     }
 
-    /// <summary>TOB-012, CVE-2021-28235: a password is in no file of a member's, and in nothing it prints.</summary>
+    /// <summary>
+    /// Asserts that a password appears neither in a member's files nor in its output (CVE-2021-28235, and TOB-012 of
+    /// etcd's security audit).
+    /// </summary>
     private static async Task AssertSecretIsNotLeakedAsync(ProcessCluster cluster, string secret)
     {
         var searched = 0L;
@@ -184,7 +189,7 @@ public sealed class AuthClusterTests
             }
         }
 
-        searched.Should().BeGreaterThan(10_000, "there is something to search"); // C18
+        searched.Should().BeGreaterThan(10_000, "there is something to search"); // C18 in testing/failures.md
     }
 
     private static async Task<string> LogInAsync(GrpcChannel channel) =>

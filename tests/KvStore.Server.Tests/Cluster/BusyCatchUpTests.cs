@@ -8,9 +8,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Members catch up while clients write 4 MB a second, over links of 20 MB a second. KVSTORE_CATCH_UP_MB=2000 runs it
-/// with a store of that size; below 400, the usual log would cover the absence. The small disks are in memory, and
-/// mounting them needs root.
+/// Tests that members catch up while clients write 4 MB a second, over peer connections of 20 MB a second.
+/// KVSTORE_CATCH_UP_MB sets the store's size, such as 2000. Below 400, a stopped member misses so little that the
+/// normally retained raft log covers it. One test mounts small in-memory disks, which needs root.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
@@ -66,8 +66,9 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
     }
 
     /// <summary>
-    /// The disks have room for the tables that wait for a merge, the merge and a snapshot, and little more. After a
-    /// member is killed, clients write as many bytes as the disk had free.
+    /// Each disk has little more space than RocksDB's files, a RocksDB compaction and a snapshot need. After a member
+    /// is killed, clients write as many bytes as a disk had free. The raft log that is kept for the killed member must
+    /// not fill the disks.
     /// </summary>
     [Fact(Skip = "set KVSTORE_CATCH_UP_MB", SkipUnless = nameof(IsAskedFor))]
     public async Task MemberDownForGood_DoesNotFillSmallDisks()
@@ -136,7 +137,8 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         var goal = long.MaxValue;
         await UntilAsync($"catching up {member.Name}", async () =>
         {
-            // The load goes on, so the member has caught up when it reaches the load's revision at the previous poll.
+            // Clients keep writing, so the member counts as caught up once it reaches the revision that the cluster had
+            // at the previous poll.
             member.Process.HasExited.Should().BeFalse(member.Process.Errors);
             var earlier = goal;
             goal = load.Revision;
@@ -172,7 +174,9 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         _mounted.Add(path);
     }
 
-    /// <summary>Returns flags that route a member's incoming peer traffic through its relay.</summary>
+    /// <summary>
+    /// Returns flags that route a member's incoming peer traffic through a TCP relay that the test controls.
+    /// </summary>
     private string[] Flags(string name, int members)
     {
         var relay = _relays[name[^1] - '1'];

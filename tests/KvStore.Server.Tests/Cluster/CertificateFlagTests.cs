@@ -34,7 +34,7 @@ public sealed class CertificateFlagTests
     public async Task ClientCertAllowedHostname_LetsOnlyThoseIn()
     {
         using var cluster = await ProcessCluster.StartWithTlsAsync(1, "--client-cert-allowed-hostname=localhost");
-        // A member's certificate names localhost, a client's names no host.
+        // Connect with member m1's certificate, which names localhost. The usual client certificate names no host.
         using var allowed = Channel(cluster, "m1");
         await StatusAsync(allowed);
         using var other = Channel(cluster, "client");

@@ -6,9 +6,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Replaces the CA and all certificates of a cluster under load, without a failed call (C16). The order is that of
-/// etcd's guide: trust both CAs, replace the leaf certificates, then drop the old CA. The test then proves that the new
-/// files are in use.
+/// Replaces the CA and all certificates of a cluster under load, without a failed call (C16 in testing/failures.md).
+/// The order is that of etcd's guide: trust both CAs, replace the leaf certificates, then drop the old CA. The test
+/// then proves that the new files are in use.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CertificateRotationTests
@@ -16,7 +16,7 @@ public sealed class CertificateRotationTests
     [Fact]
     public async Task AuthorityAndCertificates_ReplacedUnderLoad_NobodyNotices()
     {
-        // No put may fail, so a leader that waits for the processor must not lose its place.
+        // No put may fail, so use a long election timeout. A busy machine then causes no change of leader.
         using var cluster = await ProcessCluster.StartWithTlsAsync(3, "--election-timeout", "2500");
         var next = await cluster.MakeForeignCertificatesAsync();
         string Now(string name) => Path.Combine(cluster.Certificates, name);
@@ -41,7 +41,8 @@ public sealed class CertificateRotationTests
         foreach (var name in cluster.Members.Select(member => member.Name).Append("client"))
         {
             Replace(Now(name + ".crt"), await File.ReadAllTextAsync(Next(name + ".crt")));
-            // A client that connects before the key file is replaced too is served with the old certificate and key.
+            // The new certificate file does not match the old key file yet. Meanwhile, a member must keep serving with
+            // its old certificate and key.
             await AssertAllServeAsync(cluster, before);
             Replace(Now(name + ".key"), await File.ReadAllTextAsync(Next(name + ".key")));
         }
@@ -117,7 +118,8 @@ public sealed class CertificateRotationTests
         cluster.Members[0].Process.Errors.Split(Line).Should().HaveCount(2);
     }
 
-    // With connections of their own: those of the load are older than the change.
+    // Calls every member over a new connection. The writers' open connections predate the change of certificates, and
+    // so prove nothing about the new ones.
     private static async Task AssertAllServeAsync(ProcessCluster cluster, string? certificates = null)
     {
         foreach (var member in cluster.Members)

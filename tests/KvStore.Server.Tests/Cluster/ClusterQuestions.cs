@@ -55,7 +55,8 @@ internal static class ClusterQuestions
         foreach (var member in cluster.Members)
         {
             using var channel = cluster.Connect(member);
-            // A linearizable read first: whatever was acknowledged is applied on this member when it answers.
+            // Begin with a linearizable read, which returns only after this member has applied every acknowledged
+            // write.
             var request = new RangeRequest
             {
                 Key = ByteString.CopyFromUtf8("writer/"),

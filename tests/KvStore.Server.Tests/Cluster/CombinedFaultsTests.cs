@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>One cluster has TLS, links, hanging disks and memory budgets together.</summary>
+/// <summary>
+/// Tests one cluster that combines TLS, network faults between peers, hanging disks and small memory budgets.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CombinedFaultsTests
 {
@@ -28,7 +30,8 @@ public sealed class CombinedFaultsTests
         foreach (var member in cluster.Members)
             await Until.TrueAsync(() => IsLeaderlessAsync(cluster, member));
 
-        // The election after the partition makes each member write a new term to its log.
+        // Make one member's log writes hang. The member is sure to run into the hang, because the election after the
+        // partition makes every member write a new term.
         var disk = cluster.DiskOf(cluster.Members[0]);
         disk.HangLog();
         cluster.Heal(losesBytes: true);

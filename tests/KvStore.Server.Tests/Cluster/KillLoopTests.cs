@@ -16,7 +16,8 @@ public sealed class KillLoopTests(ITestOutputHelper output)
     private const int PutsPerSecond = 400;
 
     /// <summary>
-    /// The puts to wait for after each event (a quarter of a second), so that the next event hits a working cluster.
+    /// How many puts to wait for after each kill or stop of a member (about a quarter of a second), so that the next
+    /// one hits a working cluster.
     /// </summary>
     private const int PutsBetween = 100;
 

@@ -3,17 +3,22 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A member is ready once it has met the leader. Its other peers may not know its directory yet, and its cluster may
-/// have no history ID, without which a refusal proves nothing.
+/// Waits until a cluster can detect that a member's data directory was wiped or swapped. For that, all peers must know
+/// the random ID of the directory, and the cluster's history must have its random ID. A ready member guarantees
+/// neither, because it has only met the leader.
 /// </summary>
 internal static class KnownMember
 {
-    /// <summary>Waits until all peers have stored the member's directory ID, and its log has the history ID.</summary>
+    /// <summary>
+    /// Waits until all peers have stored the random ID of the member's data directory, and the member's raft log has
+    /// the entry that gives the cluster's history its random ID.
+    /// </summary>
     public static async Task UntilKnownAsync(this ServerProcess member, int peers, Func<Task> putThroughMember)
     {
         await Until.TrueAsync(() => AdmittingPeers(member) == peers, details: () => member.Process.Errors);
         await member.UntilLoggedAsync("the cluster's history has an ID");
-        // The ID may have come from a peer. The first write follows the ID's entry, and the second stores its commit.
+        // The member may know the ID of the cluster's history only from a peer. The first put ensures that its raft log
+        // has the entry with that ID, and the second put persists a commit index that covers the entry.
         await putThroughMember();
         await putThroughMember();
     }

@@ -8,22 +8,25 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// An hour of Kubernetes' load on three members with an archive. In the first half, an API server restarts, the leader
-/// is killed, a member is replaced, and a snapshot is saved. KVSTORE_KUBERNETES_NODES is the size: two thirds of the
-/// most that `./build.sh bench kubernetes` finds. KVSTORE_KUBERNETES_MINUTES is the length of the run, which sets its
-/// periods. A quarter of the run must still hold several merges of the store, one for each 256 MB of writes, or the
-/// directories differ by chance.
+/// Runs an hour of Kubernetes' load on three members that archive their changes. In the first half, an API server
+/// restarts, the leader is killed, a member is replaced, and a snapshot is saved. Set KVSTORE_KUBERNETES_NODES to two
+/// thirds of the highest node count that `./build.sh bench kubernetes` finds. KVSTORE_KUBERNETES_MINUTES sets the
+/// length of the run. The test compares disk use between quarters of the run, so each quarter must span several RocksDB
+/// compactions (one for each 256 MB of writes).
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
 public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
 {
-    /// <summary>The number of periods in a run. In a run of an hour, a period lasts five minutes.</summary>
+    /// <summary>
+    /// A run is divided into this many equal periods, by which the test schedules its faults and measurements. In a run
+    /// of an hour, a period lasts five minutes.
+    /// </summary>
     private const int Periods = 12;
 
     /// <summary>
-    /// The factor by which a member's mean memory and disk use may differ between two quarters of the run. The quarters
-    /// cover different phases of the store's merges and of garbage collection.
+    /// The factor by which a member's mean memory and disk use may differ between two quarters of the run. Some
+    /// difference is normal, because of the timing of RocksDB's compactions and of garbage collection.
     /// </summary>
     private const double Spread = 1.1;
 
@@ -121,7 +124,10 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    /// <summary>Returns the term after the kill. Calls may fail only with the member that they go to.</summary>
+    /// <summary>
+    /// Kills the leader, replaces a member and saves a snapshot, all under load. Only the loss of a member may make
+    /// calls fail. Returns the raft term after the killed leader is back.
+    /// </summary>
     private async Task<ulong> DisturbAsync(ProcessCluster cluster, KubernetesRun run)
     {
         var term = await TermAsync(cluster);

@@ -32,7 +32,8 @@ public sealed class LaggingMemberTests : IDisposable
     {
         var notify = _folder.Combine("notify");
         _systemd.Bind(new UnixDomainSocketEndPoint(notify));
-        // Every put needs both remaining members, so neither may count as lost while it waits for the processor.
+        // Use a long election timeout. While one member is down, every put needs both other members, and a busy machine
+        // must not make them lose their leader.
         var members = ServerProcess.Cluster("/usr/bin/env", _folder.Path, 3, "http", _ =>
             ["--unsafe-no-fsync", "--election-timeout", "2500"]
         );

@@ -9,7 +9,10 @@ internal static class LargeReplacement
 {
     private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(15);
 
-    /// <summary>Returns how long the command took. The joiner must need exactly one snapshot.</summary>
+    /// <summary>
+    /// Runs `kvctl member replace`, and returns how long it took. The new member must catch up with exactly one
+    /// snapshot.
+    /// </summary>
     public static async Task<TimeSpan> ReplaceAsync(
         this ProcessCluster cluster,
         ServerProcess old,

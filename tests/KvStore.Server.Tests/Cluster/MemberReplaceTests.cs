@@ -12,8 +12,9 @@ namespace KvStore.Server.Tests;
 public sealed class MemberReplaceTests
 {
     /// <summary>
-    /// Covers a whole replacement by name, a repeat of the finished command, and the refusals. The replaced member
-    /// exits by itself (C1). No other learner can join while the new member is a learner (C5).
+    /// Replaces a member that is given by name, repeats the finished command, and tries invalid arguments. The replaced
+    /// member exits by itself (C1 in testing/failures.md). No other learner can join while the new member is a learner
+    /// (C5).
     /// </summary>
     [Fact]
     public async Task Replace_EndsWithThreeVoters_AndCanBeRepeated()
@@ -81,7 +82,10 @@ public sealed class MemberReplaceTests
         await AssertPromotedAsync(cluster);
     }
 
-    /// <summary>The command that adds it ends at once; the leader promotes it.</summary>
+    /// <summary>
+    /// Asserts that `member add --learner --auto-promote` returns at once, and that the leader later promotes the new
+    /// learner.
+    /// </summary>
     private static async Task AssertPromotedAsync(ProcessCluster cluster)
     {
         using var channel = cluster.Connect(cluster.Members);
@@ -138,7 +142,7 @@ public sealed class MemberReplaceTests
             (learner.AutoPromote, learner.Replaces, learner.MatchIndex, learner.Changing)
                 .Should()
                 .Be((true, old, 0UL, false));
-            // A voter that was not scheduled for a second counts as inactive.
+            // Poll, because on a busy machine a voter that gets no processor time for a second is reported as inactive.
             await Until.TrueAsync(
                 async () =>
                     (

@@ -68,7 +68,7 @@ public sealed class MembershipTests
 
         joiner.Start();
         await joiner.UntilReadyAsync();
-        // A learner may be ready before its leader has heard of it.
+        // Retry the promotion, because a learner may report that it is ready before the leader knows its progress.
         var promoted = await ChangeAsync(
             follower,
             "MemberPromote",
@@ -85,7 +85,7 @@ public sealed class MembershipTests
     public async Task MemberAdded_CatchesUpBySnapshotAndEndsWhenRemoved()
     {
         using var cluster = await ProcessCluster.StartWithTlsAsync(3, _shortLog);
-        // A member that nobody added is told so.
+        // A new member that starts without `member add` must exit with an error that says why.
         var joiner = await cluster.MakeJoinerAsync();
         joiner.Start();
         await joiner.Process.WaitForExitAsync(Timeouts.Longer);
@@ -128,7 +128,7 @@ public sealed class MembershipTests
         joiner.Process.ExitCode.Should().Be(0);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
 
-        // A removed member that restarts with its old data is refused again (C1).
+        // A removed member that restarts with its old data is refused again (C1 in testing/failures.md).
         joiner.Start();
         await joiner.Process.WaitForExitAsync(Timeouts.Longer);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
@@ -136,7 +136,8 @@ public sealed class MembershipTests
     }
 
     /// <summary>
-    /// A member with an empty disk has forgotten its votes, so it must not vote under its old ID (C8).
+    /// A member with an empty disk has forgotten its votes, so it must not vote under its old ID (C8 in
+    /// testing/failures.md).
     /// </summary>
     [Fact]
     public async Task MemberWhoseDiskIsEmpty_IsRefused()
@@ -150,7 +151,7 @@ public sealed class MembershipTests
         lost.Process.ExitCode.Should().Be(1);
         lost.Process.Errors.Should().Contain("has already been bootstrapped");
         using var channel = cluster.Connect(cluster.Members.Take(2));
-        // The lost member may have been the leader.
+        // Allow retries of the put, because the killed member may have been the leader.
         await channel.UnaryAsync(
             GrpcPaths.Put,
             new PutRequest { Key = ByteString.CopyFromUtf8("still") },

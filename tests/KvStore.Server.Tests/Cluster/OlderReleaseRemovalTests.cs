@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A member of an older release answers "removed" even if it dropped the peer only through disaster recovery. That peer
-/// may then have the only copy of later writes.
+/// An older release tells a peer that the peer was removed, even if only a disaster recovery dropped it from the member
+/// list. The peer may have the only copy of some writes, so it must advise keeping its data.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class OlderReleaseRemovalTests

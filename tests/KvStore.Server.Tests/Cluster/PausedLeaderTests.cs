@@ -8,7 +8,7 @@ namespace KvStore.Server.Tests;
 
 /// <summary>
 /// A leader that resumes after SIGSTOP still believes that it leads, although the other members have written without
-/// it. It must not serve stale reads (R4).
+/// it. It must not serve stale reads (R4 in testing/failures.md).
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PausedLeaderTests
@@ -50,7 +50,10 @@ public sealed class PausedLeaderTests
         (await toOthers.GetAsync("counter", Timeouts.Longer)).Header.RaftTerm.Should().BeGreaterThan(term);
     }
 
-    /// <summary>Increments the counter until it has grown by Counted and the condition holds.</summary>
+    /// <summary>
+    /// Puts increasing numbers to the key "counter", until the value has grown by at least <c>Counted</c> and
+    /// <c>isEnough</c> returns true.
+    /// </summary>
     private async Task CountAsync(GrpcChannel channel, Func<bool> isEnough)
     {
         using var limit = new CancellationTokenSource(Timeouts.Longer);

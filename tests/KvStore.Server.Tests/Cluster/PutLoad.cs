@@ -11,8 +11,8 @@ namespace KvStore.Server.Tests;
 
 /// <summary>
 /// Writers that put unique keys at a shared rate. The load records each acknowledged put with its revision, and the
-/// longest gap between acknowledgements. The name of a run keeps the keys of successive loads apart. A failed put has
-/// an unknown outcome, and is neither retried nor recorded.
+/// longest gap between acknowledgements. Successive loads on one cluster pass different values of <c>run</c> to get
+/// different keys. A failed put has an unknown outcome, and is neither retried nor recorded.
 /// </summary>
 internal sealed class PutLoad(
     GrpcChannel channel,

@@ -135,7 +135,8 @@ public sealed class RecoveryTests : IDisposable
         await StartAsync(old);
         for (var i = 0; i < 5; i++)
             await UntilPutAsync(old, "acknowledged");
-        // When the third member connects, it learns the first member's log position, and stores it before taking part.
+        // Run the third member instead of the second. On connecting, the third member stores how far the first member's
+        // log reaches, so it can later detect an older copy of that member's data.
         await _members[1].KillAsync();
         await StartAsync(newest);
         var (_, seen) = await GetAsync(newest);
@@ -185,8 +186,8 @@ public sealed class RecoveryTests : IDisposable
         second.ExitCode.Should().Be(1);
         second.Errors.Should().Contain("m3 has gone on without this member");
 
-        // The member that the recovery left behind exits with 1, unlike a removed member, because its data may have
-        // later writes.
+        // A member that `member recover` dropped from the cluster exits with code 1, unlike a regularly removed member,
+        // because it may have writes that the recovered cluster lacks.
         old.Start();
         await old.Process.WaitForExitAsync(TimeSpan.FromMinutes(1));
         old.Process.ExitCode.Should().Be(1);
@@ -209,15 +210,16 @@ public sealed class RecoveryTests : IDisposable
 
         await StartAsync(recovered);
         await Task.WhenAll(_members.Select(static member => member.UntilLoggedAsync("another cluster claims")));
-        // After a full restart, the first member meets the recovered one long before it can have a leader.
+        // Stop both members of the original cluster, and start only one. While it has no leader, it meets the member
+        // that was forced into a cluster of its own, and must keep running.
         await KillAsync(working);
         await StartAsync([working[0]], "found no leader");
         await working[0].UntilLoggedAsync("another cluster claims");
         await StartAsync(working[1]);
         await UntilPutAsync(working[0], "still working");
 
-        // The recovered member lists no other member, so doctor learns of the working members only from that member's
-        // metrics.
+        // The recovered member lists only itself, so `kvctl doctor` can learn of the original cluster only from that
+        // member's metrics.
         await UntilDoctorSaysAsync(
             recovered,
             @"CRITICAL  ClusterSplit: .* the leader m3 on m3; revision \d and a leader on "
@@ -405,7 +407,9 @@ public sealed class RecoveryTests : IDisposable
         return members;
     }
 
-    /// <summary>The second and the third member join the first, with empty directories.</summary>
+    /// <summary>
+    /// Wipes the second and third members, adds them to the cluster of <c>first</c>, and starts them.
+    /// </summary>
     private async Task<ServerProcess[]> AddOthersAsync(ServerProcess first)
     {
         var joined = new List<ServerProcess>();

@@ -70,7 +70,8 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
         await cluster.AssertHoldsAsync(acknowledged);
         foreach (var member in replaced)
         {
-            // Every replaced member exits by itself, even if it was killed and restarted with its old data (C1).
+            // Every replaced member exits by itself, even if it was killed and restarted with its old data (C1 in
+            // testing/failures.md).
             await member.Process.WaitForExitAsync(Timeouts.Usual);
             member.Process.ExitCode.Should().Be(0);
         }

@@ -86,7 +86,7 @@ public sealed class RevocationTests
             ["proxy's metrics"] = proxyMetrics,
             ["gateway"] = forwarded,
         };
-        // Certificates of members are good for every port.
+        // Use members' certificates, because both the client ports and the peer port accept them.
         using var revoked = X509Certificate2.CreateFromPemFile(Pem("m2.crt"), Pem("m2.key"));
         using var other = X509Certificate2.CreateFromPemFile(Pem("m3.crt"), Pem("m3.key"));
         (await ServingAsync(ports, revoked)).Should().Equal(ports.Keys);

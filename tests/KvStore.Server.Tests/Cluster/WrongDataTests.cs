@@ -8,7 +8,7 @@ namespace KvStore.Server.Tests;
 
 /// <summary>
 /// Tests real members whose directories are emptied, copied or restored, and the last survivor of a cluster (C8, C11,
-/// C15).
+/// C15 in testing/failures.md).
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class WrongDataTests : IDisposable
@@ -81,7 +81,8 @@ public sealed class WrongDataTests : IDisposable
         await StartAsync(copied);
         for (var i = 0; i < 5; i++)
             await PutAsync(copied, "acknowledged");
-        // When the third member connects, it learns the first member's log position, and stores it before taking part.
+        // Run the third member instead of the second. On connecting, the third member stores how far the first member's
+        // log reaches, so it can later detect an older copy of that member's data.
         await other.KillAsync();
         await StartAsync(_members[2]);
         await KillAsync(copied, _members[2]);
@@ -254,7 +255,7 @@ public sealed class WrongDataTests : IDisposable
         var url = $"http://127.0.0.1:{ports[0]}";
         using var clone = original.With(
             $"--name={name}",
-            // The clone waits this long for the original's answer.
+            // A member started on a copied directory waits one election timeout for the original member to answer.
             "--election-timeout=30000",
             $"--data-dir={copy}",
             $"--listen-peer-urls={url}",
@@ -263,7 +264,8 @@ public sealed class WrongDataTests : IDisposable
         );
         await StartAsync(_members);
         var id = (await StatusAsync(original)).Header.MemberId;
-        // Without a majority, the original cannot get ahead of its copy.
+        // Stop all members before copying one member's directory. That member then restarts without a majority, so its
+        // log cannot get ahead of the copy.
         await KillAsync(_members);
         (await ChildProcess.RunAsync("cp", ["-a", DirectoryOf(original), copy])).ExitCode.Should().Be(0);
         original.Start();
@@ -346,7 +348,7 @@ public sealed class WrongDataTests : IDisposable
     {
         var survivor = _members[0];
         await StartAsync(_members[..2]);
-        // The second write stores the commit index of the first.
+        // Put twice, because the commit index that covers the first put reaches the disk only with the second put.
         await PutAsync(survivor, "kept");
         await PutAsync(survivor, "kept");
         await KillAsync(_members[..2]);
@@ -402,7 +404,10 @@ public sealed class WrongDataTests : IDisposable
         leader.Should().NotBe(named);
     }
 
-    /// <summary>The first write waits for a leader. After the second, the second member knows of the removal.</summary>
+    /// <summary>
+    /// Removes a member. A put before the removal waits for a leader. A put afterwards, through the second member,
+    /// ensures that this member has applied the removal.
+    /// </summary>
     private async Task RemoveAsync(ulong id)
     {
         await PutAsync(_members[0], "v");

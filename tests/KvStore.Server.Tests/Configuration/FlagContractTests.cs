@@ -55,7 +55,10 @@ public sealed class FlagContractTests : IDisposable
             _ => "new",
         };
 
-    /// <summary>The discovery token and endpoints must be set together, wherever the settings come from.</summary>
+    /// <summary>
+    /// Returns the environment variables that set a flag. For the discovery token or endpoints, it sets both variables,
+    /// because the server refuses one without the other.
+    /// </summary>
     private static Dictionary<string, string> Variables(ServerFlag flag, string value)
     {
         var variables = new Dictionary<string, string>(StringComparer.Ordinal);

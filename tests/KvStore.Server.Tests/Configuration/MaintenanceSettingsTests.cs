@@ -19,7 +19,7 @@ public sealed class MaintenanceSettingsTests
         (settings.RetainedTime, settings.RetainedRevisions).Should().Be((TimeSpan.FromSeconds(seconds), revisions));
     }
 
-    /// <summary>TOB-011: a negative retention made etcd compact in an endless loop.</summary>
+    /// <summary>A negative retention made etcd compact in an endless loop (TOB-011 of etcd's security audit).</summary>
     [Theory]
     [InlineData("periodic", "-1")]
     [InlineData("periodic", "-1h")]

@@ -88,7 +88,10 @@ public sealed partial class OldNamesTests
             .BeEmpty("ServerOptions declares each flag of etcd");
     }
 
-    /// <summary>The flags of the v2 API have no row in flags.txt, because etcd 3.6 removed them.</summary>
+    /// <summary>
+    /// flags.txt is the compatibility table of etcd's flags. The test exempts the flags of the v2 API, because etcd 3.6
+    /// removed them.
+    /// </summary>
     [Fact]
     public async Task EveryFlagOfTheInstalledEtcd_IsARowOfTheContract()
     {

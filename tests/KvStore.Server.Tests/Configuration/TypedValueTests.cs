@@ -76,7 +76,8 @@ public sealed class TypedValueTests
         Read([], ("ETCD_NAME", "\"\"")).Name.Should().Be("default");
 
     /// <summary>
-    /// If the quotation marks were once taken literally, the member's data is in a directory whose name includes them.
+    /// An earlier start may have taken the quotation marks in an environment variable literally, and created a data
+    /// directory with them in its name. The member must keep using that directory.
     /// </summary>
     [Fact]
     public void Variable_ThatNamesADirectoryWithQuotes_IsThatDirectory() =>
@@ -208,7 +209,10 @@ public sealed class TypedValueTests
             .And.BeLessThanOrEqualTo(LongTimes.TimerMax);
     }
 
-    /// <summary>Without --snapshot-catchup-entries, the node decides by bytes how much of its log it keeps.</summary>
+    /// <summary>
+    /// --snapshot-catchup-entries has no default. Without the flag, a member limits its retained raft log by bytes, not
+    /// by entries.
+    /// </summary>
     [Fact]
     public void CatchUpEntries_AreLimitedOnlyByTheFlag()
     {

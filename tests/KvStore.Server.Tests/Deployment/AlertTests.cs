@@ -26,7 +26,8 @@ public sealed partial class AlertTests
     }
 
     /// <summary>
-    /// Installed alerts and the `kvctl doctor` of earlier releases have these links. Never remove one.
+    /// Installed alert rules and the `kvctl doctor` of earlier releases link to the sections of the manual that this
+    /// test lists. Never remove a link from the list.
     /// </summary>
     [Fact]
     public void LinksOfReleases_StillLeadToTheirTopics()

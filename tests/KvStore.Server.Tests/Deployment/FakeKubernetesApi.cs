@@ -6,7 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// As much of Kubernetes' API as a dry run of Helm reads: the kinds of the chart, and the given objects.
+/// A fake Kubernetes API server with just enough for a dry run of Helm. It lists the resource kinds that the chart
+/// uses, and serves the objects that a test passes in.
 /// </summary>
 internal sealed class FakeKubernetesApi : IAsyncDisposable
 {

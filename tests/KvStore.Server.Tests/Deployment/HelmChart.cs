@@ -63,7 +63,8 @@ internal static class HelmChart
     }
 
     /// <summary>
-    /// Returns the objects and the notes that Helm would make in a cluster that has the given objects, which are JSON.
+    /// Runs `helm install --dry-run` against a fake cluster that has the <c>existing</c> objects, given as JSON.
+    /// Returns the rendered objects and the chart's notes.
     /// </summary>
     public static async Task<(Dictionary<string, YamlMappingNode> Objects, string Notes)> InstallAsync(
         string values,
@@ -94,7 +95,10 @@ internal static class HelmChart
         return (Objects(string.Join("\n---\n", manifests)), (string)release["info"]!["notes"]!);
     }
 
-    /// <summary>Finds a task's job by the prefix of its name, because a rendered chart appends a hash.</summary>
+    /// <summary>
+    /// Finds the Kubernetes Job for a task such as "setup". It matches the start of the name, because the chart may
+    /// append a hash.
+    /// </summary>
     public static YamlMappingNode JobOf(Dictionary<string, YamlMappingNode> objects, string task) =>
         objects.Single(pair => pair.Key.StartsWith($"Job/kvstore-{task}", StringComparison.Ordinal)).Value;
 

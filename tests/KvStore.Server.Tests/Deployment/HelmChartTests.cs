@@ -48,7 +48,8 @@ public sealed class HelmChartTests
                 }
             );
         settings.Keys.Should().OnlyContain(static name => IsFlag(name));
-        // With the image of an older release, the job would refuse the advice as an unknown setting.
+        // The pre-upgrade Job gets the members' settings except ETCD_REPAIR_ADVICE, which the image of an older release
+        // would refuse as unknown.
         settings.Remove("ETCD_REPAIR_ADVICE");
         Flags(objects["Job/kvstore-before-upgrade"]).Should().Contain(settings);
         objects["ConfigMap/kvstore-settings"]

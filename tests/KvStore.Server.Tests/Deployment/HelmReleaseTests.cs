@@ -93,7 +93,10 @@ public sealed class HelmReleaseTests
             "own.example/store:latest"
         );
 
-    /// <summary>Each letter of <paramref name="nodes"/> is the node of a running member.</summary>
+    /// <summary>
+    /// <paramref name="nodes"/> has one letter for each running member, which names its Kubernetes node. In "abb", two
+    /// of three members share a node.
+    /// </summary>
     [Theory]
     [InlineData("", "", "", false)]
     [InlineData(",spread.shareNodes=true", "", "", true)]
@@ -129,7 +132,9 @@ public sealed class HelmReleaseTests
         notes.Contains("may share a node", StringComparison.Ordinal).Should().Be(shares);
     }
 
-    /// <summary>Each word of <paramref name="taints"/> is a node, with that taint or none.</summary>
+    /// <summary>
+    /// <paramref name="taints"/> has one word for each Kubernetes node: the key of the node's taint, or "none".
+    /// </summary>
     [Theory]
     [InlineData("", "none", true)]
     [InlineData("", "none none none", false)]

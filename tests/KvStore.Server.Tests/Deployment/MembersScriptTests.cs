@@ -2,11 +2,15 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The functions of members.sh that work on volumes. kubectl is a stand-in.</summary>
+/// <summary>
+/// Tests the functions of deploy/kubernetes/members.sh that work on the pods' volumes, with a stub for kubectl.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MembersScriptTests : IDisposable
 {
-    /// <summary>The script's functions, for one pod whose volume is the folder of a local machine.</summary>
+    /// <summary>
+    /// Shell code with the functions of members.sh, and stubs that run a single pod's commands in a local folder.
+    /// </summary>
     internal static readonly string OnePod =
         Functions(File.ReadAllText(Path.Combine(Checkout.Root, "deploy/kubernetes/members.sh")))
         + """
@@ -17,7 +21,10 @@ public sealed class MembersScriptTests : IDisposable
 
             """;
 
-    /// <summary>Stand-ins for kvctl's dry run. `has` takes cluster, term, index and revision.</summary>
+    /// <summary>
+    /// Shell stubs that print what a dry run of `kvctl member recover` reports for volumes in various states. The stub
+    /// `has` takes a cluster ID, term, index and revision.
+    /// </summary>
     private const string Reports = """
         has() { printf 'member:        m (1) of cluster %s, at url\nlast entry:    term %s, index %s\nrevision:      %s\n' "$@"; }
         empty() { echo "Error: there is no member's data in data"; return 1; }

@@ -104,7 +104,9 @@ public sealed class RenderedChartTests
             .NotContain("ConfigMap/kvstore-members", "an apply would undo what members.sh has written there");
     }
 
-    /// <summary>Kubernetes refuses to change the pod of a job.</summary>
+    /// <summary>
+    /// A Kubernetes Job's pod template is immutable, so a Job that changes with the chart's values needs a new name.
+    /// </summary>
     [Theory]
     [InlineData("image.tag=next")]
     [InlineData("auth.users.guest.a=read")]

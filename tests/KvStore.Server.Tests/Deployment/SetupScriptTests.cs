@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The script that the chart's jobs run.</summary>
+/// <summary>Tests setup.sh, the script that the Helm chart's Jobs run.</summary>
 [Trait("Tier", "e2e")]
 public sealed class SetupScriptTests
 {
@@ -32,7 +32,7 @@ public sealed class SetupScriptTests
             {
                 ["PATH"] = $"{Path.GetDirectoryName(Checkout.Ctl)}:{Environment.GetEnvironmentVariable("PATH")}",
                 ["KVCTL_ENDPOINTS"] = member.Endpoint,
-                // Without certificates, the script leaves out its check of the server's settings.
+                // Without a certificate, setup.sh skips its check of the server's settings.
                 ["KVCTL_CERT"] = "",
                 ["TLS_SOURCE"] = "",
             }

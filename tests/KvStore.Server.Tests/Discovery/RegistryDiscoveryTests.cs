@@ -67,7 +67,7 @@ public sealed class RegistryDiscoveryTests
     [Fact]
     public async Task MissingOrInvalidSize_EndsTheStart()
     {
-        // TOB-014: the cluster size from the discovery service must be validated.
+        // The cluster size from the discovery service must be validated (TOB-014 of etcd's security audit).
         using var folder = new TestFolder();
         using var service = await StartServiceAsync("ours", folder);
         using var registry = new KvClient(service.Endpoint);

@@ -41,7 +41,8 @@ public sealed class DescriptorTests(ITestOutputHelper output)
             );
             (Limit - refused).Should().BeInRange(64, Limit - 400);
             await CallAsync(first, 3);
-            // The alert FileDescriptorsLow needs these two metrics, because less than 80 % of the descriptors are open.
+            // The member already refuses connections, although less than 80 % of its file descriptors are in use. So
+            // the alert FileDescriptorsLow also needs the metrics for the number of client connections and their limit.
             var page = await http.GetStringAsync(new Uri($"{metrics}/metrics"));
             page.Should()
                 .ContainAll(

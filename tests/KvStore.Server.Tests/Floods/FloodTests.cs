@@ -20,14 +20,15 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     private const int PartBytes = 16 * 1024;
 
     /// <summary>
-    /// How much a flood may add to a warm member's memory. The costliest floods took 350 MiB: reset calls (mostly
-    /// uncollected garbage) and unread answers. Resets that only the stream limit bounds took 940 MiB.
+    /// How much a flood of HTTP/2 frames may add to a warmed-up member's memory. The costliest floods took 350 MiB:
+    /// reset streams (mostly uncollected garbage) and unread responses. With the stream limit as the server's only
+    /// defence, reset streams took 940 MiB.
     /// </summary>
     private const long GrownBytesMax = 512L << 20;
 
     /// <summary>
-    /// The limit for floods that should leave nothing in memory; 62 MiB were measured. It detects a leak of 350 bytes
-    /// per frame.
+    /// How much a member's memory may grow under a flood of frames that it should simply drop. The measured growth was
+    /// 62 MiB. This limit detects a leak of 350 bytes per frame.
     /// </summary>
     private const long GrownBytesOfDroppedMax = 150L << 20;
 

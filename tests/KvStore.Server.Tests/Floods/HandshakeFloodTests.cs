@@ -63,12 +63,12 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
                     }
                 }
 
-                // Measure after each port. On a busy machine, the first port's handshakes time out while the second
-                // port is flooded.
+                // Measure the process after flooding each port. On a busy machine, the first port's stalled handshakes
+                // time out while the second port is flooded.
                 var now = ProcessFigures.Of(member.Process.Id);
                 await PutAsync(cluster);
-                // The kernel completes connections before the member accepts them. The put's connection was accepted
-                // after those of the flood.
+                // Measure again after the put, and keep the peak. Connections may wait in the kernel's accept queue,
+                // but once the put has succeeded, the member has accepted the flood's earlier connections.
                 during = new[] { during, now, ProcessFigures.Of(member.Process.Id) }.MaxBy(figures =>
                     figures.Descriptors
                 );

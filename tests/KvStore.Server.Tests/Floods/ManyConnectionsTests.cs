@@ -16,7 +16,9 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
     private const int Watchers = 1000;
     private const int AtOnce = 100;
 
-    /// <summary>Descriptors that this process and the member need beside connections (DescriptorBudget).</summary>
+    /// <summary>
+    /// The file descriptors that the test's process and the member need besides those for client connections.
+    /// </summary>
     private const int OtherDescriptors = 2500;
 
     /// <summary>

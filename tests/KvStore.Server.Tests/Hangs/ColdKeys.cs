@@ -5,7 +5,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Keys whose values a member has only in the files of its store, each in a block of its own.</summary>
+/// <summary>
+/// Keys whose values a member must read from disk, because they are not in its memory. Each value is large enough to
+/// fill a RocksDB block of its own.
+/// </summary>
 internal static class ColdKeys
 {
     public static string Name(int number) => FormattableString.Invariant($"cold/{number:d4}");

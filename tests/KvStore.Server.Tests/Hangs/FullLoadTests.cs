@@ -16,7 +16,10 @@ public sealed class FullLoadTests(ITestOutputHelper output)
     private const int CallersOfAMember = 128;
     private const int Keys = 200_000;
 
-    /// <summary>Regular compaction keeps the store below its quota, and adds sweeps and merges to the load.</summary>
+    /// <summary>
+    /// Regular compaction keeps the store below its quota. It also adds background work: deleting old revisions, and
+    /// merging RocksDB's files.
+    /// </summary>
     private static readonly TimeSpan _compactInterval = TimeSpan.FromSeconds(10);
 
     private long _answers;

@@ -5,8 +5,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The log, the store or the process of a member hangs, while every member has a client. The clients of the healthy
-/// members lose no lease and wait at most 3 s for any answer. No watch has a gap, and all members end equal.
+/// Makes a member's write-ahead log, store or whole process hang, while every member has a client. The clients of the
+/// healthy members must lose no lease and wait at most 3 s for any answer. No watch may skip a revision, and all
+/// members must end with the same data.
 /// </summary>
 internal sealed class HangRounds(ITestOutputHelper output)
 {

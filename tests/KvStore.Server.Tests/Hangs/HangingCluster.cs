@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A <see cref="ProcessCluster"/> with hanging disks, and channels that repeat no call.</summary>
+/// <summary>
+/// A <see cref="ProcessCluster"/> whose disks a test can make hang. Its gRPC channels never retry a call.
+/// </summary>
 internal sealed class HangingCluster : IDisposable
 {
     private static readonly CallOptions _patient = new() { Timeout = Timeouts.Usual };

@@ -35,8 +35,8 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
             member.Disk.HangLog();
         var put = leader.Channel.PutAsync("a", "slow");
 
-        // Wait until the hang has lasted 4 s. A member that wrongly evicted its clients would have ended their watches
-        // by then.
+        // Wait until the leader reports that its disk has hung for 4 s. A member that wrongly evicted its clients would
+        // have ended their watches by then.
         await Until.TrueAsync(
             async () =>
             {

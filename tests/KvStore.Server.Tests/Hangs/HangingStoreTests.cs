@@ -8,7 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Each read of a store that hangs blocks a thread. There are more such reads here than the pool could get threads for.
+/// While the store's disk hangs, each read from it blocks a thread. The test sends more such reads than the thread pool
+/// can have threads, and calls that need no disk read must still succeed.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class HangingStoreTests

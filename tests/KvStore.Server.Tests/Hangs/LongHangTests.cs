@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace KvStore.Server.Tests;
 
-/// <summary><see cref="HangRounds"/> with every member in turn, for KVSTORE_HANG_SECONDS each time.</summary>
+/// <summary>
+/// Makes every member hang in turn with <see cref="HangRounds"/>, for KVSTORE_HANG_SECONDS each time.
+/// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
 public sealed class LongHangTests(ITestOutputHelper output)

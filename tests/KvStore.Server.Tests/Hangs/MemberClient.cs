@@ -49,7 +49,8 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     }
 
     /// <summary>
-    /// Calls that have begun are finished after <paramref name="until"/>, so that every wait counts in full.
+    /// Renews, writes and reads until <paramref name="until"/> is cancelled. Calls in flight still run to their end, so
+    /// that their full latency is recorded.
     /// </summary>
     public Task RunAsync(CancellationToken until) =>
         Task.WhenAll(

@@ -14,8 +14,8 @@ public sealed class StopLimitTests
     private static readonly TimeSpan _stated = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Extra time for scheduling delays on a busy machine. It hides no fault: without the stop limit, the process never
-    /// exits.
+    /// Extra time for the member's exit on a busy machine. The margin cannot hide a bug: if the server's shutdown
+    /// timeout were broken, the process would never exit.
     /// </summary>
     private static readonly TimeSpan _slack = TimeSpan.FromSeconds(2);
 

@@ -29,7 +29,7 @@ public sealed class CertificateExpiryTests
         time.Timers.Should().ContainSingle().Which.Period.Should().Be(hour);
         void CheckOnceOnDay(int day)
         {
-            // AdjustTime skips the checks of the hours in between.
+            // AdjustTime moves the fake clock without firing the hourly timer that checks the certificates.
             time.AdjustTime(_now.AddDays(day) - hour);
             time.Advance(hour);
         }

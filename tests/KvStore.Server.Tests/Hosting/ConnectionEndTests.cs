@@ -73,7 +73,8 @@ public sealed class ConnectionEndTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Clients keep a connection for their next call, which may come tomorrow. Kestrel's own limit is 130 s.
+    /// An idle connection must stay open, because a client's next call may come a day later. By default, Kestrel would
+    /// close it after 130 s.
     /// </summary>
     [Fact]
     public void ConnectionWithoutCalls_IsKept()

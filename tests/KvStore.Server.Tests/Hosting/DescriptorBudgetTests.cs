@@ -5,7 +5,8 @@ namespace KvStore.Server.Tests;
 public sealed class DescriptorBudgetTests
 {
     /// <summary>
-    /// Many shells and containers limit open files to 1,024, soft and hard. An ordinary cluster has 300 clients.
+    /// Many shells and containers limit open files to 1,024, soft and hard. That must still be enough for the 300
+    /// clients of an ordinary cluster.
     /// </summary>
     [Theory]
     [InlineData(1024, 300)]

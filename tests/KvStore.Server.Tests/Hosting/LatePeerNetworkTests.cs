@@ -11,7 +11,8 @@ public sealed class LatePeerNetworkTests
     private readonly Recorded _real = new();
 
     /// <summary>
-    /// A restarted member reports removed peers before the transport exists. The transport must still refuse them (C1).
+    /// A restarting member learns which peers were removed before its peer transport exists. The transport must be told
+    /// later, so that it refuses those peers (C1 in testing/failures.md).
     /// </summary>
     [Fact]
     public void PeerChanges_BeforeAttach_AreReplayed()

@@ -63,7 +63,8 @@ public sealed class ReadinessTests
     }
 
     /// <summary>
-    /// A member that has a leader, or still applies its log, will be ready soon: until then, clients must try another
+    /// A starting member is "stranded" if it is unlikely to become ready, and then opens its client ports anyway. A
+    /// member that has a leader, or still applies its log, will be ready soon. Until then, clients must try another
     /// member.
     /// </summary>
     [Fact]
@@ -90,7 +91,8 @@ public sealed class ReadinessTests
     }
 
     /// <summary>
-    /// A suspended member that still accepts log entries is not stranded, so the wait for readiness goes on.
+    /// A non-voter may suspend serving, for example because its data differs from the cluster's. Its start keeps
+    /// waiting for readiness while it still accepts log entries, and stops waiting once it accepts none.
     /// </summary>
     [Fact]
     public async Task NonVoter_ThatTakesNoEntries_IsStrandedAlthoughItHasALeader()

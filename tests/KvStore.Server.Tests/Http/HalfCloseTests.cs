@@ -11,7 +11,9 @@ public sealed class HalfCloseTests : IAsyncLifetime
 {
     private const string LockRequest = """{"name":"bA=="}""";
 
-    /// <summary>The keys of the lock's queue, from "l/" to "l0".</summary>
+    /// <summary>
+    /// A range request for the keys of the holder and the waiters of the lock "l": from "l/" to "l0", in base64.
+    /// </summary>
     private const string Queue = """{"key":"bC8=","range_end":"bDA="}""";
 
     private readonly TestFolder _folder = new();

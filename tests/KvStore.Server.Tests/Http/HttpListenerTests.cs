@@ -155,8 +155,9 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
     }
 
     /// <summary>
-    /// The client port's flood guard counts gRPC calls. On a port without such calls, it must not stall the connection
-    /// for 5 s after every 256 requests.
+    /// To limit floods, the server stops reading an HTTP/2 connection while too many requests have not begun as gRPC
+    /// calls. The metrics port has no gRPC calls, so there that rule would cause a stall of 5 s after every 256
+    /// requests.
     /// </summary>
     [Fact]
     public async Task ManyRequestsOnOneHttp2Connection_WithoutCalls_AreAnsweredWithoutAPause()
@@ -177,7 +178,7 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
     {
         var member = shared.Server;
         using var http = new HttpClient();
-        // TOB-012, CVE-2021-28235: nothing under /debug shows a password.
+        // Nothing under /debug may show a password (CVE-2021-28235, and TOB-012 of etcd's security audit).
         (await http.GetStringAsync(new Uri($"http://{member.Endpoint}/debug/vars"))).Should().NotContain("canary");
         using var variables = JsonDocument.Parse(
             await http.GetStringAsync(new Uri($"http://{member.Endpoint}/debug/vars"))
@@ -211,8 +212,7 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
 }
 
 /// <summary>
-/// One member that all read-only HTTP tests share. It has every HTTP flag that does not hide the effect of another
-/// flag.
+/// One member that all read-only HTTP tests share. It sets as many HTTP-related flags as can be tested together.
 /// </summary>
 public sealed class SharedHttpMember : IAsyncLifetime
 {

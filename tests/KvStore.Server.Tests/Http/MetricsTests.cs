@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Tests that every metric family exists and changes with the event that it counts (TOB-010), and that etcd's dashboard
-/// and alerts find their series.
+/// Tests that every metric family exists and changes with the event that it counts (TOB-010 of etcd's security audit),
+/// and that etcd's dashboard and alerts find their series.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MetricsTests
@@ -169,7 +169,8 @@ public sealed class MetricsTests
             foreach (var (sample, by) in grown)
             {
                 var moved = after[sample] - before[sample];
-                // An expected change of zero means any increase, so a fraction stands for no change.
+                // `by` is the least expected change of the metric, with two special cases: 0 means any increase, and a
+                // fraction means no change.
                 (
                     by == 0 ? moved > 0
                     : Math.Abs(by) < 1 ? moved == 0
@@ -393,7 +394,7 @@ public sealed class MetricsTests
         member.Start();
         await member.UntilReadyAsync();
         using var http = new HttpClient();
-        // A learner is owed heartbeats, and cannot take the leadership.
+        // Add a learner, so that the leader has a peer to send heartbeats to, but cannot lose its leadership.
         using var learner = new StringContent(
             $$"""{"peerURLs":["http://127.0.0.1:{{FreePorts.Take(1)[0]}}"],"isLearner":true}"""
         );

@@ -41,8 +41,8 @@ public sealed class EtcdLineTests : ILogEventSink
     }
 
     /// <summary>
-    /// The start script of a widely used image waits for the "ID mismatch" log lines, and then replaces the member's
-    /// data.
+    /// The start script of a widely used etcd container image looks for the "ID mismatch" log lines, and then replaces
+    /// the member's data. So KvStore must log the same lines.
     /// </summary>
     [Fact]
     public void Peers_WithOtherIds()

@@ -104,7 +104,7 @@ public sealed class LogFileTests : IDisposable
     private string[] Names() =>
         [.. Directory.GetFiles(_folder.Path).Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal)];
 
-    /// <summary>A second passes before each line.</summary>
+    /// <summary>Logs each message, after advancing the fake clock by a second.</summary>
     private void Write(LogFile file, params string[] messages)
     {
         foreach (var message in messages)

@@ -31,7 +31,8 @@ public sealed class SlowRequestsTests
     }
 
     /// <summary>
-    /// Reports a thousand slow writes to the store in two intervals, and returns the number of log lines.
+    /// Reports a thousand slow writes to the store, spread over two intervals of the log's rate limit. Returns the
+    /// number of lines that were logged.
     /// </summary>
     private int Apply(TimeSpan limit, TimeSpan took)
     {

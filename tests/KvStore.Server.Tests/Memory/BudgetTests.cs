@@ -8,8 +8,8 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Members with small budgets. The heap limit is real; <see cref="ContainerTests"/> also limits the memory outside the
-/// heap.
+/// Tests members with small memory budgets. Only the limit of the .NET heap is enforced here. <see
+/// cref="ContainerTests"/> also limits the memory outside the heap.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BudgetTests
@@ -28,8 +28,8 @@ public sealed class BudgetTests
     }
 
     /// <summary>
-    /// The member with the large budget receives the writes. The small member never refuses a log entry, but raises the
-    /// alarm.
+    /// Clients write through a member with 1 GiB of memory. Its peer with 64 MiB must accept every replicated entry,
+    /// and raise the NOSPACE alarm when the keys outgrow its memory.
     /// </summary>
     [Fact]
     public async Task KeysBeyondTheSmallestBudget_RaiseTheAlarm_AndCanAllBeDeleted()
@@ -134,7 +134,7 @@ public sealed class BudgetTests
     /// <summary>Adds keys until a write is refused for lack of space, and returns their number.</summary>
     internal static async Task<long> FillAsync(GrpcChannel channel, int keyBytes)
     {
-        // Pace the writes, because another member needs a tick to raise its alarm.
+        // Pace the writes, because a peer with less memory may take a heartbeat interval to raise the NOSPACE alarm.
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(keyBytes / 20));
         for (var keys = 0; keys < 1_000_000 && await pace.WaitForNextTickAsync(); keys += 100)
         {

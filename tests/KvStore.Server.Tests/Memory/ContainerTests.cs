@@ -8,7 +8,8 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Members in control groups of their own, whose limits they must find themselves. Needs root and the native server.
+/// Runs each member in its own cgroup, whose memory limit the member must detect. Needs root and the native (AOT) build
+/// of the server.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
@@ -52,7 +53,8 @@ public sealed class ContainerTests(ITestOutputHelper output)
             .ContinueWith(
                 load =>
                 {
-                    // The log of a member that has ended says more than the calls that failed.
+                    // Check for a crashed member first, because its log explains more than the errors of the failed
+                    // calls.
                     cluster.AssertAllLive();
                     return load;
                 },
@@ -77,8 +79,8 @@ public sealed class ContainerTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// With the fixed seed, snapshots and slow watchers read large values while they are written. That takes memory
-    /// outside the heap.
+    /// The fixed seed gives a load in which snapshots and slow watchers read large values while clients write such
+    /// values. That load takes memory outside the .NET heap.
     /// </summary>
     [Theory(Skip = Skipped, SkipUnless = nameof(IsAskedFor))]
     [InlineData(128, 1, 1688136543)]
@@ -94,7 +96,7 @@ public sealed class ContainerTests(ITestOutputHelper output)
         await mix.FillAsync();
         try
         {
-            // Each round lasts long enough for stalled clients to be noticed.
+            // Each round of load lasts 8 s, which is long enough for a member to detect stalled clients.
             await mix.RunAsync(
                 seed,
                 atOnce: 5,

@@ -39,7 +39,8 @@ public sealed class FrozenClientTests
         for (var key = 0; key < Keys; key += 100)
             await LargeEffectTests.TxnAsync(channel, LargeEffectTests.Attach(lease, key, keyBytes: 20));
 
-        // The Apply lane builds all 300 lists, so on a slow machine another call may time out behind them.
+        // The thread that applies log entries also builds the key lists for all 300 calls of the frozen client. On a
+        // slow machine, the test's own call may time out behind them, so it is retried.
         var list = await AskBehindUnreadAsync(
             cluster,
             "Lease/LeaseTimeToLive",

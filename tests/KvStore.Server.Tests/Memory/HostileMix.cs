@@ -98,15 +98,16 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             await Task.WhenAll(loads);
             cluster.AssertAllLive();
             var revision = (await EventuallyAsync(() => EndRoundAsync(_channels[member]))).Header.Revision;
-            // The last round stays in the history, for watchers that begin in the past.
+            // Compact only up to the start of this round of load, so that watchers of past revisions have events to
+            // read.
             await TryAsync("compact", () => CompactAsync(_channels[member], _compacted = Math.Max(_compacted, before)));
             before = revision;
         }
     }
 
     /// <summary>
-    /// Ends a round with a put. On a fast machine, one round can fill the memory for keys. The manual's remedy (delete,
-    /// compact, disarm) must then work.
+    /// Ends a round of load with a put. On a fast machine, one round can write enough keys to raise the NOSPACE alarm.
+    /// The manual's remedy (delete, compact, disarm) must then work.
     /// </summary>
     private async Task<PutResponse> EndRoundAsync(GrpcChannel channel)
     {

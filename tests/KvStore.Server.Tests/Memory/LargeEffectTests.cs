@@ -79,8 +79,9 @@ public sealed class LargeEffectTests
     }
 
     /// <summary>
-    /// A budget of 272 MiB reserves no memory for deleting all keys at once. The test revokes the lease, which also
-    /// covers expiry, because both are applied alike.
+    /// With a memory budget of 272 MiB, a member reserves no memory for deleting all keys at once. So it must raise
+    /// NOSPACE before one lease has more keys than it can delete. Revoking the lease also covers expiry, because both
+    /// are applied alike.
     /// </summary>
     [Fact]
     public async Task KeysOfOneLease_RaiseTheAlarm_WhileTheLeaseCanStillEnd()

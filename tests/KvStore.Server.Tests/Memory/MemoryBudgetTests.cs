@@ -7,8 +7,8 @@ namespace KvStore.Server.Tests;
 public sealed class MemoryBudgetTests
 {
     /// <summary>
-    /// Sizes are in MiB, as in the manual. From 1 GiB on, the cache, the buffer and the heap are as in earlier
-    /// releases.
+    /// Each row has, in MiB: the memory budget, and its shares for the block cache, the write buffer, the heap and the
+    /// keys. For budgets of 1 GiB or more, the first three shares must stay as in earlier releases.
     /// </summary>
     [Theory]
     [InlineData(64, 4, 2, 38, 12)]
@@ -26,8 +26,9 @@ public sealed class MemoryBudgetTests
     }
 
     /// <summary>
-    /// Sizes are in MiB. The heap's hard limit stays below the runtime's default for a container (three quarters of
-    /// it), which `DOTNET_GCHeapHardLimit` stands for.
+    /// Each row has, in MiB: the memory budget, the heap's hard limit, and the limit of the process's anonymous memory.
+    /// The heap's limit stays below .NET's default in a container, which is three quarters of the container's memory
+    /// (tests imitate that default with `DOTNET_GCHeapHardLimit`).
     /// </summary>
     [Theory]
     [InlineData(64, 44, 48)]
@@ -126,7 +127,10 @@ public sealed class MemoryBudgetTests
             .ReceiveBufferBytes.Should()
             .Be(expected);
 
-    /// <summary>Sizes are in MiB. A budget of 256 allows a larger deletion than one of 270.</summary>
+    /// <summary>
+    /// Each row has, in MiB: a member's memory budget, its peer's budget, and the largest deletion that both allow. The
+    /// smaller budget is not always the stricter one: 256 allows a larger deletion than 270.
+    /// </summary>
     [Theory]
     [InlineData(270, 256, 120)]
     [InlineData(256, 270, 120)]

@@ -38,8 +38,8 @@ public sealed class OpenStreamTests
         var port = cluster.Members[0].ClientPort;
         await PutAsync(channel, "key", Noise(60_000));
         using var wire = await Http2Wire.ConnectAsync(port);
-        // These 25 answers fit into one connection's share of the memory. If some had to wait for memory, the member
-        // would end the stalled calls after five seconds.
+        // Send only 25 calls, whose responses fit into the memory that one connection may use. If some calls had to
+        // wait for memory, the member would end the stalled calls after five seconds.
         var calls = Enumerable
             .Range(0, 25)
             .SelectMany(static call => Http2Wire.Call((2 * call) + 1, FloodedMember.Range, FloodedMember.RangeOfKey));

@@ -4,7 +4,9 @@ namespace KvStore.Server.Tests;
 
 public sealed class OwnMemoryGuardTests
 {
-    /// <summary>The limit is 100, and each remedy frees 10.</summary>
+    /// <summary>
+    /// The process uses <c>own</c> bytes, and its limit is 100. The fake remedies a, b and c each free 10 bytes.
+    /// </summary>
     [Theory]
     [InlineData(100, "")]
     [InlineData(101, "a")]

@@ -4,7 +4,8 @@ using static KvStore.Server.Tests.Ipv6Room;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Which families of addresses a listener accepts, and a client tries. Machine 1 has IPv4 on its loopback, too.
+/// Tests whether listeners accept IPv4 and IPv6, and which of them clients try. The simulated machines have only IPv6,
+/// except that the first one also has 127.0.0.1.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class AddressFamilyTests : IDisposable

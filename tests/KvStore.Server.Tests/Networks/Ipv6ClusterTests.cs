@@ -138,7 +138,8 @@ public sealed class Ipv6ClusterTests : IDisposable
                 );
         }
 
-        // A pod has 127.0.0.1 on any network.
+        // Give each simulated machine 127.0.0.1, because a Kubernetes pod has that address even on an IPv6-only
+        // network.
         foreach (var n in _three)
             await _room.ShellAsync(
                 n,

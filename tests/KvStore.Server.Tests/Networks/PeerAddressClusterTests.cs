@@ -54,7 +54,8 @@ public sealed class PeerAddressClusterTests
                 $"PeerUrlUnreachable: m3: m1, m2 cannot connect to its peer URL https://127.0.0.1:{closed.PeerPort}"
             );
 
-        // Only the leader renews leases, so the renewal must be forwarded to the member whose peer port is closed.
+        // Move the leadership to the member whose peer port is unreachable. Only the leader renews leases, so a
+        // follower must still manage to forward a renewal to that member.
         var id = (await channel.MembersAsync()).Members.Single(member => member.Name == closed.Name).ID;
         await RetryAsync(cluster, only: null, "move-leader", $"{id:x}");
         (await cluster.LeaderAsync()).Should().BeSameAs(closed);
@@ -136,7 +137,10 @@ public sealed class PeerAddressClusterTests
     private static Kvctl PatientCtl(ProcessCluster cluster, ServerProcess? only) =>
         cluster.Ctl(only).With("--dial-timeout=40s", "--command-timeout=40s");
 
-    /// <summary>A cluster refuses changes of members for some seconds after one has connected.</summary>
+    /// <summary>
+    /// Runs kvctl, and retries on "unhealthy cluster". A cluster refuses membership changes with that error for some
+    /// seconds after a member has connected.
+    /// </summary>
     private static async Task<string> RetryAsync(ProcessCluster cluster, ServerProcess? only, params string[] words)
     {
         var result = await Until.ResultAsync(

@@ -5,8 +5,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Machines at several sites, for the blocks of docs/operate/sites.md. Machine 23 is at site 2, has the address
-/// 10.2.0.3, and runs the member m23. The test stands in for apt and systemd.
+/// Simulates machines at several sites with network namespaces, to run the command blocks of docs/operate/sites.md. A
+/// machine's number gives its site and address: machine 23 is at site 2, has the address 10.2.0.3, and runs the member
+/// m23. The test stands in for apt and systemd.
 /// </summary>
 internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] machines)
     : NamespaceRoom(

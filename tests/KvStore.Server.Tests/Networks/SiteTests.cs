@@ -5,8 +5,8 @@ using static KvStore.Server.Tests.SiteRoom;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The three procedures of docs/operate/sites.md, on real members in namespaces. `./build.sh soak sites` adds a link
-/// that flaps, and Kubernetes.
+/// Tests the procedures of docs/operate/sites.md on real members in network namespaces. `./build.sh soak sites` also
+/// tests a flapping link between sites, and a Kubernetes API server.
 /// </summary>
 [Trait("Tier", "e2e")]
 [Trait("Machine", "quiet")]
@@ -69,7 +69,8 @@ public sealed class SiteTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Between two cuts, the link stays up long enough for a leader to hand over to the preferred site.
+    /// The site with the highest leader priority is cut off repeatedly. Each time, its link then stays up long enough
+    /// for the leadership to move back there.
     /// </summary>
     [Fact]
     public async Task LinkOfThePreferredSite_ThatFlaps_CausesAtMostTwoVoluntaryChanges()

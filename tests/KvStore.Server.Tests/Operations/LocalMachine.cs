@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The administrator's folder and one member over TLS, both on this machine. The manual's command blocks run in a shell
-/// without <c>set -e</c>, and only their paths and ports are adapted.
+/// A local setup for the manual's command blocks: an administrator's working folder, and one member with TLS. The
+/// blocks run in a shell without <c>set -e</c>, and only their paths and ports are adapted.
 /// </summary>
 internal sealed partial class LocalMachine : IDisposable
 {
@@ -23,7 +23,7 @@ internal sealed partial class LocalMachine : IDisposable
                 .Select(Path.GetDirectoryName)
                 .Append(Environment.GetEnvironmentVariable("PATH"))
         ),
-        // The defaults of 2 and 5 s are too short for a busy machine.
+        // kvctl's default timeouts of 2 s to dial and 5 s per command are too short for a busy machine.
         ["KVCTL_DIAL_TIMEOUT"] = "30s",
         ["KVCTL_COMMAND_TIMEOUT"] = "60s",
         // Loading the system's CAs, which these tests do not use, would double their processor time.
@@ -76,7 +76,7 @@ internal sealed partial class LocalMachine : IDisposable
     /// </summary>
     public Task<ProcessResult> PasteAsync(string commands) => RunAsync(Adapt(commands));
 
-    /// <summary>Stops the member for the time of a procedure.</summary>
+    /// <summary>Stops the member, runs the procedure, and starts the member again.</summary>
     public async Task WhileStoppedAsync(Func<Task> procedure)
     {
         await _member!.TerminateAsync();

@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The blocks of the guide that need no systemd, cron or apt.</summary>
+/// <summary>Runs those command blocks of the operator's guide that need no systemd, cron or apt.</summary>
 [Trait("Tier", "e2e")]
 public sealed class OneMachineTests : IDisposable
 {
@@ -120,8 +120,8 @@ public sealed class OneMachineTests : IDisposable
         differing.ExitCode.Should().Be(1);
         differing.Output.Should().ContainAll("\"bytes\"", "\"late\"").And.NotContain("the same");
 
-        // No mirror runs, and the keys with the prefix are equal. Only the other keys show that a mirror has missed
-        // writes.
+        // Shell stubs pretend that make-mirror runs. Both clusters have the same keys under MOVE_PREFIX but differ
+        // elsewhere, as if the mirror had missed writes. The switch to KvStore must therefore fail.
         const string NoMirror =
             "systemctl() { echo kvstore-mirror.service; }; systemd-run() { echo turned around; }; export -f systemctl systemd-run";
         (await _machine.RunBlockAsync("compare", $"{settings} MOVE_PREFIX=a"))

@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Every command block of the guide has a test.</summary>
+/// <summary>Checks that every command block of the operator's guide is run by some test.</summary>
 [Trait("Tier", "e2e")]
 public sealed partial class OperationsGuideTests
 {

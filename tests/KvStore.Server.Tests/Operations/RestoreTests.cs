@@ -4,7 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The restore of the guide and that of members.sh, with real data in one folder. kubectl is a stand-in.
+/// Tests two restore procedures on real data in one folder: the commands of the operator's guide, and the Kubernetes
+/// script members.sh with a stub for kubectl.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RestoreTests : IDisposable
@@ -25,7 +26,8 @@ public sealed class RestoreTests : IDisposable
         var seen = 0L;
         foreach (var (restore, backup) in new[] { (_guide, "old.db"), (_kubernetes, "new.db"), (_guide, "old.db") })
         {
-            // The new backup is taken right after a restore, with no write since the revision bump.
+            // Take new.db right after the previous restore, so that the backup has a bumped revision with no write
+            // after it.
             if (backup == "new.db")
                 await _machine.ShellAsync("kvctl snapshot save new.db");
             await _machine.WhileStoppedAsync(async () =>

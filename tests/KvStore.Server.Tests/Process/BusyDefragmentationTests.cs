@@ -8,7 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Kills a member while it writes to RocksDB, compacts, defragments and sends snapshots, all at once (M19).
+/// Kills a member while it writes to RocksDB, compacts, defragments and sends snapshots, all at once (M19 in
+/// testing/failures.md).
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BusyDefragmentationTests
@@ -54,7 +55,10 @@ public sealed class BusyDefragmentationTests
         (await CheckedRevisionAsync(restored)).Should().BeGreaterThan(Keys);
     }
 
-    /// <summary>Each revision has a put of its own, so the revision of a store determines all of its data.</summary>
+    /// <summary>
+    /// Returns the put that creates a given revision. Its key and value depend only on that revision, so the test can
+    /// compute a store's expected data from the store's revision.
+    /// </summary>
     private static PutRequest PutOf(long revision)
     {
         var value = new byte[ValueBytes];
@@ -132,7 +136,7 @@ public sealed class BusyDefragmentationTests
         }
         catch (GrpcException repeated) when (repeated.Code == StatusCode.OutOfRange)
         {
-            // No put was answered since the last compaction.
+            // The revision is already compacted, because no put was acknowledged since the last compaction.
         }
 
         await channel.UnaryAsync(GrpcPaths.Defragment, new DefragmentRequest(), DefragmentResponse.Parser, _patient);

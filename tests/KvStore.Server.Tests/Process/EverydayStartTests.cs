@@ -52,7 +52,8 @@ public sealed class EverydayStartTests
     public async Task Member_WithMaximalDurations_ServesAUser()
     {
         using var folder = new TestFolder();
-        // The archive's interval is left out, because it has an upper limit.
+        // Set every duration flag to about the longest Go duration, except the archive's interval, which has a lower
+        // maximum.
         var times = ServerOptions
             .Flags.All.OfType<ServerFlag<TimeSpan>>()
             .Except([ServerOptions.ArchiveIntervalFlag])

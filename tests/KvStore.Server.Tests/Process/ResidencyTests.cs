@@ -7,7 +7,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ResidencyTests
 {
-    /// <summary>StartAsInEtcdTests covers a limit of locked memory that is too low.</summary>
+    /// <summary>StartAsInEtcdTests covers --memory-mlock when the system's limit of locked memory is too low.</summary>
     [Fact]
     public async Task MemoryLock_WithinTheLimit_IsTaken()
     {

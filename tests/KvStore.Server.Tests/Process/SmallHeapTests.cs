@@ -4,7 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A member with a heap of 128 MiB gets writes whose responses do not fit, one by one and all at once.
+/// Sends write transactions whose responses do not fit into a member's heap of 128 MiB: first one huge transaction, and
+/// then many smaller ones at once.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SmallHeapTests

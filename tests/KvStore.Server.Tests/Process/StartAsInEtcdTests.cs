@@ -160,8 +160,8 @@ public sealed class StartAsInEtcdTests : IDisposable
     }
 
     /// <summary>
-    /// A start script keeps a member's data if the log reports a peer connection. A removed member must not log one,
-    /// although its peers still know it for a minute.
+    /// A start script written for etcd keeps a member's data if the member logs a connection to a peer. So a removed
+    /// member must never log such a connection, although its peers still know it for a minute.
     /// </summary>
     [Fact]
     public async Task MemberThatWasRemovedWhileDown_NeverReportsAConnection()

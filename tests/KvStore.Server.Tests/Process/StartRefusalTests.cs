@@ -192,8 +192,9 @@ public sealed class StartRefusalTests
     }
 
     /// <summary>
-    /// A missing log is also refused with the state "existing", in which a new member would ask its peers for its ID
-    /// (C8).
+    /// A member that has lost its write-ahead log must refuse to start. That also holds with
+    /// --initial-cluster-state=existing, where it could otherwise get its old ID from its peers, like a new member (C8
+    /// in testing/failures.md).
     /// </summary>
     [Theory]
     [InlineData("new")]
@@ -260,7 +261,8 @@ public sealed class StartRefusalTests
     {
         process.ExitCode.Should().Be(1, $"exit code {process.ExitCode}:\n{process.Errors}");
         process.Errors.Should().NotContain("   at ");
-        // The last log record must give the reason. The member was never opened, so no shutdown lines may follow.
+        // The last log record must say why the start was refused. The member never began to run, so no shutdown lines
+        // may follow.
         using var record = JsonDocument.Parse(process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries)[^1]);
         record.RootElement.GetProperty("level").GetString().Should().Be("fatal");
         process.Errors.Should().NotContain("closed the member");

@@ -120,7 +120,7 @@ public sealed class SupervisorTests
 
     /// <summary>
     /// A file size limit simulates a full disk. The log must say what failed and in which file, without a stack trace
-    /// (D6).
+    /// (D6 in testing/failures.md).
     /// </summary>
     [Fact]
     public async Task DiskThatTakesNoMore_EndsTheProcessWithOneRecord()

@@ -5,7 +5,7 @@ namespace KvStore.Server.Tests;
 
 /// <summary>
 /// Truncates the store's files under a running member, which then still knows its keys but cannot read their values
-/// (D10).
+/// (D10 in testing/failures.md).
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class UnreadableStoreTests
@@ -46,8 +46,8 @@ public sealed class UnreadableStoreTests
         foreach (var table in Directory.GetFiles(folder.Combine("data"), "*.sst", SearchOption.AllDirectories))
             await File.WriteAllBytesAsync(table, []);
 
-        // The process exits without answering /readyz. If its last log lines take over a second, /readyz first reports
-        // that the store does not answer.
+        // /readyz reads the truncated store, which makes the process exit without answering. If the exit takes over a
+        // second, /readyz reports an unresponsive store instead. The request throws in both cases.
         await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz")))
             .Should()
             .ThrowExactlyAsync<HttpRequestException>();
