@@ -21,7 +21,7 @@ public sealed class NewProjectTests : PageScenarios, IClassFixture<UserFolder>, 
     public async Task Program10_PassesItsTests()
     {
         await _projects.SaveAsync(10);
-        // The count of three includes one test from the project template.
+        // Three tests must pass: two from the manual's sample, and one that `dotnet new xunit` generates.
         (await _projects.RunAsync("dotnet test test")).Should().MatchRegex(@"Failed: +0, Passed: +3,");
     }
 

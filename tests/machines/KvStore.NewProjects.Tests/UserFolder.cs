@@ -3,7 +3,8 @@ using KvStore.Testing;
 namespace KvStore.NewProjects.Tests;
 
 /// <summary>
-/// A folder outside the checkout, in which the commands of docs/develop/client.md have made the four projects.
+/// A folder outside the checkout, in which the commands of docs/develop/client.md create a console, a web, a worker and
+/// a test project.
 /// </summary>
 public sealed class UserFolder : IAsyncLifetime
 {
@@ -28,7 +29,10 @@ public sealed class UserFolder : IAsyncLifetime
         return File.WriteAllTextAsync(_folder.Combine($"{project}/Program.cs"), code);
     }
 
-    /// <summary>Builds a program once, and returns its file.</summary>
+    /// <summary>
+    /// Builds a numbered sample program of docs/develop/client.md, unless it is built already, and returns the
+    /// executable's path.
+    /// </summary>
     public async Task<string> BuildAsync(int number)
     {
         var project = ClientPage.Programs[number - 1].Project;

@@ -78,8 +78,8 @@ public sealed class AnsibleDataTests(Releases releases)
         await room.RefuseAsync("restore", "member2 still runs", Good);
         await room.SetHostsAsync(1, 2, 3);
 
-        // One machine fails its check. The other machines must stop too, even with Ansible's "free" strategy as the
-        // default.
+        // Make one machine fail the checks before the restore. The playbook must then stop on all machines, even if
+        // Ansible's default strategy is "free".
         await room[3].ShellAsync("echo ETCD_FORCE_NEW_CLUSTER=true >> /etc/kvstore/kvstore.env");
         await room.RefuseAsync("restore", "ETCD_FORCE_NEW_CLUSTER", $"{Good} ANSIBLE_STRATEGY=free");
         await room.ExpectMembersAsync(1, 2, 3);

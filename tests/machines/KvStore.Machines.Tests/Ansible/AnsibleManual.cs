@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The blocks named <c>ansible-NAME</c> in the pages of the manual.</summary>
+/// <summary>Reads the manual's code blocks whose opening fence names them <c>ansible-NAME</c>.</summary>
 internal static partial class AnsibleManual
 {
     private static readonly ILookup<string, string> _blocks = Directory

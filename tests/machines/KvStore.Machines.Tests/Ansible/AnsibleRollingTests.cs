@@ -11,7 +11,8 @@ public sealed class AnsibleRollingTests(Releases releases)
     private const string Verbose = "ANSIBLE_VERBOSITY=4";
 
     /// <summary>
-    /// Prints the installed package's version. Fails unless the package is intact and the member runs its program.
+    /// A shell script that prints the installed package's version. It fails if the package's files were changed, or if
+    /// the running member is not the package's executable.
     /// </summary>
     private const string RunningRelease = $$"""
         [ /proc/$({{AnsibleRoom.Process}})/exe -ef /usr/bin/kvstore ]
@@ -70,7 +71,8 @@ public sealed class AnsibleRollingTests(Releases releases)
         await room.SetAsync("kvstore_settings: {PLANTED: 1}");
         await ExpectPutBackAsync(room, "configure", Settings);
 
-        // The interrupted run leaves a member down. The next run has other settings, and must begin with that member.
+        // Interrupt the playbook so that it leaves a member down. The next run has other settings, and must begin with
+        // that member.
         await room.InterruptAsync("configure", "Change the member", result: "fatal");
         await room.SetAsync(
             $$"""

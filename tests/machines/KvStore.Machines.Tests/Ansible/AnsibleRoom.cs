@@ -3,8 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// An administrator with Ansible, and servers that accept only that ordinary user over ssh. Their network has the
-/// manual's addresses and no route to anywhere else: it is a bridge inside the administrator's machine.
+/// A set of containers: an administrator's machine with Ansible, and servers whose ssh accepts only the administrator's
+/// non-root user. Their network is a bridge inside the administrator's container, with the IP addresses that the manual
+/// uses and no route to the outside.
 /// </summary>
 internal sealed class AnsibleRoom : IAsyncDisposable
 {
@@ -221,7 +222,8 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         ShellAsync($"kvctl move-leader $(kvctl member list | grep member{number} | cut -d, -f1)");
 
     /// <summary>
-    /// Adds a systemd drop-in with which a member that has the setting PLANTED passes every check but fails to start.
+    /// Adds a systemd drop-in that fails a member's start if the environment variable PLANTED is set. This gives tests
+    /// a setting that passes every validation but breaks the restart.
     /// </summary>
     public Task PlantFailingStartAsync() =>
         OnEachAsync(

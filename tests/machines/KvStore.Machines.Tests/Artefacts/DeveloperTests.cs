@@ -4,7 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// A machine with the .NET SDK and an empty NuGet cache. It has no network: the host's packages stand in for nuget.org.
+/// Tests the release's .NET packages on a machine with the SDK and an empty NuGet cache. The machine has no network, so
+/// the host's package cache stands in for nuget.org.
 /// </summary>
 public sealed class DeveloperTests : IAsyncLifetime
 {
@@ -61,8 +62,8 @@ public sealed class DeveloperTests : IAsyncLifetime
             .Be(ShellText.PutAndGetOutput);
 
     /// <summary>
-    /// Starts the entry point that the tool chooses on macOS and Windows, with the tool's own files but without native
-    /// libraries.
+    /// On macOS and Windows, KvStore's .NET tool runs the in-memory server kvstore-dev.dll. The test starts that server
+    /// from the installed tool, after deleting all native libraries.
     /// </summary>
     [Fact]
     public async Task ToolsMemberForOtherSystems_Serves()

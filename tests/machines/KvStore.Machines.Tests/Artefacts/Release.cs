@@ -27,7 +27,9 @@ internal static class Release
     /// <summary>The podman option that mounts the release's files at /release.</summary>
     public static string Mount => $"--volume={Folder}:/release:ro";
 
-    /// <summary>The systems to install on, by their names in prepare.sh.</summary>
+    /// <summary>
+    /// The Linux releases on which the installation is tested, by their names in tests/machines/prepare.sh.
+    /// </summary>
     public static string[] Suites { get; } =
         (Environment.GetEnvironmentVariable("KVSTORE_SUITES") ?? Podman.DefaultSuite).Split(
             ' ',

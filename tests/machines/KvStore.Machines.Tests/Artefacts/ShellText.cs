@@ -11,7 +11,10 @@ internal static class ShellText
     public const string EtcdVersionsPattern =
         "etcd Version: 3.7.1\n*etcdctl version: 3.7.1\nAPI version: 3.7\netcdutl version: 3.7.1\nAPI version: 3.7\n";
 
-    /// <summary>Prints <see cref="EtcdVersionsPattern"/>, if the folder has the programs under etcd's names.</summary>
+    /// <summary>
+    /// Returns shell commands that print the versions of etcd, etcdctl and etcdutl in a folder. If those are KvStore's
+    /// programs under etcd's names, the output matches <see cref="EtcdVersionsPattern"/>.
+    /// </summary>
     public static string EtcdVersions(string folder) =>
         $"{folder}/etcd --version; {folder}/etcdctl version; {folder}/etcdutl version";
 
@@ -19,7 +22,10 @@ internal static class ShellText
     public static string Until(string command) =>
         $"n=0; until {{ {command}; }} >/dev/null 2>&1; do n=$((n + 1)); [ $n -lt 120 ] || {{ {command}; exit 1; }}; sleep 1; done";
 
-    /// <summary>Waits for the member, then prints <see cref="PutAndGetOutput"/>.</summary>
+    /// <summary>
+    /// Returns shell commands that wait until the member is healthy, and then put and get a key. They should print <see
+    /// cref="PutAndGetOutput"/>.
+    /// </summary>
     public static string PutAndGet(string kvctl = "kvctl") =>
         $"export ETCDCTL_DIAL_TIMEOUT=1m ETCDCTL_COMMAND_TIMEOUT=1m; {Until(kvctl + " endpoint health")}; {kvctl} put a b; {kvctl} get a";
 

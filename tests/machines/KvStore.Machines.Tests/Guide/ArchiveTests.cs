@@ -3,7 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Members under systemd archive to a shared directory. A restore from it goes wrong, and then all data is lost.
+/// Members under systemd continuously archive their changes to a shared directory. Failed restores from that archive
+/// must keep the old data. After all data is lost, a restore must bring back every write.
 /// </summary>
 public sealed class ArchiveTests(Releases releases)
 {

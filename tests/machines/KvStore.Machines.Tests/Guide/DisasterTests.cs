@@ -1,8 +1,8 @@
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// A backup and a restore go wrong, the majority is lost, and then all data. Authentication is on, and nobody can log
-/// in without a majority.
+/// Follows the operator's guide through a failed backup, a failed restore, the loss of a majority, and the loss of all
+/// data. Authentication is on, so no user can log in while the majority is lost.
 /// </summary>
 public sealed class DisasterTests(Releases releases)
 {
@@ -39,7 +39,8 @@ public sealed class DisasterTests(Releases releases)
         (await room.FailBlockAsync("backup", "KVCTL_CERT=cluster/client.crt KVCTL_KEY=cluster/client.key"))
             .Should()
             .Contain("no member gave a snapshot");
-        // First kill each download midway. Then kill the script just before it renames the finished file.
+        // Interrupt the backup script in two ways. First kill kvctl before it completes each snapshot download. Then
+        // kill the script just before it renames the finished file.
         (await room.FailBlockAsync("backup", MachineRoom.Killing("kvctl")))
             .Should()
             .Contain("no member gave a snapshot");
@@ -122,7 +123,8 @@ public sealed class DisasterTests(Releases releases)
             .Should()
             .BeEmpty();
 
-        // Restore the same backup again. Member 4 is forgotten at first, and keeps running with its old data.
+        // Restore the same backup again, but at first skip member 4, as a forgetful operator might. That member keeps
+        // running with its old data.
         const string Revision = "kvctl get k -w fields | sed -n 's/^\"Revision\" : //p'";
         var seen = (await room.ShellAsync($"kvctl put later again > /dev/null; {Revision}")).Trim();
         var line = await room.PrepareRestoreAsync("backups/*.db", 1, 2, 4);
@@ -136,7 +138,7 @@ public sealed class DisasterTests(Releases releases)
             .Should()
             .Be("meanwhile\nwritten\n");
         await room.ShellAsync($"[ $({Revision}) -gt {seen} ] && [ -z \"$(kvctl get later)\" ]");
-        // The recovery and each of the two restores have kept the old data.
+        // The earlier `member recover` and the two restores must each have kept the old data in a before-* folder.
         (await room.ShellAsync("ls /var/lib/kvstore/data; find /var/lib/kvstore/data ! -user kvstore", on: 1))
             .Should()
             .MatchRegex("^(before-\\S+\n){3}member\n$");

@@ -59,7 +59,7 @@ public sealed class LifeTests(Releases releases)
         await room.KillBlockAsync("create", count: 4);
         await room.RunBlockAsync("create");
 
-        // Two members serve while the third machine is not ready.
+        // Start members 1 and 3, which serve as a majority while the test makes mistakes in setting up member 2.
         await room.StartMemberAsync(1);
         await room.StartMemberAsync(3);
         await writers.StartAsync();
@@ -74,8 +74,8 @@ public sealed class LifeTests(Releases releases)
         await room.SendMemberFileAsync(2);
         await room.ShellAsync("systemd-run --unit other --socket-property ListenStream=2379 sleep infinity", on: 2);
         (await room.FailBlockAsync("first-start", on: 2)).Should().Contain("address already in use");
-        // Stop the socket unit first. A writer's connection would otherwise start its service again, which then keeps
-        // the port.
+        // Free port 2379, which the dummy unit "other" occupies. Stop its socket first, or a client's connection would
+        // activate its service again, which would keep the port.
         await room.ShellAsync("systemctl stop other.socket; systemctl stop 'other.*'", on: 2);
         await room.ShellAsync(
             "cmp /etc/kvstore/kvstore.env /usr/share/kvstore/kvstore.env; [ ! -e /etc/kvstore/certs ]",
@@ -103,7 +103,7 @@ public sealed class LifeTests(Releases releases)
             """ROOT_PASSWORD=first; kvctl() { [ $1 != auth ] || kill -KILL $$; command kvctl "$@"; }"""
         );
         (await room.FailBlockAsync("auth-enable", "ROOT_PASSWORD=first")).Should().Contain("already exists");
-        // After an interrupted run, the manual says to run only the block's last two commands.
+        // If enabling authentication was interrupted, the manual says to run only the last two of its commands.
         await room.ShellAsync(OperationsGuide.Block("auth-enable").Split('\n', 2)[1]);
     }
 

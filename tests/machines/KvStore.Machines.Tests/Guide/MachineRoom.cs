@@ -3,9 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// An administrator's machine and servers. Their network has the guide's addresses and no route to anywhere else: it is
-/// a bridge inside the administrator's machine. So several tests can run at once, and the guide's blocks run unchanged.
-/// Files travel through the shared folder /post.
+/// A set of containers: an administrator's machine and several servers. Their network is an isolated bridge inside the
+/// administrator's container, with the IP addresses that the operator's guide uses. So several tests can run at once,
+/// and the guide's commands run unchanged. The machines exchange files through the shared folder /post.
 /// </summary>
 internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
 {
@@ -27,7 +27,7 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     /// </summary>
     public const string Exchange = "renameat2";
 
-    /// <summary>Short kvctl timeouts, for a block that would otherwise wait long for a member that is down.</summary>
+    /// <summary>Short kvctl timeouts, for commands that would otherwise wait long for a member that is down.</summary>
     public const string Impatient = "KVCTL_DIAL_TIMEOUT=5s KVCTL_COMMAND_TIMEOUT=5s";
 
     private const string Renames = "?rename,?renameat";
@@ -41,8 +41,8 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     public Machine this[int number] => _machines[number];
 
     /// <summary>
-    /// A shell function that runs the program, and kills it or its child as <see cref="KillBlockAsync"/> says. Scripts
-    /// inherit it.
+    /// Returns an exported shell function that wraps the program in strace, which kills the program or its child at a
+    /// chosen system call. <see cref="KillBlockAsync"/> describes the parameters.
     /// </summary>
     public static string Killing(string program, string calls = Renames, int count = 1, string? path = null) =>
         $$"""
@@ -55,7 +55,7 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
             export -f {{program}}
             """;
 
-    /// <summary>Follows the guide up to a running cluster of three.</summary>
+    /// <summary>Sets up a running cluster of three members with the commands of the operator's guide.</summary>
     public async Task StartClusterAsync()
     {
         await OpenAsync(1, 2, 3);
@@ -63,7 +63,10 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
         await StartMembersAsync(1, 2, 3);
     }
 
-    /// <summary>Boots the machines. Only the administrator's gets the package installed.</summary>
+    /// <summary>
+    /// Boots the administrator's machine and the given servers. Only the administrator's machine gets KvStore's Debian
+    /// package installed.
+    /// </summary>
     public async Task OpenAsync(params int[] servers)
     {
         await BootAsync(Admin);
@@ -138,7 +141,8 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     }
 
     /// <summary>
-    /// Runs steps 1 and 2 of the guide's restore. Returns the line of shell variables that each member's steps need.
+    /// Prepares a restore as steps 1 and 2 of the operator's guide say: chooses the revision bump, and checks the
+    /// backup on each server. Returns the shell variables that the later steps need.
     /// </summary>
     public async Task<string> PrepareRestoreAsync(string backup, params int[] numbers)
     {
@@ -175,22 +179,27 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
         await ShellAsync($"rm -rf {name}; mv /post/to{number} {name}", number);
     }
 
-    /// <summary>Copies a .member file to a server. By default, it is the file of that server's own member.</summary>
+    /// <summary>
+    /// Copies a .member file, which kvctl makes for installing one member, to a server. By default, server N gets the
+    /// file of member N.
+    /// </summary>
     public Task SendMemberFileAsync(int number, string? name = null) =>
         SendAsync($"cluster/{name ?? $"member{number}"}.member", number, "given.member");
 
     /// <summary>
-    /// Pastes a block of the guide into a shell without <c>set -e</c>. The block must succeed. Returns its standard
-    /// output.
+    /// Pastes a command block of the manual into a shell without <c>set -e</c>. The block must succeed. Returns its
+    /// standard output.
     /// </summary>
     public Task<string> RunBlockAsync(string name, string variables = "", int on = Admin) =>
         ShellAsync(Pasted(name, variables), on);
 
-    /// <summary>Runs a block of the guide that must fail, and returns all its output.</summary>
+    /// <summary>Runs a command block of the manual that must fail, and returns all its output.</summary>
     public Task<string> FailBlockAsync(string name, string variables = "", int on = Admin) =>
         FailAsync(Pasted(name, variables), on);
 
-    /// <summary>Runs a block whose first kvctl is killed just before one of its system calls.</summary>
+    /// <summary>
+    /// Runs a command block of the operator's guide, and kills its first kvctl just before a chosen system call.
+    /// </summary>
     /// <param name="name">The block.</param>
     /// <param name="variables">The shell variables that the block needs.</param>
     /// <param name="on">The machine.</param>

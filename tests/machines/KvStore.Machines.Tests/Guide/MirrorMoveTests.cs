@@ -1,6 +1,6 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>The move from a busy etcd by make-mirror, and back.</summary>
+/// <summary>Tests a migration from etcd to KvStore and back with make-mirror, while clients write.</summary>
 public sealed class MirrorMoveTests(Releases releases)
 {
     [Fact]
@@ -20,7 +20,8 @@ public sealed class MirrorMoveTests(Releases releases)
 
         (await room.FailBlockAsync("mirror-switch")).Should().Contain("there are still leases");
         await room.ShellAsync("/usr/share/kvstore/move.sh revoke-leases etcd");
-        // Kill the switch after it has stopped the forward mirror, and before it starts the reverse mirror.
+        // Kill the switch-over script after it has stopped mirroring from etcd to KvStore, and before it starts
+        // mirroring back.
         (await room.FailBlockAsync("mirror-switch", "systemd-run() { kill -KILL $$; }; export -f systemd-run"))
             .Should()
             .Contain("both have the same");

@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Two Debian packages with different versions, both of the native programs in .cache. They are made when the first
-/// test asks.
+/// Builds two Debian packages on first use. They have different version numbers, but the same native programs from the
+/// checkout's .cache folder.
 /// </summary>
 public sealed class Releases : IDisposable
 {

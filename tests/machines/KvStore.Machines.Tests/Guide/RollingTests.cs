@@ -43,7 +43,8 @@ public sealed class RollingTests(Releases releases)
         await room.FailBlockAsync("upgrade", "PACKAGE=./cut.deb", on: 1);
         await room.ShellAsync("systemctl is-active kvstore", on: 1);
 
-        // A unit that was installed by hand starts the old program again. That must not count as an upgrade.
+        // Simulate a manually installed systemd unit that keeps starting the old executable. The guide's upgrade
+        // commands must then fail instead of reporting success.
         await room.ShellAsync(
             """
             cp -r /usr/lib/kvstore /opt/
@@ -58,7 +59,7 @@ public sealed class RollingTests(Releases releases)
             .Contain("no path found matching pattern /opt/kvstore/kvstore");
         await room.RunBlockAsync("to-package", "PACKAGE=/releases/new.deb", on: 1);
 
-        // dpkg is killed among the renames of the new files.
+        // Kill dpkg while it renames the new package's files into place.
         var killing = MachineRoom.Killing("apt-get", path: "/usr/lib/kvstore/kvstore.dpkg-new");
         (await room.FailBlockAsync("upgrade", $"{killing}\nPACKAGE=/releases/new.deb", on: 3))
             .Should()
@@ -68,7 +69,7 @@ public sealed class RollingTests(Releases releases)
             .Contain("dpkg --configure -a");
         await room.ShellAsync("dpkg --configure -a", on: 3);
 
-        // The shell ends between the installation and the restart.
+        // Kill the upgrade's shell after it has installed the package, and before it restarts the member.
         await room.FailBlockAsync("upgrade", "systemctl() { kill -KILL $$; }; PACKAGE=/releases/new.deb", on: 2);
         await room.RunBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 2);
         await room.RunBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 3);

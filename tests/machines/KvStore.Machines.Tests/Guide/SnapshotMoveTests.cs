@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The move from a busy etcd by snapshot, and back.</summary>
+/// <summary>Tests a migration from etcd to KvStore and back with snapshots, while clients write.</summary>
 public sealed class SnapshotMoveTests(Releases releases)
 {
     [Fact]
@@ -18,11 +18,13 @@ public sealed class SnapshotMoveTests(Releases releases)
             "from-etcd",
             $"{MachineRoom.Impatient} MOVE_ETCD_CERT=cluster/root.crt MOVE_ETCD_KEY=cluster/root.key"
         );
-        // move.sh starts kvctl through env, so the kill must wrap env.
+        // Kill kvctl before it completes the snapshot. move.sh starts kvctl through env, so the killing wrapper must
+        // replace env.
         await room.FailBlockAsync("from-etcd", MachineRoom.Killing("env"));
         (await room.ShellAsync("ls from-etcd*")).Should().Be("from-etcd.db.part\n");
 
-        // The writers are stopped only after the snapshot, so the comparison must find missing keys.
+        // Take etcd's snapshot while clients still write. The later comparison of both clusters must then report
+        // missing keys.
         await room.RunBlockAsync("from-etcd");
         await writers.StopAsync();
         await room.RestoreAsync("from-etcd.db", 1, 2, 3);

@@ -89,7 +89,7 @@ public sealed class StorageTests(Releases releases)
         await room.UntilAsync("kvctl --endpoints https://10.0.0.1:2379 put meanwhile written");
         await room.FailBlockAsync("start-again", on: 2);
 
-        // A restore that finds no room leaves the data as it is.
+        // A restore that runs out of disk space must leave the member's data unchanged.
         await room.RunBlockAsync("stop", on: 2);
         await room.FailAsync("head -c 500M /dev/zero >> /var/lib/kvstore/ballast", on: 2);
         (await room.FailBlockAsync("restore", line, on: 2)).Should().Contain("No space left on device");

@@ -24,8 +24,8 @@ internal sealed class Writers(MachineRoom room)
         """;
 
     /// <summary>
-    /// Returns when some puts are acknowledged. The client is <c>kvctl</c> or <see cref="EtcdServer"/>'s
-    /// <c>at_etcd</c>.
+    /// Starts the writers, and returns when some puts are acknowledged. <c>client</c> is the command that they run:
+    /// <c>kvctl</c>, or the shell function <c>at_etcd</c>, which points kvctl at <see cref="EtcdServer"/>.
     /// </summary>
     public async Task StartAsync(string client = "kvctl")
     {

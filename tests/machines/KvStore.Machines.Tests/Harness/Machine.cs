@@ -3,7 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// A fresh Debian server in a container, with systemd and ssh running. Disposal is a loss of power and of the disk.
+/// A fresh Debian server in a container, with systemd and ssh running. Disposing it simulates a machine that loses both
+/// its power and its disk.
 /// </summary>
 internal sealed class Machine : IAsyncDisposable
 {

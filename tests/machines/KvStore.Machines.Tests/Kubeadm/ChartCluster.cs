@@ -4,7 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Nodes that run ordinary pods, and a shell with Helm on the first, for the blocks of docs/operate/kubernetes.md.
+/// A Kubernetes cluster whose nodes can run ordinary pods. The command blocks of docs/operate/kubernetes.md run in a
+/// shell on the first node, which has Helm.
 /// </summary>
 /// <remarks>
 /// The volumes are folders that all nodes share, so they follow their pods as a cloud's do. There is no kube-proxy, so
@@ -106,7 +107,10 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
         await ShellAsync("tar -xf earlier.tar");
     }
 
-    /// <summary>The claims go first, so that no new pod gets its old volume.</summary>
+    /// <summary>
+    /// Deletes pods with their volumes. The volume claims are deleted first, so that a recreated pod cannot get its old
+    /// volume.
+    /// </summary>
     public Task DeleteVolumesAsync(string pods) =>
         ShellAsync($"kubectl delete persistentvolumeclaim/data-{pods} --wait=false; kubectl delete pod/{pods}");
 

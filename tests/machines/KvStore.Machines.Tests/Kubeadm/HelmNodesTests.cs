@@ -9,7 +9,7 @@ namespace KvStore.Machines.Tests;
 [Collection(nameof(KubeadmTests))]
 public sealed class HelmNodesTests : IAsyncDisposable
 {
-    /// <summary>The blocks of the guide that only this class runs.</summary>
+    /// <summary>The names of the code blocks in docs/operate/kubernetes.md that only this test class runs.</summary>
     internal static readonly string[] OwnBlocks = ["backup-values", "restore"];
 
     private const string Policy =
@@ -47,8 +47,8 @@ public sealed class HelmNodesTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// Installs the earlier chart, which ignores the global values. Their storage class and registry do not exist, so
-    /// any later use of them fails.
+    /// Installs an earlier release's chart, which ignores Helm's `global` values. Those values name a storage class and
+    /// a registry that do not exist, so the test fails if an upgrade starts to use them.
     /// </summary>
     private async Task InstallEarlierChartAsync()
     {
@@ -128,7 +128,8 @@ public sealed class HelmNodesTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// Only the last member's node has the new image. So that member is upgraded, and the next one stays down.
+    /// Starts a rolling upgrade that gets stuck, because only the node of kvstore-2 has the new image. That pod is
+    /// upgraded, and kvstore-1 then stays down.
     /// </summary>
     private async Task FailAnUpgradeAsync()
     {
@@ -171,8 +172,9 @@ public sealed class HelmNodesTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// Shows why a rollback needs the manual's script. On its own, Kubernetes stops a healthy member, or, with the
-    /// feature gate MaxUnavailableStatefulSet, replaces no pod.
+    /// Shows why a stuck upgrade needs the manual's rollback script. After a plain `helm rollback`, Kubernetes stops a
+    /// healthy member while another member is down. With the feature gate MaxUnavailableStatefulSet, it replaces no pod
+    /// at all.
     /// </summary>
     private async Task RollBackWithoutTheScriptAsync()
     {

@@ -2,11 +2,14 @@ using static KvStore.Machines.Tests.ChartCluster;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The chart on one real node, as on kind. Each repair is the command that a message names.</summary>
+/// <summary>
+/// Tests the Helm chart on a real single-node Kubernetes cluster. The tests repair each fault with the command that the
+/// log or error message advises.
+/// </summary>
 [Collection(nameof(KubeadmTests))]
 public sealed class HelmOneNodeTests : IAsyncDisposable
 {
-    /// <summary>The blocks of the guide that only this class runs.</summary>
+    /// <summary>The names of the code blocks in docs/operate/kubernetes.md that only this test class runs.</summary>
     internal static readonly string[] OwnBlocks = ["backup"];
 
     private const string InstallEarlier = "helm install kvstore deploy/helm/kvstore --set image.tag=$VERSION";
@@ -68,7 +71,10 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
         );
     }
 
-    /// <summary>The survivor is the last pod, which the pod template does not list.</summary>
+    /// <summary>
+    /// Deletes two of the three volumes, and recovers the cluster. Only kvstore-2 keeps its data, and the pod template
+    /// does not list that pod among the initial members.
+    /// </summary>
     private async Task LoseTwoVolumesAsync()
     {
         await AllShouldHaveAsync("hello");
@@ -84,7 +90,8 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
         await OnFirstVolumeAsync("cp -a data older");
         await ShellAsync($"{UntilReady}; kv put greeting newest");
         await AllShouldHaveAsync("newest");
-        // Members tell each other how far they are when they connect.
+        // Restart kvstore-0, because members exchange their log positions when they connect. Its peers can then detect
+        // an older copy of its data.
         await ShellAsync("kubectl delete pod/kvstore-0");
         await AllShouldHaveAsync("newest");
         await OnFirstVolumeAsync("rm -r data; mv older data");
@@ -96,7 +103,10 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
         await AllShouldHaveAsync("newest");
     }
 
-    /// <summary>Neither role may list nodes, and edit may not list the bindings of its namespace either.</summary>
+    /// <summary>
+    /// Dry-runs the installation with Kubernetes' roles "admin" and "edit" in one namespace. Neither role may list
+    /// nodes, and "edit" may not list RoleBindings either.
+    /// </summary>
     private async Task InstallAsTenantsAsync()
     {
         const string Install = "upgrade --install --dry-run=server --kube-as-user";
@@ -107,7 +117,10 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
         await ShellAsync($"{Install} edit");
     }
 
-    /// <summary>The first member's image is missing. The rollback before has left its partition.</summary>
+    /// <summary>
+    /// Breaks the image name of pod kvstore-0, and repairs the pod by a Helm upgrade. An earlier rollback has left
+    /// rollingUpdate.partition in the StatefulSet, which must be removed first.
+    /// </summary>
     private async Task MendByAnUpgradeAsync()
     {
         const string Manually = "upgrade --set manualRestarts=true --wait";
@@ -131,7 +144,10 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
         return await ShellAsync($"{line} 2>&1");
     }
 
-    /// <summary>Runs the end of Helm's error, from the words <paramref name="remedy"/> on.</summary>
+    /// <summary>
+    /// Runs Helm commands that must fail, and then runs the command that their error message advises. That command
+    /// begins with <paramref name="remedy"/>.
+    /// </summary>
     private async Task FollowRefusalAsync(string commands, string remedy) =>
         await ShellAsync(await ShellAsync($"! {commands} 2> refusal; grep -o '{remedy}.*' refusal"));
 

@@ -9,7 +9,7 @@ namespace KvStore.Machines.Tests;
 [Collection(nameof(KubeadmTests))]
 public sealed class HelmRepairTests : IAsyncDisposable
 {
-    /// <summary>The blocks of the guide that only this class runs.</summary>
+    /// <summary>The names of the code blocks in docs/operate/kubernetes.md that only this test class runs.</summary>
     internal static readonly string[] OwnBlocks = ["render", "recover"];
 
     private const string Voters = "kv member list | grep -c ', started, .*, false$'";
@@ -100,8 +100,9 @@ public sealed class HelmRepairTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// Leaves all members empty, as at the first installation. The waiting members are restarted, because a process
-    /// that has seen data never founds a cluster, whatever the chart allows.
+    /// Deletes the last volume with data, so that all members are empty, as at the first installation. It also restarts
+    /// the other two pods, because a process that has seen a peer with data never bootstraps a cluster, whatever the
+    /// chart allows.
     /// </summary>
     private async Task LoseTheLastVolumeAsync()
     {
@@ -121,8 +122,8 @@ public sealed class HelmRepairTests : IAsyncDisposable
         );
 
     /// <summary>
-    /// Applies the rendered chart three times. The second apply adds a user, and so has a new job. The third includes
-    /// the hooks.
+    /// Applies the output of `helm template` three times. The second apply adds a user, and so creates a new setup Job.
+    /// The third apply includes Helm's hooks.
     /// </summary>
     private async Task RenderAsync()
     {
@@ -168,7 +169,7 @@ public sealed class HelmRepairTests : IAsyncDisposable
         );
     }
 
-    /// <summary>The members wait: they keep running, and none of them takes a write.</summary>
+    /// <summary>Asserts that the members keep running, but that none of them accepts a write.</summary>
     private async Task ShouldNotServeAsync()
     {
         var refusals = await ShellAsync(

@@ -244,7 +244,8 @@ public sealed class HelmTests : IAsyncDisposable
             $"{kv} archive log file:///archive --archive-key-file /keys/archive.key | grep second"
         );
 
-        // A single member has no peer that would know of its lost data.
+        // Back up a single member, and delete its volume. It must not start as an empty cluster, although no peer can
+        // tell it that it had data.
         await ShellAsync($"{kv} snapshot save /tmp/backup.db; kubectl exec {name}-0 -- cat /tmp/backup.db > backup.db");
         await ShellAsync($"kubectl delete pod/{name}-0 persistentvolumeclaim/data-{name}-0");
         await _cluster.First.UntilAsync($"kubectl logs {name}-0 | grep 'cannot fetch cluster info'");

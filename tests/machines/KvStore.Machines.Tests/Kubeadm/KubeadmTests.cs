@@ -3,8 +3,9 @@ using System.Globalization;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// The blocks of docs/operate/kubeadm.md on real nodes. Control planes are costly and have timeouts of their own, so
-/// each test takes one through several procedures, and no other test runs meanwhile.
+/// Runs the command blocks of docs/operate/kubeadm.md on real nodes. Kubernetes control planes are costly to start and
+/// time out on a busy machine. So each test reuses one control plane for several procedures, and no other test runs
+/// meanwhile.
 /// </summary>
 /// <remarks>
 /// The nodes are containers without systemd, pod network, load balancer or registry, so some preflight checks are
@@ -114,13 +115,13 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
 
     private static async Task UpgradeAsync(StackedCluster cluster)
     {
-        // kubeadm's configuration still names etcd's image. Only the running image's tag keeps the upgrade from
-        // bringing etcd back.
+        // kubeadm's configuration still names etcd's image. `kubeadm upgrade` leaves KvStore in place only because the
+        // version in the running image's tag makes it skip the etcd upgrade.
         (await cluster.First.AttemptBlockAsync("pinned")).ExitCode.Should().Be(1);
         (await cluster.First.ShellAsync(Upgrade + " 2>&1")).Should().Contain("Skipping etcd upgrade");
         (await cluster.First.ProgramAsync()).Should().Be("kvstore");
 
-        // The same image stands in for a newer release.
+        // Simulate a newer release by giving the current image another tag.
         const string newer = "TAG=$TAG.1";
         var before = await StoredObject.ReadAsync(cluster.First);
         await cluster.RunBlockAsync("install", newer);

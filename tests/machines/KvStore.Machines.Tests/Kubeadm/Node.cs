@@ -33,8 +33,8 @@ internal sealed class Node(int number) : IAsyncDisposable
     public static string Block(string name) => _blocks[name];
 
     /// <summary>
-    /// Boots the node. Its network is the bridge in the container <paramref name="hub"/>, which may be its own. The
-    /// options are podman's.
+    /// Boots the node, and attaches it to the network bridge in the container <paramref name="hub"/>, which may be the
+    /// node's own container. The options are passed to podman.
     /// </summary>
     public async Task StartAsync(string hub, params string[] options)
     {
@@ -56,7 +56,8 @@ internal sealed class Node(int number) : IAsyncDisposable
     }
 
     /// <summary>
-    /// Completes the kubeadm.yaml that a block has written, and founds the control plane. Returns kubeadm's output.
+    /// Adds the test's settings to the kubeadm.yaml that the manual's commands have written, and runs `kubeadm init`.
+    /// Returns kubeadm's output.
     /// </summary>
     /// <param name="address">The API server's address, if it is not <see cref="Address"/>.</param>
     public async Task<string> InitAsync(string? address = null)
@@ -77,7 +78,7 @@ internal sealed class Node(int number) : IAsyncDisposable
         return await RunBlockAsync("init");
     }
 
-    /// <summary>Runs a block of the guide that must succeed, and returns its standard output.</summary>
+    /// <summary>Runs a command block of the manual that must succeed, and returns its standard output.</summary>
     public Task<string> RunBlockAsync(string name, string variables = "") =>
         ShellAsync($"{variables}\n{_blocks[name]}");
 
@@ -105,7 +106,10 @@ internal sealed class Node(int number) : IAsyncDisposable
     public async Task<string> ProgramAsync() =>
         Path.GetFileName((await ShellAsync("readlink /proc/$(pgrep -x etcd)/exe")).Trim());
 
-    /// <summary>Leaves the ends of the logs in the output of a failed test, and removes the node.</summary>
+    /// <summary>
+    /// Writes the last log lines of the kubelet, the member and the API server to the test's output, and removes the
+    /// node.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         var logs = await AttemptAsync(

@@ -11,7 +11,10 @@ internal sealed partial class StackedCluster : IAsyncDisposable
 
     public Node First => Nodes[0];
 
-    /// <summary>Follows the guide up to a running cluster. The variables replace those of its settings.</summary>
+    /// <summary>
+    /// Sets up a running cluster as docs/operate/kubeadm.md says. The given shell variables override that page's
+    /// settings.
+    /// </summary>
     public async Task StartAsync(string variables = "")
     {
         foreach (var node in Nodes)
@@ -29,7 +32,10 @@ internal sealed partial class StackedCluster : IAsyncDisposable
     public Task<string[]> RunBlockAsync(string name, string variables = "") =>
         Task.WhenAll(Nodes.Select(node => node.RunBlockAsync(name, variables)));
 
-    /// <summary>Runs the guide's <c>start</c> on all nodes, and waits for their API servers.</summary>
+    /// <summary>
+    /// Restarts the stopped static pods on all nodes with the shell function <c>start</c> of docs/operate/kubeadm.md,
+    /// and waits for the API servers.
+    /// </summary>
     public async Task StartPodsAsync()
     {
         await Task.WhenAll(Nodes.Select(node => node.ShellAsync("start")));

@@ -95,7 +95,7 @@ public sealed class KubernetesTests : IAsyncLifetime
         await RefusedAsync("rejoin kvstore-1", "a recovery is unfinished");
         await BlockAsync("recover");
         await ShouldServeAsync(members: 3, "later");
-        // One of three volumes has got its new data.
+        // Kill the restore script when it has restored only the first of the three volumes.
         await KillAsync("restore backup.db", before: "restore-1 -- kvctl snapshot restore");
         await BlockAsync("restore");
         await ShouldServeAsync(members: 3, "hello");
@@ -137,7 +137,9 @@ public sealed class KubernetesTests : IAsyncLifetime
         result.ExitCode.Should().NotBe(0);
     }
 
-    /// <summary>Kills the script just before its first call of kubectl that contains the text.</summary>
+    /// <summary>
+    /// Runs members.sh, and kills it just before its first kubectl call that contains the text <c>before</c>.
+    /// </summary>
     private async Task KillAsync(string arguments, string before)
     {
         var result = await AttemptAsync($"KILL_BEFORE='{before}' {Script} {arguments}");

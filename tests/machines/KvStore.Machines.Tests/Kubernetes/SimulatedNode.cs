@@ -23,7 +23,9 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
     private HttpClient? _api;
     private PodTranslator _translator = null!;
 
-    /// <summary>The name of the network. The container of a pod is NAME-POD.</summary>
+    /// <summary>
+    /// The name of the node's podman network. A pod's container has this name, a hyphen and the pod's name.
+    /// </summary>
     public string Name { get; } = Podman.NewName();
 
     private HttpClient Api => _api ?? throw new InvalidOperationException("the node was not started");
@@ -61,7 +63,9 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
         ).OutputOfSuccess("kubectl create");
     }
 
-    /// <summary>Does the node's work until <paramref name="command"/> has ended.</summary>
+    /// <summary>
+    /// Acts as the kubelet, syncing the node's pods once a second, until <paramref name="command"/> has ended.
+    /// </summary>
     public async Task<ProcessResult> WorkDuringAsync(Task<ProcessResult> command)
     {
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));

@@ -3,8 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Runs the blocks of docs/operate/tenants.md on loopback: two real API servers share a cluster of one member, and one
-/// of them is backed up, undone, and moved to a cluster whose revision is far lower.
+/// Runs the command blocks of docs/operate/tenants.md on loopback. Two real Kubernetes API servers, the tenants, share
+/// a single-member cluster. One tenant's keys are backed up, rolled back, and moved to a cluster whose revision is far
+/// lower.
 /// </summary>
 [Collection(nameof(KubeadmTests))]
 public sealed class TenantTests : IDisposable
@@ -52,7 +53,8 @@ public sealed class TenantTests : IDisposable
         await Until.TrueAsync(() => otherWatch.Output.Contains("\"theirs\"", StringComparison.Ordinal));
         var otherObjects = await ShellAsync(staying, $"kubectl {Objects}");
 
-        // The controller gives each namespace a service account, so it shows whether a real client's watch works.
+        // Start Kubernetes' controller that gives each new namespace a service account. Those accounts show whether a
+        // real client's watch works.
         Start(
             moving,
             "kube-controller-manager --kubeconfig=../moving.config --leader-elect=false --secure-port=0 "
@@ -109,7 +111,10 @@ public sealed class TenantTests : IDisposable
         _blocksRun.Should().BeEquivalentTo(_blocks.Keys);
     }
 
-    /// <summary>Starts a member with authentication, whose administrator works in the folder of this name.</summary>
+    /// <summary>
+    /// Starts a single-member cluster with TLS and authentication. Its data, certificates and kvctl settings are in the
+    /// subfolder <c>name</c>.
+    /// </summary>
     private async Task StartClusterAsync(string name)
     {
         var cluster = _folder.Combine($"{name}/cluster");
@@ -224,6 +229,8 @@ public sealed class TenantTests : IDisposable
                 """,
         ];
 
-    /// <summary>A control plane, with the port of its API server and the name of the cluster that stores it.</summary>
+    /// <summary>
+    /// A Kubernetes control plane, with its API server's port and the name of the KvStore cluster that stores its data.
+    /// </summary>
     private sealed record Tenant(string Name, int Port, string Cluster);
 }

@@ -7,5 +7,6 @@ using var host = builder.Build();
 var kv = host.Services.GetRequiredService<IKvClient>().Kv;
 await kv.PutAsync("runs", "");
 
-// The exit code is 100 plus the number of runs on this data, so that it differs from that of a failure.
+// The version of the key "runs" counts how often this program has run against the store. Adding 100 keeps the exit code
+// apart from that of a failure.
 return 100 + (int)(await kv.GetAsync("runs")).Version;
