@@ -10,8 +10,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Malformed requests (hardening 2b, Ada Logics 2022): invalid messages, enum values and headers. Each call ends with a
-/// status that names the problem, and the member keeps running.
+/// Sends requests with invalid messages, enum values and headers (compare Ada Logics' 2022 audit of etcd). Each call
+/// ends with a status that names the problem, and the member keeps running.
 /// </summary>
 public sealed class HostileRequestTests : IAsyncLifetime
 {

@@ -234,7 +234,8 @@ public sealed class KvServiceTests : IAsyncLifetime
     public async Task Request_ThatEtcdRefuses_IsRefusedInItsWords(string method, IMessage request, string status) =>
         (await _host.RefusalAsync(method, request)).Should().Be(status);
 
-    // M18: the member that refuses the put raises NOSPACE. The state machine then refuses all puts, but allows deletes.
+    // The member that refuses the put raises NOSPACE. The state machine then refuses all puts, but allows deletes (M18
+    // in failures.md).
     [Fact]
     public async Task Put_BeyondTheQuota_IsRefusedAndRaisesTheAlarm()
     {
@@ -292,13 +293,14 @@ public sealed class KvServiceTests : IAsyncLifetime
         (await _host.RefusalAsync("KV/Put", Put("k", "v"))).Should().Be("Unknown: etcdserver: too many requests");
     }
 
-    // R16: the deadline ends only the caller's wait. The proposed write still takes effect, and is not reported as
-    // refused.
+    // The deadline ends only the caller's wait. The proposed write still takes effect, and is not reported as refused
+    // (R16 in failures.md).
     [Fact]
     public async Task Put_BeyondTheCallersDeadline_EndsTheWaitingOnly()
     {
         _host.Member.HoldsReplies = true;
-        // On a busy machine, a short deadline passes before the request has arrived.
+        // Retries with ever longer deadlines, because on a busy machine a short deadline passes before the request has
+        // arrived.
         for (var timeout = TimeSpan.FromMilliseconds(200); _host.Member.Proposals == 0; timeout *= 2)
             (await _host.RefusalAsync("KV/Put", Put("k", "v"), timeout: timeout))
                 .Should()

@@ -41,7 +41,9 @@ public sealed class LeaderlessCallTests
         (await host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false)).StatusCode.Should().Be(503);
     }
 
-    /// <summary>The sweep of timed-out calls is off, so only the lack of a leader can end the probe.</summary>
+    /// <summary>
+    /// The periodic check for timed-out calls is off, so only the lack of a leader can end the health probe.
+    /// </summary>
     [Fact]
     public async Task HealthProbe_ThatWaitsForAnElection_FailsWhenTheNextLeaderIsOverdue()
     {

@@ -10,7 +10,9 @@ public sealed class LongLeaseAnswerTests
 {
     private const long Lease = long.MaxValue;
 
-    /// <summary>Each response has about 400 kB, so the memory budget holds only one response at a time.</summary>
+    /// <summary>
+    /// Each response has about 400 kB, so the server's memory budget for responses holds only one of them at a time.
+    /// </summary>
     [Theory]
     [InlineData("Lease/LeaseLeases")]
     [InlineData("Lease/LeaseTimeToLive")]

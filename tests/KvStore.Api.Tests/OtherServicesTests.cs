@@ -84,7 +84,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
         (await keepAlive.MoveNextAsync()).Should().BeFalse();
     }
 
-    // L3, L6: a member that does not lead asks the leader, and never answers by itself.
+    // A follower forwards each keep-alive to the leader, and never answers by itself (L3 and L6 in failures.md).
     [Fact]
     public async Task KeepAlive_OnAFollower_IsAnsweredByTheLeader()
     {

@@ -23,7 +23,8 @@ public sealed class PendingCallsTests
         calls.IsAwaited(new RequestId(1)).Should().BeFalse();
     }
 
-    // No call waits for the reply to a command of another member, or to a command from before a restart.
+    // A member also applies commands for which none of its calls waits: those that another member proposed, and those
+    // from before a restart.
     [Fact]
     public void Complete_OfAnUnknownCall_DoesNothing()
     {

@@ -8,7 +8,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// The test stands in for the thread pool: it sets the number of waiting work items, and runs the queued items itself.
+/// Tests the batching of Raft proposals while the thread pool has a backlog. The test stands in for the pool: it sets
+/// the number of waiting work items, and runs the queued items itself.
 /// </summary>
 public sealed class ProposalGroupsTests : IDisposable
 {

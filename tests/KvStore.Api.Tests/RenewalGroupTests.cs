@@ -40,7 +40,8 @@ public sealed class RenewalGroupTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// L3: the leader may have confirmed its leadership for the first group before the later renewals were sent.
+    /// Keep-alives that arrive while the follower awaits the leader's answer to earlier keep-alives need a new peer
+    /// call. The leader may have confirmed its leadership before they were sent (L3 in failures.md).
     /// </summary>
     [Fact]
     public async Task Renewals_ThatComeDuringAQuestion_AreNotAnsweredByIt()
@@ -53,8 +54,8 @@ public sealed class RenewalGroupTests : IAsyncLifetime
 
         asked.Answer(10);
 
-        // The test cannot see when renewals 2 and 3 arrive, so the follower may forward them in one peer call or in
-        // two.
+        // The test cannot see when the keep-alives for leases 2 and 3 arrive, so the follower may forward them in one
+        // peer call or in two.
         for (var answered = 0; answered < 2; )
         {
             var next = await NextAsync();
@@ -82,7 +83,9 @@ public sealed class RenewalGroupTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// The answer to renewal 3 has to wait behind renewal 2 and would be stale, so lease 3 is renewed again.
+    /// The follower forwards keep-alives for leases 1 to 3 in one batch, and the leader tells it to resend lease 2
+    /// separately. A stream answers in order, so the TTL of lease 3 would be stale by its turn. Lease 3 is therefore
+    /// renewed again too.
     /// </summary>
     [Fact]
     public async Task Renewal_ThatMustWait_IsAskedAlone_AndSoAreTheLaterOnesOfItsStream()

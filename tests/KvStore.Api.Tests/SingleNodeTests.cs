@@ -196,8 +196,8 @@ public sealed class SingleNodeTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// A member holds only a few copies of the store at once, so it must release the copy of a caller that leaves
-    /// early.
+    /// Each snapshot needs a copy of the store, and a member keeps only a few copies at once. So it must release the
+    /// copy when a caller cancels the download.
     /// </summary>
     [Fact]
     public async Task Snapshot_AbandonedManyTimes_IsStillServed()
@@ -218,7 +218,7 @@ public sealed class SingleNodeTests : IAsyncLifetime
             catch (Grpc.GrpcException refused)
                 when (refused.Message.Contains("too many requests", StringComparison.Ordinal))
             {
-                // The server is still releasing the copies of the earlier abandoned calls.
+                // The server is still releasing the store copies of the snapshots that were abandoned earlier.
             }
         }
 

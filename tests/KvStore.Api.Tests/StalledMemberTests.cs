@@ -129,7 +129,8 @@ public sealed class StalledMemberTests
         await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = range.Key } });
         (await watch.MoveNextAsync()).Should().BeTrue();
 
-        // These stalls refuse no call, because the client would be no better off on another member.
+        // A stalled member keeps accepting calls if commits are what is stuck, or if it has no healthy peer. In both
+        // cases, the client would be no better off on another member.
         foreach (var stall in new[] { _log with { Kind = StallKind.Commit }, _log with { HasHealthyPeer = false } })
         {
             host.Member.Stall = stall;
@@ -146,7 +147,8 @@ public sealed class StalledMemberTests
     }
 
     /// <summary>
-    /// etcd's Go client always requires a leader for its renewals. If every member refused them, its leases would end.
+    /// etcd's Go client always sends lease keep-alives with the require-leader option. If all members stalled and
+    /// refused such calls, the client would lose its leases.
     /// </summary>
     [Fact]
     public async Task Hang_EndsRenewals_OnlyOnAFollowerThatTheOthersLeaveBehind()

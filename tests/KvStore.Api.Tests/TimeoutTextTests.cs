@@ -15,7 +15,7 @@ public sealed class TimeoutTextTests : IAsyncLifetime
 
     private ApiOptions _options = null!;
 
-    /// <summary>How long each write has waited when the table of waiting calls ends it.</summary>
+    /// <summary>How long each write in these tests has waited when the server times it out.</summary>
     private TimeSpan Waited => _options.RequestTimeout + _options.TimeoutSlack + TimeSpan.FromSeconds(1);
 
     public async ValueTask InitializeAsync()

@@ -53,8 +53,8 @@ public sealed class WatchServiceTests : IAsyncLifetime
         (await NextAsync(watch)).Events.Single().Kv.Value.ToStringUtf8().Should().Be("2");
     }
 
-    // W9, W8: the client's flow-control window bounds the bytes in flight. When the client reads again, it gets every
-    // event in order.
+    // The client's flow-control window bounds the bytes in flight. When the client reads again, it gets every event in
+    // order (W8 and W9 in failures.md).
     [Fact]
     public async Task Watch_WhoseClientDoesNotRead_LosesNothingAndHoldsLittle()
     {
@@ -73,9 +73,9 @@ public sealed class WatchServiceTests : IAsyncLifetime
         revisions.Should().Equal(Enumerable.Range(2, puts).Select(revision => (long)revision));
     }
 
-    // The sizes lie around the limits at which a response is copied in one piece, in several, or not at all. Watchers
-    // with and without prev_kv take turns, so a stream's writer sees the same content, another one of the same
-    // revision, and a new revision.
+    // Depending on its size, the server copies a watch response in one piece, in several pieces, or not at all. The
+    // value sizes lie around these thresholds. Watchers with and without prev_kv are mixed, so a response may repeat
+    // the previous events, encode the same revision differently, or begin a new revision.
     [Fact]
     public async Task Watchers_OfOneStream_GetValuesOfEverySizeUnchanged()
     {
@@ -102,7 +102,8 @@ public sealed class WatchServiceTests : IAsyncLifetime
         for (var written = 1; written <= values.Count; written++)
         {
             await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", values[written - 1]));
-            // The first values arrive live. The last ten use up the stream's credit, and come from the history.
+            // The test reads the events after each put, but lets those of the last ten puts pile up. These exceed what
+            // the server buffers for a stream, so the watchers must catch up from the store.
             while ((written <= values.Count - 10 || written == values.Count) && seen.Sum() < Watchers * written)
                 Compare(await NextAsync(watch));
         }
@@ -157,7 +158,7 @@ public sealed class WatchServiceTests : IAsyncLifetime
         (await watch.MoveNextAsync(limit.Token)).Should().BeFalse();
     }
 
-    // W12: a closed watch leaves no stream, watcher or range in the Watch lane.
+    // A closed watch leaves no stream, watcher or key range registered in the server (W12 in failures.md).
     [Fact]
     public async Task Watch_WhoseClientGoesAway_LeavesNothing()
     {

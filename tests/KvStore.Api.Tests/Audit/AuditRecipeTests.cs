@@ -6,7 +6,7 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Runs the jq command of docs/reference/audit.md on the lines of a member.</summary>
+/// <summary>Runs the jq command of docs/reference/audit.md on a member's audit log.</summary>
 [Trait("Tier", "e2e")]
 public sealed partial class AuditRecipeTests
 {
@@ -82,7 +82,7 @@ public sealed partial class AuditRecipeTests
         void Note(bool deletesWanted, ResponseHeader header) =>
             expected.AddRange(deletesWanted ? [header.Revision] : []);
 
-        // Puts 300 keys that sort before the wanted key.
+        // Puts 300 keys that sort before "/app/config", the key that the test looks for in the audit log.
         async Task FillAsync(long lease, long leaseOfWanted)
         {
             foreach (var numbers in Enumerable.Range(0, 300).Chunk(100))

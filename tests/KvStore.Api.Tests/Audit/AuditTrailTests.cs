@@ -133,7 +133,8 @@ public sealed class AuditTrailTests
     }
 
     /// <summary>
-    /// The state machine refuses the first call. The second one is refused before it reaches the log.
+    /// Sends the same transaction twice to a prefix whose size limit it exceeds. The state machine refuses the first
+    /// call when it applies it. The second call is refused earlier, before it reaches the Raft log.
     /// </summary>
     [Fact]
     public async Task Txn_RefusedByALimit_ListsBothBranches_AndClaimsNeither()

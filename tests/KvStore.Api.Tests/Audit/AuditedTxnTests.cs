@@ -3,7 +3,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>No part of a transaction, however long, crowds another part out of the audit line.</summary>
+/// <summary>
+/// An audit log line has limited space. Tests that a long part of a transaction, such as its reads, does not push the
+/// other parts out of that line.
+/// </summary>
 public sealed class AuditedTxnTests
 {
     private static readonly string _long = new('p', 1000);
@@ -37,7 +40,7 @@ public sealed class AuditedTxnTests
     [InlineData("nested reads", "reader", "PermissionDenied")]
     public async Task Writes_AfterManyOtherOperations_AreNamed(string before, string user, string result)
     {
-        // An audit line with long keys is larger than this whole queue.
+        // The queue of unwritten audit lines is made so small that a single line with long keys exceeds it.
         var line = await LineOfAsync(
             MemoryTrail.Usual with
             {

@@ -6,7 +6,10 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>An audit trail whose file is in memory, and can be full or hang. It records reads of "k/".</summary>
+/// <summary>
+/// An audit log whose file is in memory, and can simulate a full or hanging disk. With the usual options, it also
+/// records reads of keys under "k/".
+/// </summary>
 internal sealed partial class MemoryTrail : IAuditFile, IDisposable
 {
     public static readonly AuditOptions Usual = new()
@@ -36,7 +39,7 @@ internal sealed partial class MemoryTrail : IAuditFile, IDisposable
 
     public bool IsSynced { get; private set; }
 
-    /// <summary>Writes wait for this task.</summary>
+    /// <summary>Writes to the audit file wait for this task, so an unfinished task simulates a hanging disk.</summary>
     public Task Disk { get; set; } = Task.CompletedTask;
 
     public Task Hangs => _hangs.Task;

@@ -26,7 +26,8 @@ internal static class AccessTable
     private const string Reads = "ETTD+D+";
     private const string Writes = "ETTDD++";
 
-    // At apply, the alarm is checked before the caller's permissions. The token is checked earlier than both.
+    // The outcomes of a write during the NOSPACE alarm: "database space exceeded" (S), even for callers without
+    // permission. Only an invalid token (T) is detected before the alarm is checked.
     private const string NoSpace = "STTSSSS";
     private const string KnownNoSpace = "ETTSSSS";
 

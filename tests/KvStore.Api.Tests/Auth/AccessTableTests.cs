@@ -4,8 +4,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// CVE-2026-33413, #22386, C13: calls every RPC as every kind of caller, with and without the NOSPACE alarm. An RPC
-/// without a row in the table fails a test, so each new RPC must declare which callers may use it.
+/// Calls every RPC as every kind of caller, with and without the NOSPACE alarm (CVE-2026-33413, etcd #22386, C13 in
+/// failures.md). An RPC without a row in <c>AccessTable</c> fails a test, so each new RPC must declare which callers
+/// may use it.
 /// </summary>
 public sealed class AccessTableTests
 {
@@ -59,8 +60,8 @@ public sealed class AccessTableTests
             .NotContain(path => !rows.Contains(path));
     }
 
-    // Only the error's text is compared. As in etcd, locks and elections pass errors on with the code Unknown, and
-    // watches report errors in their cancel reason.
+    // Maps a call's outcome to its letter in AccessTable by the error text alone. The status code would not do: as in
+    // etcd, locks and elections pass errors on with the code Unknown, and watches report them as a cancel reason.
     private static char Letter(string outcome) =>
         outcome[(outcome.IndexOf("etcdserver: ", StringComparison.Ordinal) is var text && text > 0 ? text : 0)..] switch
         {

@@ -71,8 +71,8 @@ internal sealed class AuthHost : IAsyncDisposable
     /// </summary>
     public async Task<string> OutcomeAsync(string caller, string path, bool isStream, IMessage request)
     {
-        // An election without a leader tells its observer nothing. Every other call gets an answer or a refusal,
-        // however late.
+        // Observe sends nothing while its election has no leader, so it gets a short timeout. Every other call is
+        // eventually answered or refused, and gets a long timeout.
         var mayBeSilent = caller == "root" && path == GrpcPaths.ElectionObserve;
         var options = new CallOptions
         {

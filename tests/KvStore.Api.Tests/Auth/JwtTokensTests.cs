@@ -41,7 +41,7 @@ public sealed class JwtTokensTests
         signing.TryIdentify(token, _current, out _).Should().BeFalse();
     }
 
-    // #15676: a correctly signed token with missing or invalid claims is refused without an exception.
+    // A correctly signed token with missing or invalid claims is refused without an exception (etcd #15676).
     [Theory]
     [InlineData("""{}""")]
     [InlineData("""[]""")]
@@ -141,7 +141,8 @@ public sealed class JwtTokensTests
             TimeSpan.FromMinutes(5)
         );
         await using var host = await AuthHost.StartAsync(ApiHost.SecurityWith(tokens));
-        // The host's setup deleted a user after the writer logged in, so the writer's token is outdated.
+        // AuthHost.StartAsync deleted another user after "writer" had logged in. That raised the auth revision, so the
+        // token of "writer" is outdated.
         (
             await host.RefusalAsync(
                 "writer",

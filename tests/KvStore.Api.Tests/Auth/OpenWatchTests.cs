@@ -4,7 +4,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>W13: as in etcd, a watch is authorized once, when it is created.</summary>
+/// <summary>As in etcd, a watch is authorized only once, when it is created (W13 in failures.md).</summary>
 public sealed class OpenWatchTests
 {
     private static readonly ByteString _key = ByteString.CopyFromUtf8("k/1");
@@ -37,7 +37,8 @@ public sealed class OpenWatchTests
                 request.ToByteArray(),
                 new CallOptions { Headers = host.As("root") }
             );
-            // A further watcher is refused, but that does not end the stream.
+            // After the change to its user, the stream cannot create a new watcher. Its existing watcher still gets
+            // events.
             await watch.WriteAsync(create);
             (await NextAsync(watch)).Canceled.Should().BeTrue(method);
 

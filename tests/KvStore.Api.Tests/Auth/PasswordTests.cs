@@ -165,8 +165,8 @@ public sealed class PasswordTests
             .Be("InvalidArgument: etcdserver: password has a zero byte");
     }
 
-    // TOB-009: the error does not tell the caller whether the name or the password was wrong. The operator's log has
-    // the reason.
+    // A failed login does not tell the caller whether the name or the password was wrong. The server's log has the
+    // reason (etcd's audit finding TOB-009).
     [Fact]
     public async Task Refusal_IsToldTheOperatorWithItsReason()
     {

@@ -28,7 +28,7 @@ public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
 
     public void Dispose() => _tokens.Dispose();
 
-    // C13: a revoked permission never lets a caller read data that was written after the revocation.
+    // A revoked permission never lets a caller read data that was written after the revocation (C13 in failures.md).
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -69,7 +69,8 @@ public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
         (await _host.CallAsync<RangeResponse>("KV/Range", Range, As("token.1"))).Count.Should().Be(0);
     }
 
-    // #20874: a token is good on every member, also on one that has not applied the entry which assigned it.
+    // A token is valid on every member, even on a member that has not yet applied the log entry of the login (etcd
+    // #20874).
     [Fact]
     public async Task Token_NotAppliedHereYet_IsWaitedFor()
     {
@@ -78,7 +79,8 @@ public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
         _host.Member.AtNextRead = () => _tokens.Assign("second", "later.9");
         await _host.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Key }, As("later.9"));
         _host.Member.Reads.Should().Be(1);
-        // The member has applied this token's index (5) already, so it refuses the unknown token without waiting.
+        // A simple token ends with the log index of its login. The member has already applied index 5, so it refuses
+        // this unknown token without waiting.
         (await _host.RefusalAsync("KV/Put", new PutRequest { Key = Key }, As("never.5")))
             .Should()
             .Be("Unauthenticated: etcdserver: invalid auth token");

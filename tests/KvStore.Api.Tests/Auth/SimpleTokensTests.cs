@@ -19,7 +19,8 @@ public sealed class SimpleTokensTests
             caller.Should().Be(new Caller("a", _current));
         }
 
-        // AdjustTime fires no timer, so the token must be refused even before a sweep has removed it.
+        // AdjustTime fires no timer, so the periodic cleanup has not removed the expired token. The token must be
+        // refused anyway.
         _time.AdjustTime(_time.GetUtcNow().AddSeconds(301));
         tokens.TryIdentify("t.1", _current, out _).Should().BeFalse();
     }
@@ -39,7 +40,7 @@ public sealed class SimpleTokensTests
         tokens.Count.Should().Be(0);
     }
 
-    // #22338: the token table is bounded, and evicts the least recently used tokens.
+    // The table of tokens has a maximum size, so that logins cannot fill the memory (etcd #22338).
     [Fact]
     public void Assign_BeyondTheLimit_EvictsTheLeastRecentlyUsed()
     {

@@ -9,8 +9,8 @@ public sealed class AddedMemberTests
     private const string Url = "http://127.0.0.1:1";
 
     /// <summary>
-    /// C2, R18: the clock is frozen, as if the calls came within one second or the clock had been set back. The node
-    /// has no network.
+    /// A member ID must be new even if the time is not (C2 and R18 in failures.md). So the clock is frozen, as if the
+    /// calls came within one second or the clock had been set back. The node has no network.
     /// </summary>
     [Theory]
     [InlineData(false)]

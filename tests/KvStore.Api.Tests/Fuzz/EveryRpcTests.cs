@@ -12,9 +12,9 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Ada Logics 2022: calls every RPC of etcd's services on a real node, with random messages, damaged messages and
-/// binary headers. Each call must succeed or fail with a client error. No lane may crash, and the next valid call must
-/// be answered.
+/// Fuzzes every RPC of etcd's services on a real node, with random messages, damaged messages and binary headers
+/// (compare Ada Logics' 2022 audit of etcd). Each call must succeed or fail with a client error. No thread of the node
+/// may crash, and the next valid call must be answered.
 /// </summary>
 public sealed class EveryRpcTests : IAsyncLifetime
 {
@@ -118,8 +118,8 @@ public sealed class EveryRpcTests : IAsyncLifetime
                     .. Http2Wire.Frame(Http2Frame.Headers, Http2Frame.EndHeaders, stream, head),
                     .. Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, stream, Http2Wire.Message([])),
                 ]);
-                // An RPC that blocks by design is reset. The test only checks that the connection and the server
-                // survive.
+                // Calls such as Lock and Watch may never finish, so the test cancels them with RST_STREAM. It checks
+                // only that the connection and the server survive.
                 if (_waiting.Contains(rpc.Name))
                     await wire.SendAsync(Http2Wire.Frame(Http2Frame.ResetStream, 0, stream, [0, 0, 0, 8]));
                 else

@@ -8,8 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// The input is a path of the JSON gateway and a request body. Each parsed message is written as JSON again, and our
-/// parser and Google.Protobuf must read the same message from that JSON.
+/// Fuzzes the JSON gateway. The input is a URL path and a request body. Each parsed message is written as JSON again,
+/// and our parser and Google.Protobuf must read the same message from that JSON.
 /// </summary>
 public sealed class GatewayTarget : FuzzTarget
 {
@@ -57,7 +57,7 @@ public sealed class GatewayTarget : FuzzTarget
             || !GatewayRoutes.All.TryGetValue(GatewayRoutes.Prefix + Encoding.Latin1.GetString(path), out var method)
         )
             return false;
-        // A small buffer cuts the body into many pieces.
+        // With a buffer of 16 bytes, the JSON reader gets the request body in many pieces.
         using var objects = new JsonObjectReader(
             PipeReader.Create(new MemoryStream(body), new StreamPipeReaderOptions(bufferSize: 16, minimumReadSize: 16)),
             bytesMax: 1 << 20

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// An input of one part is a client's token, which may identify only the user for whom it was signed. An input of two
-/// parts is a header and claims, which the target signs itself.
+/// Fuzzes the validation of JWTs. An input is either a whole token, or a header and claims that this class signs
+/// itself. A whole token may identify only the user for whom it was signed.
 /// </summary>
 public sealed class JwtTarget : FuzzTarget
 {

@@ -114,7 +114,10 @@ public sealed class LargeRangeTests : IAsyncLifetime
         (await frozen.FinishAsync()).Should().BeNull();
     }
 
-    /// <summary>Only a compaction beyond the list's revision ends the list.</summary>
+    /// <summary>
+    /// A client stops reading a large range response, and another call requests a physical compaction. The server
+    /// aborts the unread response only if the compaction goes beyond that response's revision.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -132,7 +135,9 @@ public sealed class LargeRangeTests : IAsyncLifetime
         (await frozen.FinishAsync() is null).Should().Be(isBeyond);
     }
 
-    /// <summary>A sorted response is built in memory, and the budget holds only one such response.</summary>
+    /// <summary>
+    /// A sorted response is built in memory, and the server's memory budget for responses holds only one such response.
+    /// </summary>
     [Fact]
     public async Task FrozenReader_OfASortedList_IsEvictedForAnotherList()
     {
@@ -213,8 +218,8 @@ public sealed class LargeRangeTests : IAsyncLifetime
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
     /// <summary>
-    /// Advances the clock a second at a time until the condition holds. One jump would not do, because a timer has no
-    /// effect while the server reads a piece of the range.
+    /// Advances the fake clock a second at a time until the condition holds. A single jump might be missed, because a
+    /// timer that fires while the server is reading keys for the response has no effect.
     /// </summary>
     private Task RunUntilAsync(Func<bool> holds, int secondsMax) =>
         Until.TrueAsync(() =>

@@ -11,7 +11,10 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>R16: once a request may have taken effect, no failure is reported with the code of a refusal.</summary>
+/// <summary>
+/// Once a request may have taken effect, it must not fail with a status code that means "not applied" (R16 in
+/// failures.md).
+/// </summary>
 public sealed class UnknownOutcomeTests
 {
     private const int LargeBytes = 1 << 20;
@@ -108,7 +111,8 @@ public sealed class UnknownOutcomeTests
         };
 
     /// <summary>
-    /// Makes every reply unparsable. The service then fails at the same place as when a response exceeds the heap.
+    /// Corrupts every reply that the node passes to the gRPC service. The service then fails while it parses the reply,
+    /// as it would if it ran out of memory there.
     /// </summary>
     private sealed class DamagingReplies(PendingCalls calls) : Platform.IReplies<Reply>
     {

@@ -16,7 +16,8 @@ public sealed class WriteAtItsDeadlineTests
         using var caller = new PlainCaller(host.Http.BaseAddress!.Port);
 
         PlainAnswer? answer = null;
-        // On a busy machine, a short deadline passes before the request has been read.
+        // Retries with ever longer deadlines, because on a busy machine a short deadline passes before the server has
+        // read the request.
         for (var millis = 50; host.Member.Proposals == 0; millis *= 2)
             answer = await caller.CallAsync("KV/Put", KvServiceTests.Put("k", "v"), ("grpc-timeout", $"{millis}m"));
 

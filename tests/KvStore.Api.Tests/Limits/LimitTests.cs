@@ -18,7 +18,8 @@ public sealed class LimitTests : IAsyncLifetime
     private ApiHost _host = null!;
 
     /// <summary>
-    /// With no memory for delayed refusals, every refusal is sent at once. On the fake clock, a delay would never end.
+    /// The server normally delays its refusals of writes that exceed a prefix's limit. DelayedRefusalBytesMax = 0 turns
+    /// that off, because a delay would never end on the fake clock.
     /// </summary>
     public async ValueTask InitializeAsync() =>
         _host = await ApiHost.StartAsync(new ApiOptions { Time = _time, DelayedRefusalBytesMax = 0 });
@@ -101,8 +102,8 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// The first put sends a value, and the later puts keep it with IgnoreValue. Each put counts as 300 bytes, which is
-    /// three seconds of the rate.
+    /// The limit is 100 bytes a second and each put counts as 300 bytes, so a put is accepted only every three seconds.
+    /// The later puts keep the stored value with IgnoreValue, and its size counts for them too.
     /// </summary>
     [Fact]
     public async Task ByteRate_AdmitsALargerWrite_OnceItsDebtIsPaid()
@@ -181,15 +182,16 @@ public sealed class LimitTests : IAsyncLifetime
         (await AcceptedAsync("a/2")).Should().Be(0);
         _host.Member.Proposals.Should().Be(proposals + 1);
 
-        // Another member has answered a delete that this member applies only now.
+        // Simulates a lagging member: a delete that makes space under the prefix was acknowledged elsewhere, and this
+        // member applies it only during its next linearizable read.
         _host.Member.AtNextRead = () =>
             _host.Member.Apply(CommandKind.DeleteRange, new DeleteRangeRequest { Key = Key("a/1") });
         (await AcceptedAsync("a/2")).Should().Be(10);
     }
 
     /// <summary>
-    /// The put fits both before and after the change. It would be refused only if the check took the key count and the
-    /// limit from different states.
+    /// A prefix's key limit and its key count both change while a put is checked against that limit. The put fits both
+    /// before and after, so it would be refused only if the check mixed an old value with a new value.
     /// </summary>
     [Theory]
     [InlineData(true)]
@@ -300,7 +302,8 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// If the reader's refused transaction were counted, it would use up the write rate for 100 seconds.
+    /// A read-only user sends a transaction of 100 puts. If that denied transaction counted toward the limit of one
+    /// write a second, it would block the permitted writer for 100 seconds.
     /// </summary>
     [Fact]
     public async Task Caller_WithoutPermission_NeitherUsesNorSeesTheRate()
@@ -338,8 +341,9 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Tenants behind a proxy share a connection. Together, the waiting requests are larger than its flow-control
-    /// window.
+    /// The server delays its refusals of writes that exceed a prefix's limit. Here the delayed requests together exceed
+    /// the connection's flow-control window. Other calls must still get through, because tenants behind a proxy share a
+    /// connection.
     /// </summary>
     [Fact]
     [Trait("Tier", "e2e")]
@@ -364,8 +368,9 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// If the delay of a refusal counted as latency, a client that retries in a loop would fill the log with slow-call
-    /// warnings. The call is made in memory, as the JSON gateway makes it.
+    /// The server delays its refusals of writes that exceed a prefix's limit. If that delay counted as latency, a
+    /// client that retries in a loop would fill the log with slow-call warnings. The call is made in memory, as the
+    /// JSON gateway makes it.
     /// </summary>
     [Fact]
     public async Task PausedRefusal_IsNoSlowCall_AndKeepsItsRequest()

@@ -58,7 +58,9 @@ public sealed class ElectionServiceTests : IAsyncLifetime
         (elected.Header.Revision, Text(elected.Leader.Key)).Should().Be((elected.Leader.Rev, "post/2"));
     }
 
-    /// <summary>L12 for elections: etcd would report a candidate as elected although its key is gone.</summary>
+    /// <summary>
+    /// etcd would report a candidate as elected although its key is gone (compare L12 in failures.md).
+    /// </summary>
     [Fact]
     public async Task Campaign_LeaseLostWhileWaiting_IsNotElected()
     {
@@ -115,8 +117,8 @@ public sealed class ElectionServiceTests : IAsyncLifetime
         using var events = await KeyEvents.OfAsync(_host, "post/");
         var second = CampaignAsync("post", 2, "two");
         (await events.NextAsync()).Should().Be("PUT post/2");
-        // The leader proclaims at a later revision than the second candidate's key. The observer must still see the
-        // second candidate take over.
+        // The leader proclaims again, so its key is modified later than the waiting candidate's key. The observer must
+        // still see that candidate take over.
         await _host.CallAsync<ProclaimResponse>(
             Service + "Proclaim",
             new ProclaimRequest { Leader = first.Leader, Value = ByteString.CopyFromUtf8("last") }

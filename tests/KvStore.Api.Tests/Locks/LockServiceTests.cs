@@ -129,7 +129,8 @@ public sealed class LockServiceTests : IAsyncLifetime
         await LockAsync("door", 1);
         (await events.NextAsync()).Should().Be("PUT door/1");
         var queued = events.NextAsync();
-        // On a busy machine, a short deadline passes before the request has arrived.
+        // Retries with ever longer deadlines, because on a busy machine a short deadline passes before the request has
+        // arrived.
         for (var timeout = TimeSpan.FromMilliseconds(300); !queued.IsCompleted; timeout *= 2)
             (await _host.RefusalAsync(GrpcPaths.Lock, Request("door", 2), timeout: timeout))
                 .Should()
@@ -139,7 +140,8 @@ public sealed class LockServiceTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// L12: after the wait, the service checks the waiter's key again, because its lease may have ended.
+    /// When a waiter's turn comes, the lock service checks that the waiter's key still exists, because its lease may
+    /// have ended (L12 in failures.md).
     /// </summary>
     [Fact]
     public async Task Lock_LeaseLostWhileWaiting_IsAnError()

@@ -77,7 +77,10 @@ public sealed class LongWaitTests : IAsyncLifetime
         LeaderResponse.Parser.ParseFrom(observer.Current.Span).Kv.Key.ToStringUtf8().Should().Be("k/job/b");
     }
 
-    /// <summary>Starts a Lock or Campaign call, and returns the pending call once its key is in the queue.</summary>
+    /// <summary>
+    /// Starts a Lock or Campaign call, and returns the pending call once its key is among the keys that wait for the
+    /// lock or the election.
+    /// </summary>
     private async Task<Task> EnterQueueAsync(string method)
     {
         using var events = await KeyEvents.OfAsync(_host.Api, "k/job/", _host.As("root"));

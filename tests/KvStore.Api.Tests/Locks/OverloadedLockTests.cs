@@ -12,7 +12,9 @@ public sealed class OverloadedLockTests
 {
     private const string LockMethod = GrpcPaths.Lock;
 
-    /// <summary>A key that stayed in the queue would block the lock for as long as its lease is renewed.</summary>
+    /// <summary>
+    /// If the key of a departed waiter stayed, it would block the lock for as long as its lease is renewed.
+    /// </summary>
     [Fact]
     public async Task Waiter_ThatLeavesWhileWritesAreRefused_IsRemovedFromTheQueue()
     {

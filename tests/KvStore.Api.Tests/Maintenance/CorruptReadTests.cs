@@ -6,7 +6,7 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>C15: a member whose data may be corrupt refuses to serve that data.</summary>
+/// <summary>A member whose data may be corrupt refuses to serve that data (C15 in failures.md).</summary>
 public sealed class CorruptReadTests : IAsyncLifetime
 {
     private const string Corrupt = "DataLoss: etcdserver: corrupt cluster";

@@ -7,8 +7,8 @@ using StatusCode = KvStore.Grpc.StatusCode;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// C15: the CORRUPT alarm names only the member whose data differs. The peers in these tests act as an earlier release,
-/// which compares only keys.
+/// The CORRUPT alarm names only the member whose data differs (C15 in failures.md). The peers in these tests act as an
+/// earlier KvStore release, which compares only keys.
 /// </summary>
 public sealed class CorruptionCheckTests : IAsyncLifetime
 {
@@ -257,7 +257,10 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         (await _check.CheckSelfAsync(default))!.Record.Should().Be($"k at revision {_own.HashRevision}");
     }
 
-    /// <summary>M21: this request crashes a member of etcd 3.5. KvStore refuses it, and raises no alarm.</summary>
+    /// <summary>
+    /// An alarm of an unknown type crashes a member of etcd 3.5. KvStore refuses the request, and raises no alarm (M21
+    /// in failures.md).
+    /// </summary>
     [Fact]
     public async Task Alarm_OfNoKnownKind_IsRefused()
     {

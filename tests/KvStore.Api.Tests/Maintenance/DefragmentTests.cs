@@ -94,7 +94,7 @@ public sealed class DefragmentTests : IAsyncLifetime
     {
         var calls = new PendingCalls(_options);
         await using var host = await ApiHost.ServeAsync(new SingleNode(calls), calls, _options);
-        // Writes more versions than one step of the compaction sweep removes.
+        // A compaction deletes old key versions in batches, so the test writes more versions than one batch deletes.
         var round = new TxnRequest();
         for (var i = 0; i < 100; i++)
             round.Success.Add(new RequestOp { RequestPut = KvServiceTests.Put($"k{i}", new string('v', 1000)) });
@@ -102,7 +102,7 @@ public sealed class DefragmentTests : IAsyncLifetime
             await host.CallAsync<TxnResponse>("KV/Txn", round);
         var full = await StatusAsync(host);
         full.DbSize.Should().BeGreaterThan(600_000);
-        // Old versions can be read, so they are in use.
+        // Old key versions are readable until they are compacted, so DbSizeInUse counts them.
         full.DbSizeInUse.Should().Be(full.DbSize);
 
         await host.CallAsync<CompactionResponse>(

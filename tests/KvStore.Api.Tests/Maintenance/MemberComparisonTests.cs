@@ -129,7 +129,8 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// With one salt, the members' password hashes are already equal, but the old alarm is still raised.
+    /// An earlier release raised the CORRUPT alarm when members had hashed a password with different salts. The alarm
+    /// must be cleared both if the hashes still differ (3 salts) and if they are already equal (1 salt).
     /// </summary>
     [Theory]
     [InlineData(3)]
@@ -156,7 +157,10 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         _hosts.SelectMany(static host => host.Member.Applied.Alarms).Should().BeEmpty();
     }
 
-    /// <summary>Early releases of etcd 3.4 applied changes of users again at each restart.</summary>
+    /// <summary>
+    /// Early releases of etcd 3.4 applied changes to users again at each restart. So members with the same users can
+    /// have different auth revisions.
+    /// </summary>
     [Fact]
     public async Task RevisionsOfAuthentication_ThatAloneDiffer_BecomeTheHighest()
     {
@@ -285,8 +289,8 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// A member of an earlier release sends its own state hash, and treats any additional field in the answer as a
-    /// difference.
+    /// When members compare their data, a member of an earlier release sends its own StateHash message. It treats any
+    /// additional field in the answer as a difference in the data.
     /// </summary>
     [Fact]
     public async Task EarlierRelease_ThatAsksForTheState_GetsTheKeys_AndItsOwnTables()
@@ -354,7 +358,8 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         Each(static (member, i) => AddUsers(member, (i == 2 ? "eve" : "bob", "same")));
         (await CompareDigestsAsync()).Should().Equal("b 0", "c 1");
 
-        // While the followers lag, the common entry is the one before the difference.
+        // The leader gets one entry ahead, so the members can compare their checksums only at an older index, from
+        // before their data diverged. The known difference must still be reported.
         AddUsers(Leader.Member, ("carol", "same"));
         (await CompareDigestsAsync()).Should().Equal("b 0", "c 1");
         _away = _ids[2];
@@ -364,7 +369,8 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         _away = MemberId.None;
         foreach (var follower in _hosts[1..])
             AddUsers(follower.Member, ("carol", "same"));
-        // A restart of the digest forgets the difference, although the users still differ.
+        // The digest is a running checksum of the applied entries. Restarting it clears the reported difference,
+        // although the members still have different users.
         Each(static (member, _) => RestartDigest(member));
         (await CompareDigestsAsync()).Should().Equal("b 0", "c 0");
         changes.Should().Equal((_ids[2], true), (_ids[2], false));
@@ -382,7 +388,10 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     private static void RestartDigest(InstantNode member) =>
         member.Apply(CommandKind.MemberAttributes, new MemberAttributes { RestartsDigest = true });
 
-    /// <summary>Returns the leader's metric, as the ID and the value for each peer.</summary>
+    /// <summary>
+    /// Makes the leader compare its checksum of the applied entries with each peer's. Returns the resulting metric for
+    /// each peer: "ID 1" if the checksums differ, otherwise "ID 0".
+    /// </summary>
     private async Task<IEnumerable<string>> CompareDigestsAsync()
     {
         await Leader.Services.Digests.CheckAsync(default);

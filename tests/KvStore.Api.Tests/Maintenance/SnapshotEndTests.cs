@@ -9,8 +9,8 @@ public sealed class SnapshotEndTests
     private const int PutsOfEach = 128;
 
     /// <summary>
-    /// As in etcd, the snapshot is sent completely. A member reads its whole copy of the store before it sends the
-    /// first piece, and a stop during that read must not cut the stream short.
+    /// As in etcd, a stopping server finishes sending a snapshot. A member first copies its store and reads that whole
+    /// copy before it sends anything. A stop during that read must not cut the stream short.
     /// </summary>
     [Fact]
     public async Task Snapshot_ServerStopsWhileItsCopyIsRead_IsSentToItsEnd()
@@ -31,7 +31,7 @@ public sealed class SnapshotEndTests
         }
 
         var stopped = Task.CompletedTask;
-        // Stops the server when it opens its copy of the store.
+        // Stops the server at the moment when it opens the copy of the store that it made for the snapshot.
         node.Stores.BeforeCall = call => stopped = call == StoreCall.Open ? Task.Run(host.Stop) : stopped;
         using var stream = host.Channel.ServerStreaming(
             ApiHost.Path("Maintenance/Snapshot"),

@@ -6,7 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// The member serves one large list at a time, and a client has stopped reading in the middle of such a list.
+/// The member is limited to one large range response at a time. Each test begins with a client that has stopped reading
+/// in the middle of such a response.
 /// </summary>
 public sealed class ListPermitTests : IAsyncLifetime
 {

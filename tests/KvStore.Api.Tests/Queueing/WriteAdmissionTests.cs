@@ -11,8 +11,9 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// The node holds its replies, and a first write fills the window. So further writes wait until the test releases the
-/// replies, and their revisions then show their order.
+/// Tests the order in which queued writes are admitted to the Raft log. A first, large write uses up the allowance for
+/// writes in flight, and the node holds back its reply. Further writes queue until the test releases that reply, and
+/// their revisions then show their order.
 /// </summary>
 public sealed class WriteAdmissionTests : IAsyncLifetime
 {
@@ -75,7 +76,7 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
     {
         var bulk = await QueueBulkAsync(calls: 5);
         var delete = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("first") };
-        // An UnlockRequest has the same encoding as this deletion.
+        // The DeleteRangeRequest also serves for Unlock, because an UnlockRequest has the same protobuf encoding.
         IMessage request = method == "KV/Txn" ? Txn("first", new RequestOp { RequestDeleteRange = delete }) : delete;
         var release = await QueueAsync(_host.Channel, method, request);
 
@@ -166,7 +167,8 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
     {
         var late = await QueueBulkAsync(calls: 2);
         _time.Advance(TimeSpan.FromSeconds(8));
-        // At the first refusal, both writes have left the queue, and the second still awaits its answer.
+        // Runs the check for timed-out calls while the first write is being refused. At that moment the second write
+        // has left the admission queue too, but has no answer yet.
         _duringFirstRefusal = _host.ExpireCalls;
 
         _host.Member.Release();
@@ -242,7 +244,7 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
 
     private static PutRequest Put(string key, int bytes) => KvServiceTests.Put(key, new string('v', bytes));
 
-    /// <summary>A transaction whose comparison of the key always holds.</summary>
+    /// <summary>Wraps an operation in a transaction whose condition on the key is always true in these tests.</summary>
     private static TxnRequest Txn(string key, RequestOp op)
     {
         var compare = new Compare
@@ -261,7 +263,9 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
         return CompactionResponse.Parser.ParseFrom(answer.Span).Header.Revision;
     }
 
-    /// <summary>Starts a write, and returns the pending call once the write is in the queue.</summary>
+    /// <summary>
+    /// Starts a write, and returns the pending call once the write is queued for admission to the Raft log.
+    /// </summary>
     private async Task<Task<long>> QueueAsync(GrpcChannel channel, string method, IMessage request)
     {
         var before = Waiting;

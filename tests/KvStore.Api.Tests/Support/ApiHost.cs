@@ -187,7 +187,7 @@ internal sealed class ApiHost : IAsyncDisposable
     /// <summary>Ends the streams, as a stopping server does.</summary>
     public void Stop() => _stopping.Cancel();
 
-    /// <summary>Runs the sweep of timed-out calls now.</summary>
+    /// <summary>Fails the calls that have timed out, without waiting for the periodic check.</summary>
     public void ExpireCalls() => _calls.Expire();
 
     public async ValueTask DisposeAsync()

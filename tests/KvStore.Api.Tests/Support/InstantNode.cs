@@ -11,7 +11,7 @@ namespace KvStore.Api.Tests;
 
 /// <summary>
 /// A member without raft. The real state machine applies each proposal at once to a real key space, and the events go
-/// to a real Watch lane. A test can hold replies back, remove the leader, or make calls fail.
+/// to the real watch delivery code. A test can hold replies back, remove the leader, or make calls fail.
 /// </summary>
 internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, IDisposable
 {
@@ -106,7 +106,10 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public bool IsCurrent(LimitTable table) => ReferenceEquals(_applier.Limits, table);
 
-    /// <summary>This hook runs once, before the next view is opened. The hooks below also run only once.</summary>
+    /// <summary>
+    /// Runs once, before the next read view of the key space is opened. The other hooks with "Next" in their names also
+    /// run only once.
+    /// </summary>
     public Action? BeforeNextView { get; set; }
 
     public Action? AfterNextView { get; set; }
@@ -187,7 +190,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         return true;
     }
 
-    /// <summary>Stands in for merging the store's files, and runs on a separate thread.</summary>
+    /// <summary>Runs, on a separate thread, where a real node would merge its storage engine's files.</summary>
     public Action Merging { get; set; } = static () => { };
 
     public void MergeStore() => Merging();

@@ -8,7 +8,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// A real node, alone in its cluster: real lanes on threads and real time, over a simulated disk and store.
+/// A real node that is the only member of its cluster. It uses real threads and the real clock, but a simulated disk
+/// and storage engine.
 /// </summary>
 internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
 {
@@ -53,7 +54,7 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
 
     public SimulatedStoreOptions Stores { get; } = new();
 
-    /// <summary>The fatal error that stopped a lane, if any.</summary>
+    /// <summary>The fatal error that stopped one of the node's threads, if any.</summary>
     public string? Fatal { get; private set; }
 
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame) => false;

@@ -16,12 +16,13 @@ public sealed class SlowCallTests
         clock.OnApplyStarted();
         clock.OnEntryApplied();
         clock.OnApplied();
-        // The Apply lane starts a batch, but applies no entry in it.
+        // Simulates that the apply thread starts a batch, but applies no log entry in it.
         clock.OnApplyStarted();
         var arrived = After(500);
         var asked = After(1);
         After(20);
-        // The sync began before the call.
+        // This sync of the write-ahead log began before the measured call, so only its last 20 microseconds can count
+        // as the call's disk time.
         clock.OnSynced(TimeSpan.FromMicroseconds(100));
         After(300);
         clock.OnApplyStarted();

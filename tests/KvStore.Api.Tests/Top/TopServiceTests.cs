@@ -20,8 +20,8 @@ public sealed class TopServiceTests
         };
 
     /// <summary>
-    /// The test records each of its operations, and reads all keys at the end. Every row of the report must match these
-    /// exact counts.
+    /// The test counts its own operations, and reads all keys at the end. Every row of the Top RPC's usage report must
+    /// match these figures exactly.
     /// </summary>
     [Fact]
     [Trait("Tier", "e2e")]
@@ -394,7 +394,8 @@ public sealed class TopServiceTests
     }
 
     /// <summary>
-    /// The keys use few distinct bytes, so that delimiters repeat and overlap. The model simply splits strings.
+    /// Compares how the Top RPC groups keys by prefix with a reference model that simply splits strings. The keys use
+    /// few distinct bytes, so that delimiters repeat and overlap.
     /// </summary>
     [Fact]
     public async Task RandomBinaryKeys_UnderRandomRules_AgreeWithAModel()

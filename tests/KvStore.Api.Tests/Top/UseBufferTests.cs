@@ -27,7 +27,8 @@ public sealed class UseBufferTests
 
         long from = 0;
         var blocks = buffer.BeginRead(ref from);
-        // Records that are added during the read must not overwrite the blocks being read.
+        // Adds more usage records while a read of the buffer is open. They must not overwrite the blocks that BeginRead
+        // returned.
         for (var use = 0; use < 10_000; use++)
             buffer.Add(now + 1, UseKinds.Read, 1, [], [], _key);
 

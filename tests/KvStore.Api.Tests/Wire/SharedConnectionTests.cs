@@ -7,7 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// W9: a watch and a large answer on one connection. The test counts bytes, so its result does not depend on speed.
+/// A large response must not hold up a watch on the same connection (W9 in failures.md). The test counts bytes, so its
+/// result does not depend on the machine's speed.
 /// </summary>
 public sealed class SharedConnectionTests
 {
@@ -15,7 +16,10 @@ public sealed class SharedConnectionTests
     private const int RangeStream = 3;
     private const int ValueBytes = 1 << 20;
 
-    /// <summary>With this many values, half of the response still exceeds the buffers of both sockets.</summary>
+    /// <summary>
+    /// The number of values in the large response. It is so high that even half of the response exceeds the socket
+    /// buffers of client and server.
+    /// </summary>
     private const int Values = 48;
 
     [Fact]

@@ -35,14 +35,16 @@ public sealed class StreamFrameTests
                 .Kv.Value.ToStringUtf8()
                 .Should()
                 .Be("v");
-            // The confirmation of a second watcher must not share a frame with events either.
+            // The response that confirms a second watcher must not share an HTTP/2 frame with events.
             await wire.SendAsync(Http2Wire.Frame(Http2Frame.Data, 0, stream, Http2Wire.Message(create)));
             Only<WatchResponse>(await wire.UntilAsync(Http2Frame.Data)).Created.Should().BeTrue();
             await wire.UntilAsync(Http2Frame.Data);
         }
     }
 
-    /// <summary>A leader proclaims repeatedly, faster than the values are sent to the observer.</summary>
+    /// <summary>
+    /// An election's leader calls Proclaim faster than the server sends the values to the Observe stream.
+    /// </summary>
     [Fact]
     public async Task Proclamations_InARow_HaveAFrameEach()
     {
@@ -74,7 +76,7 @@ public sealed class StreamFrameTests
             Only<LeaderResponse>(await wire.UntilAsync(Http2Frame.Data)).Kv.Value.ToStringUtf8().Should().Be(value);
     }
 
-    /// <summary>The renewals arrive all at once, as they do after a pause of the server.</summary>
+    /// <summary>The lease keep-alives arrive all at once, as they do after a pause of the server.</summary>
     [Fact]
     public async Task Renewals_InARow_HaveAFrameEach()
     {
