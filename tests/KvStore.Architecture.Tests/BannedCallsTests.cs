@@ -3,7 +3,9 @@ using System.Reflection.PortableExecutable;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Core calls no API that blocks, waits, reads a clock, draws unseeded random numbers or does I/O.</summary>
+/// <summary>
+/// The projects in src/Core call no API that blocks, waits, reads a clock, draws unseeded random numbers or does I/O.
+/// </summary>
 public sealed class BannedCallsTests
 {
     private readonly List<string> _banned = [];
@@ -94,7 +96,8 @@ public sealed class BannedCallsTests
             return null;
         var specification = metadata.GetTypeSpecification((TypeSpecificationHandle)parent);
         var bytes = metadata.GetBlobReader(specification.Signature);
-        // A generic instance: GENERICINST, CLASS or VALUETYPE, then the coded type (ECMA-335 II.23.2.12).
+        // The signature of a generic type instance is GENERICINST (0x15), a byte for CLASS or VALUETYPE, and then the
+        // handle of the generic type (ECMA-335 II.23.2.12).
         if (bytes.ReadByte() != 0x15)
             return null;
         bytes.ReadByte();

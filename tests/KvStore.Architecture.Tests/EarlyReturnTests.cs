@@ -9,8 +9,8 @@ namespace KvStore.Architecture.Tests;
 public sealed partial class EarlyReturnTests
 {
     /// <summary>
-    /// This file may return early. KvStore.Client.Tests runs its tests in full. Another project runs only their first
-    /// halves, because it may not kill the member.
+    /// The only file whose tests may return early. NewProjectTests runs these scenarios in full. PageProgramTests runs
+    /// only their first halves, because it may not kill its member.
     /// </summary>
     private const string Explained = "PageScenarios.cs";
 

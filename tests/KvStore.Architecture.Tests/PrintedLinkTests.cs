@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// Alerts, findings, messages and comments name pages of the manual. People follow them long after the release that
-/// printed them.
+/// Checks the links to the manual in alerts, findings of `kvctl doctor`, messages and comments. People follow such
+/// links long after the release that printed them.
 /// </summary>
 public sealed partial class PrintedLinkTests
 {
@@ -82,7 +82,9 @@ public sealed partial class PrintedLinkTests
         rows.Should().OnlyContain(row => Exists(_docs, row.New) && !Exists(_docs, row.Old));
     }
 
-    /// <summary>Whether the folder has the link's page, and that page the link's heading.</summary>
+    /// <summary>
+    /// Returns true if the linked page exists in the folder, and has the heading that the link names.
+    /// </summary>
     private static bool Exists(string folder, string link)
     {
         var parts = link.Split('#');
@@ -93,8 +95,8 @@ public sealed partial class PrintedLinkTests
     }
 
     /// <summary>
-    /// Matches a page's path after docs/ or /doc/kvstore/, or a path relative to those folders. In an alert, the end of
-    /// a template stands between the path and the anchor.
+    /// Matches a page's path after docs/ or /doc/kvstore/, or a path relative to those folders. In a Prometheus
+    /// alerting rule, the closing <c>" }}</c> of a template stands between the path and the anchor.
     /// </summary>
     [GeneratedRegex(
         """(?:\bdocs/|/doc/kvstore/|(?<![\w/$.*-])(?=[a-z]+/)(?!docs/|src/|deploy/|grpc/))(?<page>[\w/-]+\.md)(?:" \}\})?(?<anchor>#[\w-]+)?"""

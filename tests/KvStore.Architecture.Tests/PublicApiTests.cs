@@ -25,7 +25,7 @@ public sealed class PublicApiTests
             DenyNamespacePrefixes = [],
             TreatRecordsAsClasses = false,
             // This attribute names a private type that the compiler numbers, so any new private member would look like
-            // a break.
+            // a breaking change of the API.
             ExcludeAttributes = ["System.Runtime.CompilerServices.AsyncIteratorStateMachineAttribute"],
         };
         var api = Assembly.LoadFrom(Assemblies.PathOf(project)).GeneratePublicApi(options).Split('\n');
@@ -46,7 +46,10 @@ public sealed class PublicApiTests
             .Should()
             .BeEquivalentTo(PackedProjects().Select(static project => $"KvStore.{project}.txt"));
 
-    /// <summary>The listed types are those that the client's signatures lead to.</summary>
+    /// <summary>
+    /// The packages that the client depends on may show a type in IntelliSense only if the client's public API uses
+    /// that type.
+    /// </summary>
     [Fact]
     public void PackagesBelowTheClient_ShowEditorsOnlyWhatUsersNeed()
     {
@@ -71,7 +74,8 @@ public sealed class PublicApiTests
         shown.Should().BeEquivalentTo(needed, "a new type that only our projects share must be internal");
     }
 
-    // The messages in Protocol are generated, and ProtocolTests compares their source with wire-contract.txt.
+    // Lists the projects that ship as packages, except Protocol. Its types are generated from proto files, which
+    // ProtocolTests checks.
     private static IEnumerable<string> PackedProjects() =>
         from project in ReferenceGraph.Load().ProjectFiles
         where

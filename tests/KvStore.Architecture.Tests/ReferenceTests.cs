@@ -88,7 +88,8 @@ public sealed class ReferenceTests
         var names = metadata.AssemblyReferences.Select(handle =>
             metadata.GetString(metadata.GetAssemblyReference(handle).Name)
         );
-        // Filters by prefix first, or Microsoft's Aspire.Hosting would be mistaken for KvStore.Aspire.Hosting.
+        // Keeps only the "KvStore." assemblies before it shortens their names. Otherwise Microsoft's Aspire.Hosting
+        // would be mistaken for KvStore.Aspire.Hosting.
         return
         [
             .. names

@@ -100,7 +100,10 @@ public sealed partial class SleepTests
             .Should()
             .Be(sleeps);
 
-    /// <summary>A loop that only waits for a timer is polling, unless the timer paces a load and is named so.</summary>
+    /// <summary>
+    /// Tests must poll with the <c>Until</c> class, not with their own loop around a timer. A timer that sets the rate
+    /// of a load is allowed, if its variable's name says so (<c>pace</c>).
+    /// </summary>
     [Fact]
     public void Tests_PollWithUntil() =>
         Checkout.Sources("tests").Where(static file => HasPollingLoop(File.ReadAllLines(file))).Should().BeEmpty();

@@ -75,7 +75,10 @@ public sealed partial class TierTests
         classes.Where(static one => one.Tier == "soak" && !Regex.IsMatch(_soak, $@"\b{one.Name}\b")).Should().BeEmpty();
     }
 
-    /// <summary><c>./build.sh test</c> skips a project with this file, so the tier e2e must run its tests.</summary>
+    /// <summary>
+    /// <c>./build.sh test</c> skips every project that has a Tier.cs. So that file must mark the project's tests as
+    /// end-to-end, or they would never run.
+    /// </summary>
     [Fact]
     public void TierFiles_PutTheirProjectsIntoE2e() =>
         Checkout
@@ -100,7 +103,8 @@ public sealed partial class TierTests
     [GeneratedRegex("\"(KVSTORE_[A-Z_]+)\"")]
     private static partial Regex Variable();
 
-    // A long attribute goes on in indented lines, and ends with a line that closes it.
+    // Matches a public class with its attributes. An attribute may span several indented lines, followed by a line with
+    // the closing bracket.
     [GeneratedRegex(
         @"(?<attributes>(^\[.*\n(    .*\n)*(\)?\]\n)?)+)public [a-z ]*class (?<name>\w+)",
         RegexOptions.Multiline

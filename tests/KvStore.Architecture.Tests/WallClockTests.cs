@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// R18: the system's clock can jump, so a member measures time with the monotonic clock. <see cref="BannedCallsTests"/>
-/// covers Core.
+/// The system's clock can jump, so a member measures time with the monotonic clock (R18 in failures.md).
+/// <see cref="BannedCallsTests"/> covers src/Core.
 /// </summary>
 public sealed partial class WallClockTests
 {

@@ -28,8 +28,8 @@ public sealed class CompatibilityTests
     }
 
     /// <summary>
-    /// A test that is cited for a metric, a flag or an error must have that name in its file. This check catches wrong
-    /// citations in the tables.
+    /// The compatibility tables cite tests as evidence for etcd's metrics, flags and errors. To catch wrong citations,
+    /// each cited test's file must mention the metric, flag or error.
     /// </summary>
     [Fact]
     public void EveryCitedTest_NamesItsRow()

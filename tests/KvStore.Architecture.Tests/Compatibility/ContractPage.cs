@@ -63,7 +63,9 @@ internal static class ContractPage
         return [Coded(row.Key), .. row.Facts, Evidence(row)];
     }
 
-    /// <summary>Formats a key as code if it is a name, and leaves it as prose if it is a sentence.</summary>
+    /// <summary>
+    /// Formats the subject of a table row as Markdown code if it is a name, and leaves it as prose if it is a sentence.
+    /// </summary>
     private static string Coded(string key) =>
         key.Contains('`', StringComparison.Ordinal)
         || (key.Contains(' ', StringComparison.Ordinal) && char.IsAsciiLetterUpper(key[0]))

@@ -105,7 +105,9 @@ internal static class DifferencesPage
         );
     }
 
-    /// <summary>Returns a table row for each distinct reason, with all the names that share it.</summary>
+    /// <summary>
+    /// Groups names by the note that explains their difference from etcd, and returns a table row for each note.
+    /// </summary>
     private static IEnumerable<IReadOnlyList<string>> Reasons(IEnumerable<(string Name, string Note)> notes) =>
         notes
             .GroupBy(note => note.Note, StringComparer.Ordinal)

@@ -7,6 +7,9 @@ namespace KvStore.Architecture.Tests;
 /// <param name="Rows">The rows, in the order in which the page shows them.</param>
 internal sealed record Kind(string Title, string About, IReadOnlyList<string> Columns, IReadOnlyList<Row> Rows)
 {
-    /// <summary>The strings that a cited test's file must contain for a row. Null turns the check off.</summary>
+    /// <summary>
+    /// Returns the names of a row's subject. A test that the row cites as evidence must have at least one of them in
+    /// its source file. Null turns this check off.
+    /// </summary>
     public Func<Row, string[]>? Mentions { get; init; }
 }

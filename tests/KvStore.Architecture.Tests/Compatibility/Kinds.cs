@@ -160,7 +160,10 @@ internal static class Kinds
         };
     }
 
-    /// <summary>If the evidence is only "design", the reason comes from the flag's own note.</summary>
+    /// <summary>
+    /// Returns the evidence column for a flag. The bare word "design" means that the flag differs from etcd on purpose,
+    /// and gets the note from the flag's definition as its reason.
+    /// </summary>
     private static string Why(string evidence, ServerFlag? flag) =>
         evidence == "design" ? $"design: {flag?.Note}" : evidence;
 

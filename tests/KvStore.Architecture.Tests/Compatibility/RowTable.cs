@@ -28,7 +28,10 @@ internal sealed class RowTable
             File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/Compatibility/Tables", name))
         );
 
-    /// <summary>Returns the columns between the key and the evidence, or an empty list for an unknown key.</summary>
+    /// <summary>
+    /// Returns a row's columns except the first (its key) and the last (its evidence), or an empty list for an unknown
+    /// key.
+    /// </summary>
     public IReadOnlyList<string> Facts(string key) => _rows.TryGetValue(key, out var columns) ? columns[1..^1] : [];
 
     public string Evidence(string key) => _rows.TryGetValue(key, out var columns) ? columns[^1] : "";
