@@ -5,7 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Runs every block of docs/operate/archive.md, as a story: start, a mistake, its revert, a new key, and a restore.
+/// Runs every code block of docs/operate/archive.md as one scenario: start archiving, damage data by mistake, revert
+/// the mistake, change the encryption key, and restore.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class ArchiveManualTests : IDisposable
@@ -74,7 +75,8 @@ public sealed partial class ArchiveManualTests : IDisposable
         _variables["MEMBER"] = "m1";
         var same = HistoryLine(await RunAsync("restore-first"));
         _variables["MEMBER"] = "m2";
-        // Simulates an operator who forgets to set SAME on the next machine, in a shell without `set -u`.
+        // The manual has operators copy the flags that the first restore printed into the variable SAME on the other
+        // machines. This simulates an operator who forgets that, in a shell without `set -u`.
         using (var forgetful = ChildProcess.Start("bash", ["-c", _blocks["restore-others"]], _variables, _folder.Path))
         {
             await forgetful.WaitForExitAsync(TimeSpan.FromMinutes(2));

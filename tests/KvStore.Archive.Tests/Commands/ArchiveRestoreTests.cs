@@ -101,7 +101,8 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
             .Errors.Should()
             .Contain("has several histories");
 
-        // The archive at `url` has a record of the first restore, and the archive at `member.Url` does not.
+        // A second restore must choose a higher revision than the first restored cluster has served, whether the source
+        // archive knows of that cluster (`url`) or not (`member.Url`).
         foreach (var source in new[] { url, member.Url })
         {
             var again = await member.SucceedAsync(

@@ -497,7 +497,9 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
             await member.SucceedAsync(command.Split(' '));
     }
 
-    /// <summary>Runs an action at the command's first output, which reports the first transaction.</summary>
+    /// <summary>
+    /// Runs an action when `archive revert` first prints something, which is after its first transaction.
+    /// </summary>
     private sealed class InterferingOutput(Func<Task> act) : StringWriter(CultureInfo.InvariantCulture)
     {
         public override void Write(string? value)

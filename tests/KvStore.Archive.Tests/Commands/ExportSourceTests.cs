@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>`kvctl export` from a snapshot and from the archive.</summary>
+/// <summary>Tests `kvctl export` with a snapshot file or the archive as its source.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ExportSourceTests(ArchivingMember member) : IClassFixture<ArchivingMember>
 {

@@ -43,8 +43,9 @@ public sealed class SavedArchiveTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// Simulation seed 9401045: a member died while it uploaded a base, and another member deleted the base's parts as
-    /// unfinished before the upload arrived.
+    /// A base is a full copy of the store in the archive, and is uploaded in parts. In simulation seed 9401045, a
+    /// member died while it uploaded a base. Another member deleted the parts as abandoned, and only then did the
+    /// upload's last request arrive.
     /// </summary>
     [Fact]
     public void Base_ThatArrivesAfterItsPartsWereDeleted_IsPassedOver()

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Commands on snapshots and the archive, with memory for only a few keys.</summary>
+/// <summary>
+/// Tests the commands that read snapshots and the archive, when kvctl can sort only a few keys in memory.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SortSpaceTests(ArchivingMember member) : IClassFixture<ArchivingMember>
 {

@@ -81,7 +81,8 @@ public sealed partial class DecodeCommandTests(ArchivingMember member) : IClassF
         foreach (var words in commands.SelectMany(static words => new string[][] { words, ["-w", "json", .. words] }))
         {
             var hidden = (await member.CtlAsync(words)).Output;
-            // A substring has three possible base64 encodings, depending on its offset modulo 3.
+            // The password must not leak as base64 either. Its encoding depends on its offset modulo 3, so the test
+            // looks for all three forms.
             var encoded = Enumerable
                 .Range(0, 3)
                 .Select(static skip => Convert.ToBase64String(Utf8(Password.Substring(skip, 9))));

@@ -28,7 +28,7 @@ public sealed class KubernetesDecodingTests
         ),
         // A Job's metadata.labels default to the labels of its template.
         ("Job", @"(?m)^ {8}""labels"": \{\n(?: {12}.*\n)+ {8}\},\n", @"(?m)^  labels:\n(?:    .*\n)+", ""),
-        // A claim's status.phase defaults to Pending.
+        // A PersistentVolumeClaim's status.phase defaults to Pending.
         ("PersistentVolumeClaim", @"\n {8}""phase"": ""Pending""\n {4}", @"\n  phase: Pending", " {}"),
     ];
 
@@ -46,7 +46,8 @@ public sealed class KubernetesDecodingTests
             .Select(static line => JsonNode.Parse(line)!)
             .ToList();
 
-        // The API server serves a definition of custom resources in another version than it stores.
+        // CustomResourceDefinitions are not compared, because Kubernetes serves them in a different API version than it
+        // stores them in.
         var compared = stored
             .Where(static pair =>
                 (string?)pair["format"] == "kubernetes"
@@ -149,7 +150,7 @@ public sealed class KubernetesDecodingTests
         var kubernetes = new LocalKubernetes(member);
         try
         {
-            // A DeviceClass is stored in a version that is not served by default.
+            // Kubernetes stores a DeviceClass in an API version that it does not serve by default.
             await kubernetes.StartAsync(
                 "--encryption-provider-config=encryption.yaml",
                 "--feature-gates=CBORServingAndStorage=true",

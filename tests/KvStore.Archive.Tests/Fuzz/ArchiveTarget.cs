@@ -13,17 +13,18 @@ using ZstdSharp;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Each part of the input is a frame: its header up to the hashes, and its uncompressed body. The target adds hashes,
-/// lengths and names. An archive without faults must be restorable, and a member must be able to start from any
-/// restored archive.
+/// Fuzzes the archive reader. The input is a list of archive frames (docs/internals/ARCHIVE-FORMAT.md), each as a
+/// header without hashes and an uncompressed body. This class adds valid hashes, lengths and object names. An archive
+/// in which no fault is found must be restorable, and a member must be able to start from the result of any restore.
 /// </summary>
 public sealed class ArchiveTarget : FuzzTarget
 {
     private const ulong History = ArchivedCluster.DefaultHistory;
     private const int NumbersEnd = 72;
 
-    // The input sets these flags in the header's unused byte. AsStored: the body is the uncompressed length followed by
-    // the stored bytes. Encrypted: the frame has a key. Merges: the frame ends a merged object.
+    // The fuzzer's input sets these flags in an unused byte of a frame's header. AsStored: the input gives the body as
+    // the uncompressed length followed by the bytes to store. Encrypted: the frame is encrypted. Merges: the frame is
+    // the last of several frames that share one archive object.
     private const byte AsStored = 1;
     private const byte Encrypted = 2;
     private const byte Merges = 4;

@@ -22,8 +22,8 @@ public sealed class InheritedSettingsTests
     ];
 
     /// <summary>
-    /// The first row's test starts a member that takes its endpoint from a variable. The second row's test uses the AWS
-    /// SDK in its own process.
+    /// Each row names a test to run. The first test starts a member that takes its S3 endpoint from an environment
+    /// variable. The second test calls the AWS SDK directly.
     /// </summary>
     [Theory]
     [InlineData("*.ArchiveServerTests.StoreThatFailsAndHangs_*")]
@@ -35,7 +35,8 @@ public sealed class InheritedSettingsTests
         otherHost.Start();
         var address = $"http://{otherHost.LocalEndpoint}";
         Directory.CreateDirectory(home.Combine(".aws"));
-        // The AWS SDK refuses FIPS with a custom endpoint, so a test that merely reads this file fails too.
+        // use_fips_endpoint makes any test fail that merely loads this config file, because the AWS SDK refuses FIPS
+        // together with a custom endpoint.
         await File.WriteAllTextAsync(
             home.Combine(".aws/config"),
             $"""

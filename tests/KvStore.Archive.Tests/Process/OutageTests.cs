@@ -13,8 +13,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Three members with budgets of 512 MiB write 4 MB a second while the archive's store is unavailable. Meanwhile the
-/// leader is killed, and later all members. KVSTORE_OUTAGE_SECONDS is the time of writing during the outage.
+/// Three members with memory budgets of 512 MiB write 4 MB a second while the archive's store is unavailable. Meanwhile
+/// the leader is killed, and later all members. KVSTORE_OUTAGE_SECONDS sets how long the test writes during the outage.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]
@@ -35,7 +35,7 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
         int.Parse(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1", CultureInfo.InvariantCulture)
     );
 
-    /// <summary>For each put: its revision, and a time after its answer and before the next put.</summary>
+    /// <summary>Each put's revision, with a timestamp taken between its response and the next put.</summary>
     private readonly List<(Revision Revision, DateTime Time)> _puts = [];
     private ServerProcess[] _members = [];
 
@@ -63,7 +63,7 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
         );
         await UntilArchivedAsync();
 
-        // A file in the place of the directory makes every use of the store fail.
+        // Makes the archive unavailable by swapping its parent folder for a file.
         Directory.Move(_folder.Combine("share"), _folder.Combine("away"));
         await File.WriteAllTextAsync(_folder.Combine("share"), "");
         await WriteAsync(client, _seconds / 3);

@@ -12,8 +12,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// A real member with authentication. What its API showed at a moment is compared with what the archive restores for
-/// that time.
+/// Tests point-in-time restores on a real member with authentication. The state that the member's API showed at a given
+/// time must equal the state that the archive restores for that time.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RandomMomentsTests
@@ -161,7 +161,7 @@ public sealed class RandomMomentsTests
         return string.Join('\n', state.Order(StringComparer.Ordinal));
     }
 
-    /// <summary>Loads the store as a member does.</summary>
+    /// <summary>Loads the store as a member does, and returns its state as text.</summary>
     private static string StateOf(IOrderedStore store)
     {
         var keys = MvccStore.Open(store, new MvccOptions(), NoTrace.Instance);

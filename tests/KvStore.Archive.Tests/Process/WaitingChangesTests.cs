@@ -27,7 +27,8 @@ public sealed class WaitingChangesTests : IAsyncDisposable
         var (history, paidAt) = await WriteInOutageAsync();
         if (procedure == "recover without the queue's files")
         {
-            // The store has not flushed these changes yet, so the member's log has them.
+            // Deletes the files in which changes wait for their upload to the archive. The member is killed before it
+            // flushes its store, so the changes can still be recovered from its write-ahead log.
             await _member.Server.KillAsync();
             DeleteQueuedChanges(Data);
         }
@@ -138,13 +139,13 @@ public sealed class WaitingChangesTests : IAsyncDisposable
         Array.ForEach(Directory.GetFiles(data + "/member/archive-queue", "0*"), File.Delete);
 
     /// <summary>
-    /// Makes the archive unavailable and puts a key twice. Returns the member's history ID, and a time between the
-    /// puts.
+    /// Makes the archive unavailable and puts a key twice. Returns the ID under which the cluster is archived (its
+    /// history ID), and a time between the puts.
     /// </summary>
     private async Task<(string History, string PaidAt)> WriteInOutageAsync()
     {
         var history = (await Until.ArchivedAsync(_member.Client)).History;
-        // A file in the place of the directory makes every use of the store fail.
+        // Makes the archive unavailable by swapping its folder for a file.
         Directory.Move(_member.Folder.Combine("archive"), _member.Folder.Combine("away"));
         await File.WriteAllTextAsync(_member.Folder.Combine("archive"), "");
         await _member.SucceedAsync("put", "order", "paid");

@@ -7,7 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Seeded properties of the reader. Whatever happens to an object, a restore gives the right state or names the object.
+/// Damages archives at random, with fixed seeds. Whatever happens to an object of the archive, a restore either gives
+/// the right state, or fails with an error that names that object.
 /// </summary>
 public sealed class ArchiveDamageTests
 {
@@ -35,7 +36,9 @@ public sealed class ArchiveDamageTests
             var isMissing = Damage(store, name, others, prng);
             var (revision, _, state) = states[prng.Below(states.Count)];
             using var reader = new ArchiveReader(store, History, keys);
-            // A merged segment of the same history may differ from its copy: a late upload does that (AR-5).
+            // Verification need not report an object that is unchanged. Nor need it report a segment (a batch of
+            // changes) from a clone of the cluster, if a merged object already replaces that segment. A late upload
+            // leaves the same state (AR-5 in ARCHIVE-FORMAT.md).
             var isHarmless =
                 !isMissing
                 && (
@@ -60,8 +63,8 @@ public sealed class ArchiveDamageTests
             catch (ArchiveException fault)
             {
                 refused++;
-                // The error cannot give the full name of a missing object. If the first base or the last segment is
-                // missing, no other object shows that it existed.
+                // The error cannot give the full name of a missing object. If the archive's first base (full copy) or
+                // its last segment (batch of changes) is missing, no other object shows that it existed.
                 var isEdge =
                     isMissing
                     && (name == archive.Store.Names("/bases/")[0] || name == archive.Store.Names("/changes/")[^1]);
@@ -80,7 +83,10 @@ public sealed class ArchiveDamageTests
         refused.Should().BeGreaterThan(40);
     }
 
-    /// <summary>The damaged bodies get valid hashes, as if a bug in the writer had produced them.</summary>
+    /// <summary>
+    /// The archive's objects get damaged contents with valid hashes, as if a bug in the archive writer had produced
+    /// them.
+    /// </summary>
     [Fact]
     [Trait("Tier", "e2e")]
     public void RandomBodies_AreRestoredOrRefused_WithoutAnotherException()
@@ -144,7 +150,8 @@ public sealed class ArchiveDamageTests
     }
 
     /// <summary>
-    /// Builds an archive with two bases of several parts each, merged objects, and unmerged segments.
+    /// Builds an archive with several kinds of object: two bases (full copies of the store) of several parts each,
+    /// single segments (batches of changes), and objects into which segments were merged.
     /// </summary>
     private static (ArchivedCluster Archive, List<(Revision Revision, DateTime Time, string State)> States) Make(
         ulong seed,
@@ -177,8 +184,9 @@ public sealed class ArchiveDamageTests
                 content = [.. content, 0];
                 break;
             default:
-                // Substitutes the corresponding object of another history, or of a clone of this history. A clone has
-                // an identical "history" object, so that object always comes from the other history.
+                // Swaps in the corresponding object from the archive of a clone (others[0]) or of an unrelated cluster
+                // (others[1]). The object named "history" is identical in a clone, so it always comes from the
+                // unrelated cluster.
                 var other = others[name.EndsWith("/history", StringComparison.Ordinal) ? 1 : prng.Below(2)];
                 var place = store.Names($"/{name.Split('/')[1]}").IndexOf(name);
                 var candidates = other.Names($"/{name.Split('/')[1]}");

@@ -9,8 +9,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// The folder version-1 was written by the first release with an archive. Every release must read it: never write it
-/// anew.
+/// The folder version-1 holds an archive written by the first release that could archive. Every later release must be
+/// able to read it, so never regenerate it.
 /// </summary>
 public sealed class StoredFormatTests
 {

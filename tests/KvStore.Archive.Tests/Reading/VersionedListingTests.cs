@@ -40,7 +40,8 @@ public sealed class VersionedListingTests
         AddBase(resume: 19_004);
         for (var first = 1; first < 19_900; first += 10)
             Add(Merged(first, first + 9), isLive: first > 18_500 && first != 19_101);
-        // Damage has kept ten segments from being merged, and 600 merged segments are not deleted yet.
+        // Segments (numbered batches of changes) are normally merged and then deleted. Here ten old segments remain
+        // because damage prevented their merge, and 600 recent segments are merged but not deleted yet.
         AddSegments(static number => number is (>= 19_101 and <= 19_110) or > 19_300);
 
         var catalog = ShouldListAll();

@@ -7,7 +7,10 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Files, a real S3 server and the simulator's store keep the same contract.</summary>
+/// <summary>
+/// Runs the same tests on each backend of the archive: local files, a real S3 server, and the simulator's in-memory
+/// store.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisposable
 {

@@ -60,7 +60,7 @@ public sealed class IntruderTests(Minio minio) : IClassFixture<Minio>, IDisposab
         );
         restored.ExitCode.Should().Be(0, restored.Errors);
 
-        // With small pages, the versions of one object come in several responses.
+        // With a small page size for S3 listings, the versions of one object come in several responses.
         using var past = Minio.Open(earlier);
         past.PageNames = 2;
         using var reader = new ArchiveReader(past, archive.History, ArchiveKeys.None);
@@ -97,7 +97,10 @@ public sealed class IntruderTests(Minio minio) : IClassFixture<Minio>, IDisposab
             }
         );
 
-    /// <summary>Returns the time of the bucket's last change, once any further change gets a later time.</summary>
+    /// <summary>
+    /// Returns the time of the bucket's last change. It first waits until the clock has passed that time, so that any
+    /// further change gets a later timestamp.
+    /// </summary>
     private static async Task<DateTime> UntilLaterAsync(AmazonS3Client client)
     {
         var versions = (await client.ListVersionsAsync(Bucket)).Versions;

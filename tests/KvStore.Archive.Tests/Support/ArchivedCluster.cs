@@ -20,7 +20,9 @@ internal sealed class ArchivedCluster
         Retention = TimeSpan.Zero,
     };
 
-    /// <summary>Options with which the archive's upkeep takes seconds instead of minutes.</summary>
+    /// <summary>
+    /// Options with which the archive merges and deletes old objects within seconds instead of minutes.
+    /// </summary>
     public static readonly ArchiveOptions Hurried = Usual with
     {
         UpkeepInterval = TimeSpan.FromSeconds(2),
@@ -79,16 +81,21 @@ internal sealed class ArchivedCluster
 
     public MemoryArchiveStore Store { get; }
 
-    /// <summary>The content of all members' key files.</summary>
+    /// <summary>The archive's encryption keys, which are the same on all members.</summary>
     public ArchiveKeys Keys { get; set; }
 
     /// <summary>The archive options of members that start from now on.</summary>
     public ArchiveOptions Options { get; set; }
 
-    /// <summary>The cluster's history, for members that start from now on.</summary>
+    /// <summary>
+    /// The history ID for members that start from now on. This ID names the cluster's folder in the archive.
+    /// </summary>
     public ulong HistoryAtStart { get; set; }
 
-    /// <summary>The history that the first member archives under, or last did.</summary>
+    /// <summary>
+    /// The ID of the archive folder that the first running member writes to. If no member runs, it is the ID that the
+    /// first member used last.
+    /// </summary>
     public ulong History => Health(Cluster.Alive.FirstOrDefault() ?? Cluster.Members[0]).History;
 
     public TestMember Leader => Cluster.Leader();
@@ -97,7 +104,9 @@ internal sealed class ArchivedCluster
 
     public string State => Of(Leader).State(Leader.Node!);
 
-    /// <summary>The number of objects in each batched read or deletion.</summary>
+    /// <summary>
+    /// The number of objects in each batch of reads or deletions that the members sent to the archive's store.
+    /// </summary>
     public IEnumerable<int> GroupSizes => _ways.Values.SelectMany(static way => way.GroupSizes);
 
     public bool IsStoreDown

@@ -5,7 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>A real member with an archive of files, and kvctl in the test's own process.</summary>
+/// <summary>Runs a real member that archives to a local folder, and runs kvctl in the test's own process.</summary>
 public sealed class ArchivingMember : IAsyncLifetime
 {
     private readonly List<IDisposable> _owned = [];

@@ -7,8 +7,8 @@ using Amazon.Runtime;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// A fake AWS STS that refuses all other requests. A role's access key is "key-of-" followed by the role. When it
-/// serves as the SDK's HTTP client factory, it opens no socket.
+/// A fake of AWS's Security Token Service (STS), which refuses requests for any other service. It issues the access key
+/// "key-of-ROLE" for a role. When it serves as the SDK's HTTP client factory, it opens no socket.
 /// </summary>
 internal sealed class FakeAws : HttpClientFactory
 {

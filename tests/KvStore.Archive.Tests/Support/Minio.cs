@@ -40,8 +40,8 @@ public sealed class Minio : IAsyncLifetime
     }
 
     /// <summary>
-    /// Opens a store without the short timeout for first attempts, because a test, unlike a member, does not retry an
-    /// upload.
+    /// Opens an S3 archive store, and turns off its short timeout for the first attempt of a request. A member would
+    /// retry after that timeout, but a test does not.
     /// </summary>
     internal static S3ArchiveStore Open(string url, string password = Password) =>
         new((ArchiveUrl.OfBucket)ArchiveUrl.Parse(url), new BasicAWSCredentials(User, password))
@@ -55,7 +55,9 @@ public sealed class Minio : IAsyncLifetime
             S3ArchiveStore.Configure((ArchiveUrl.OfBucket)ArchiveUrl.Parse(Url("")))
         );
 
-    /// <summary>Makes a bucket in which nobody can remove a version for a day.</summary>
+    /// <summary>
+    /// Creates a bucket with S3 Object Lock, which keeps each object version from being deleted for a day.
+    /// </summary>
     internal async Task AddLockedBucketAsync(string name)
     {
         using var administrator = Administrator();

@@ -82,7 +82,10 @@ public sealed class ArchiveUpkeepTests
         archive.ShouldBeWholeAndCurrent();
     }
 
-    /// <summary>Covers rule AR-6 of docs/internals/ARCHIVE-FORMAT.md.</summary>
+    /// <summary>
+    /// An old base (a full copy of the store) may be deleted only after the newer base that replaces it has been read
+    /// back intact (AR-6 in ARCHIVE-FORMAT.md).
+    /// </summary>
     [Fact]
     public void Retention_DoesNotRelyOnADamagedBase()
     {

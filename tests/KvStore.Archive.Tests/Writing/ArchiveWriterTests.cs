@@ -117,8 +117,9 @@ public sealed class ArchiveWriterTests
     }
 
     /// <summary>
-    /// AR-2: while the leader hangs, the segments after its last upload are merged and deleted, so their numbers look
-    /// unused.
+    /// Changes are archived as numbered segments. While the leader's archive writer hangs, other members upload the
+    /// next segments, which are then merged and deleted. So their numbers look unused when the writer resumes (AR-2 in
+    /// ARCHIVE-FORMAT.md).
     /// </summary>
     [Fact]
     public void WriterBackAfterALongHang_DoesNotUseDeletedNumbers()
@@ -303,7 +304,8 @@ public sealed class ArchiveWriterTests
     }
 
     /// <summary>
-    /// As in a rolling restart that turns the archive on: the follower does not know which entry was the last change.
+    /// A follower runs without archiving for a while, as in a rolling restart that turns the archive on. Afterwards it
+    /// does not know which log entry was the last to change data.
     /// </summary>
     [Fact]
     public void FollowerThatRanWithoutTheArchive_LeavesNoGapInAnIdleCluster()

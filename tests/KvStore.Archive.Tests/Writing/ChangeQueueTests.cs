@@ -5,8 +5,8 @@ using KvStore.StateMachine;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Changes are queued on the members' disks, and keep their timestamps (ADR 0070). The in-memory ring has 64 KiB in
-/// these tests.
+/// Changes that cannot be uploaded to the archive yet are queued on the members' disks, and keep their timestamps (ADR
+/// 0070). They first pass through a ring buffer in memory, which has 64 KiB in these tests.
 /// </summary>
 public sealed class ChangeQueueTests
 {
@@ -22,8 +22,8 @@ public sealed class ChangeQueueTests
         var states = new List<(Primitives.Revision Revision, DateTime Time, string State)>();
         for (var round = 0; round < 2; round++)
         {
-            // The store is flushed after 30 s, so each start finds some changes in the queue and applies the others
-            // again.
+            // Writes for 40 s, and a member flushes its store after 30 s. So after the crash, it finds the earlier
+            // changes only in the archive's queue on its disk, and replays the later changes from its log.
             states.AddRange(archive.Write(40, valueBytes: 1000));
             foreach (var member in archive.Cluster.Members)
             {
@@ -72,7 +72,7 @@ public sealed class ChangeQueueTests
         archive.IsStoreDown = true;
         archive.Write(40, valueBytes: 1000);
 
-        // About 1.6 MB are left, at 4.4 kB a second.
+        // The archive's queue of changes has about 1.6 MB of disk space left, and grows by 4.4 kB a second.
         archive.Health(member).TimeLeft.TotalSeconds.Should().BeInRange(250, 450);
         QueuedBytes(member).Should().BeGreaterThan(160_000);
 
@@ -92,7 +92,8 @@ public sealed class ChangeQueueTests
         archive.Write(40, valueBytes: 1000);
         var queued = QueuedBytes(member);
 
-        // Without the queue, 15.1 % of the disk would be free.
+        // Fills the disk so that 15.1 % would be free without the archive's queue of changes. That is just above the 15
+        // % below which the kubelet evicts pods.
         member.Disk.CapacityBytes = 40_000_000;
         member.Disk.WriteAll("/other", new byte[33_960_000 - (member.Disk.UsedBytes - queued)]);
         archive.Run(2);

@@ -4,7 +4,9 @@ namespace KvStore.Archive.Tests;
 
 public sealed class ChangeRingTests
 {
-    /// <summary>The producer and the consumer run on real threads, and the ring is full most of the time.</summary>
+    /// <summary>
+    /// The producer and the consumer run on real threads, and the ring buffer between them is full most of the time.
+    /// </summary>
     [Fact]
     [Trait("Tier", "e2e")]
     public async Task ConcurrentConsumer_GetsEachAddedChangeWhole()

@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// AR-7: a cluster that runs on copied data directories has the same history ID as the original, but different entries
-/// at the same log indexes.
+/// A cluster that runs on copied data directories uses the same archive folder as the original cluster, but has
+/// different entries at the same log indexes (AR-7 in ARCHIVE-FORMAT.md).
 /// </summary>
 public sealed class CopiedClusterTests
 {
@@ -146,7 +146,8 @@ public sealed class CopiedClusterTests
     }
 
     /// <summary>
-    /// The proposal of a leader that was replaced can reach the new leader, which appends it after the archive's end.
+    /// An ArchiveBranch command moves the cluster to a new archive folder, and counts only up to the log index
+    /// IndexMax. It can get a later index if a replaced leader's proposal reaches the new leader.
     /// </summary>
     [Fact]
     public void BranchAfterItsLastIndex_IsIgnored()
@@ -165,7 +166,10 @@ public sealed class CopiedClusterTests
         archive.History.Should().Be(ArchivedCluster.DefaultHistory);
     }
 
-    /// <summary>Acts as the archiver of an earlier release, which ignores the command that starts a branch.</summary>
+    /// <summary>
+    /// Acts as the archiver of an earlier release, which ignores the command that moves a cluster to a new archive
+    /// folder (ArchiveBranch).
+    /// </summary>
     private sealed class WithoutBranches(IChangeObserver archive) : IChangeObserver
     {
         public void OnForced(LogIndex committed, bool removesMembers) => archive.OnForced(committed, removesMembers);

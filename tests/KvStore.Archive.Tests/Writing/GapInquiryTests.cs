@@ -1,6 +1,9 @@
 namespace KvStore.Archive.Tests;
 
-/// <summary>AR-9. Each test begins with changes that wait in three files on each of three members.</summary>
+/// <summary>
+/// Before a member leaves a gap in the archive, it asks the other members for the missing changes (AR-9 in
+/// ARCHIVE-FORMAT.md). Each test begins with three members, each with three files of changes that await upload.
+/// </summary>
 public sealed class GapInquiryTests
 {
     private static readonly ArchiveOptions _options = ArchivedCluster.Usual with

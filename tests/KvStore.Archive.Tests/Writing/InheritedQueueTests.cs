@@ -4,7 +4,8 @@ using KvStore.Simulation;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// AR-10. The archive's store is unavailable, and then --force-new-cluster makes one member begin a new history.
+/// Tests changes that still await upload when --force-new-cluster moves a member to a new archive folder. They belong
+/// in the old folder (AR-10 in ARCHIVE-FORMAT.md). Each test begins during an outage of the archive.
 /// </summary>
 public sealed class InheritedQueueTests
 {
@@ -73,7 +74,8 @@ public sealed class InheritedQueueTests
     [Fact]
     public void ChangesThatTheMemberLacks_AreAGapAtTheEndOfTheOldHistory()
     {
-        // The member flushes its store, so that it does not apply the lost changes again.
+        // Waits until the member has flushed its store. Otherwise it would recover the queued changes that the test
+        // deletes below, by replaying its log.
         _archive.Run(70);
         KillAll();
         var queue = ArchivedCluster.QueueOf(_leader);
@@ -106,7 +108,8 @@ public sealed class InheritedQueueTests
         Force(_leader);
         _archive.Run(1);
         _leader.Kill();
-        // A recovery after a crash leaves two queues: the member's own, and one with the last changes of its log.
+        // Splits the queue of unarchived changes into two directories, as a recovery after a crash leaves them: the
+        // member's original queue, and a second queue with the last changes from its log.
         var first = InheritedOf(_leader).Single();
         var second = first[..^1] + "2";
         var lastFile = _leader.Disk.List(first).Last(static name => char.IsAsciiDigit(name[0]));

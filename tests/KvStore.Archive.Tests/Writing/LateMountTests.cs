@@ -33,7 +33,9 @@ public sealed class LateMountTests
     }
 
     /// <summary>
-    /// AR-2: the member's next segment numbers look unused in the real archive, because those segments were merged.
+    /// The member begins a new archive in an empty mount point, and then the real archive is mounted over it. The
+    /// numbers of the member's next uploads look unused there, because the objects with those numbers were merged and
+    /// deleted (AR-2 in ARCHIVE-FORMAT.md).
     /// </summary>
     [Fact]
     public void MountComesTooLate_ANewArchiveCountsAsAGap_AndTheBusyWriterFindsTheRealEnd()
@@ -124,7 +126,8 @@ public sealed class LateMountTests
 
         _archive.Store.Objects.Clear();
         _archive.Write(1);
-        // Waits five minutes, plus 2 % because the member's clock may be slow.
+        // Gives the member five minutes to notice that its archive is gone, and to begin a new archive. The extra 2 %
+        // allow for a slow clock on the member.
         _archive.Run(307);
 
         Health.Gaps.Should().Be(1);

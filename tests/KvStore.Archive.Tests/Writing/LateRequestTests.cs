@@ -2,7 +2,10 @@ using KvStore.Platform;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>AR-8: requests that reach the store long after they were sent, as those of a frozen member do.</summary>
+/// <summary>
+/// Tests requests that reach the archive's store long after they were sent, as those of a frozen member do (AR-8 in
+/// ARCHIVE-FORMAT.md).
+/// </summary>
 public sealed class LateRequestTests
 {
     [Theory]
@@ -28,7 +31,7 @@ public sealed class LateRequestTests
 
         archive.Store.Objects.Should().NotContainKeys(deleted);
         archive.Store.CapacityBytes = long.MaxValue;
-        // The restart makes the writer forget which objects it has deleted.
+        // The restart makes the leader forget which objects it has deleted from the archive.
         archive.RestartIdle(archive.Leader);
         archive.Run(700);
         archive.Fill(5);
@@ -66,7 +69,9 @@ public sealed class LateRequestTests
     }
 
     /// <summary>
-    /// The segments must stay, because the member that created the second merged object may still withdraw it.
+    /// Segments (batches of changes) are deleted a grace period after they were merged into a larger object. If a
+    /// second merged object replaces the first, that period starts again, because the member that created the second
+    /// object may still delete it.
     /// </summary>
     [Fact]
     public void Segments_InAnotherMergedObject_GetTheWholeGraceAgain()
@@ -89,7 +94,9 @@ public sealed class LateRequestTests
     }
 
     /// <summary>
-    /// An earlier release counts the segments' grace period from the first merged object that contained them.
+    /// In a full archive store, a member may withdraw (delete early) an object into which it merged segments of
+    /// changes. It may do so only once, because an earlier release deletes the segments a fixed time after their first
+    /// merge.
     /// </summary>
     [Fact]
     public void Segments_AreWithdrawnOnlyOnce()
@@ -126,7 +133,9 @@ public sealed class LateRequestTests
         archive.Store.Objects.Should().ContainKey(itself).And.ContainKeys(late.Names("/parts/"));
     }
 
-    /// <summary>Some stores report that they are full with an error that KvStore sees only as an I/O failure.</summary>
+    /// <summary>
+    /// Some object stores report that they are full with an error that KvStore sees only as an I/O failure.
+    /// </summary>
     [Theory]
     [InlineData(StorageFailure.NoSpace)]
     [InlineData(StorageFailure.Io)]
