@@ -119,7 +119,8 @@ public sealed class ConnectionStringTests
             .Should()
             .Be(("https://a:1", "app", "new", "ca.crt", "kv"));
 
-        // An unrelated environment variable named KVSTORE must not break a section that has endpoints.
+        // An unrelated environment variable named KVSTORE must not break a "KvStore" configuration section that lists
+        // endpoints.
         configuration["KvStore:Endpoints:0"] = "b:2";
         configuration.GetSection("KvStore").GetKvClientOptions().Endpoints.Should().Equal("b:2");
     }

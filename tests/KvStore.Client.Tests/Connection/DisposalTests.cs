@@ -6,7 +6,7 @@ using KvStore.TestServer;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Nothing waits for ever on a disposed client.</summary>
+/// <summary>After a client is disposed, none of its calls may hang.</summary>
 public sealed class DisposalTests
 {
     [Fact]

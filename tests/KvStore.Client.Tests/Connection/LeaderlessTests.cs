@@ -5,7 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Calls to two scripted members, of which one or both have no leader.</summary>
+/// <summary>Tests a client of two fake members, of which one or both have no leader.</summary>
 public sealed class LeaderlessTests : IAsyncLifetime
 {
     private readonly LeaderScript _cutOff = new();
@@ -210,7 +210,8 @@ public sealed class LeaderlessTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// The member admits the second attempt, so its "no leader" error does not prove that the write had no effect.
+    /// The member rejects the first attempt up front for lack of a leader. It accepts the second attempt, which then
+    /// fails with "no leader". That write may have taken effect, so the client must not retry it.
     /// </summary>
     [Fact]
     public async Task Write_AtTheOnlyMember_WaitsThere_AndIsThenNotRepeated()
@@ -224,7 +225,10 @@ public sealed class LeaderlessTests : IAsyncLifetime
         _cutOff.Served.Should().Be(1);
     }
 
-    /// <summary>Sends the first two connections to the member that is cut off.</summary>
+    /// <summary>
+    /// Returns a load balancer that sends the first two connections to the member without a leader, and later
+    /// connections to the healthy member.
+    /// </summary>
     private FaultyLink Balancer() =>
         new(memberPort: 0)
         {

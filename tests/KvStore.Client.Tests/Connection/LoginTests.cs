@@ -6,7 +6,10 @@ using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Shared logins and changing secrets, at a scripted member whose token is its current password.</summary>
+/// <summary>
+/// Tests calls that share a login, and credentials that change while the client runs. The fake member issues its
+/// current password as the token.
+/// </summary>
 public sealed class LoginTests : IAsyncLifetime
 {
     private readonly FakeTimeProvider _time = new();

@@ -5,7 +5,9 @@ using Microsoft.Extensions.Configuration;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Options that can never work fail without a pause, and the error names the endpoint and the cause.</summary>
+/// <summary>
+/// With client options that can never work, a call fails at once, and the error names the endpoint and the cause.
+/// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class MisconfigurationTests(Members members, TlsMembers secured) : IClassFixture<TlsMembers>
@@ -89,7 +91,8 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
     }
 
     /// <summary>
-    /// FailsFast is off, as in kvctl. The five seconds allow backoffs of 0.25 s, 0.5 s and then at least 1 s.
+    /// With FailsFast off, as in kvctl, the client keeps reconnecting after its certificate is refused. The call
+    /// timeout of 5 s allows backoffs of 0.25 s, 0.5 s and then at least 1 s.
     /// </summary>
     [Theory]
     [InlineData(Members.Ours, null)]

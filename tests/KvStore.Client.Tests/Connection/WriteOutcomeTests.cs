@@ -6,7 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// A write fails with another code than Unavailable or DeadlineExceeded only if it certainly changed nothing.
+/// A failed write that may have taken effect must report Unavailable or DeadlineExceeded. Every other status code
+/// promises that the write changed nothing.
 /// </summary>
 public sealed class WriteOutcomeTests
 {

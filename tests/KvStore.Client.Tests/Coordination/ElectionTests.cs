@@ -49,8 +49,8 @@ public sealed class ElectionTests(Members members)
     }
 
     /// <summary>
-    /// The client and the server's Election service share one queue. On etcd, that service runs the code of etcd's Go
-    /// client.
+    /// The client and the server's Election service put their candidates into the same queue of keys. On etcd, that
+    /// service runs the code of etcd's Go client.
     /// </summary>
     [Theory]
     [MemberData(nameof(Both))]

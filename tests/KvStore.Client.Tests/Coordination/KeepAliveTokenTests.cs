@@ -19,7 +19,9 @@ public sealed class KeepAliveTokenTests
     /// <summary>The time to live of the lease, in seconds.</summary>
     private int _seconds = 1;
 
-    /// <summary>Completed by a renewal with a second token.</summary>
+    /// <summary>
+    /// Completes when the fake member receives a lease keep-alive with the client's second auth token.
+    /// </summary>
     private readonly TaskCompletionSource _renewedAnew = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     [Fact]

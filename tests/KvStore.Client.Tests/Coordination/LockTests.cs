@@ -90,8 +90,8 @@ public sealed class LockTests(Members members)
     public async Task Lock_WhoseSessionIsLost_GoesToTheNextWaiter(string which)
     {
         using var scratch = new Scratch(members, which);
-        // The sessions to be lost have short TTLs, because a session notices a revoked lease only at its next renewal,
-        // after a third of the TTL.
+        // The sessions whose leases the test revokes have short TTLs, because a session notices a revoked lease only at
+        // its next renewal, after a third of the TTL.
         await using var first = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(6));
         await using var held = await first.LockAsync("door", Limits.Patient());
         await using var second = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(60));
@@ -112,8 +112,8 @@ public sealed class LockTests(Members members)
     }
 
     /// <summary>
-    /// The session would notice the revocation only at its next renewal. So the waiter must check that its key still
-    /// exists, or the lock could have two holders.
+    /// A waiter's lease is revoked, which its session would notice only at its next renewal. So the waiter must check
+    /// that its key still exists, or the lock could have two holders.
     /// </summary>
     [Theory]
     [MemberData(nameof(Both))]

@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// Tests on KvStore and etcd how a lock or a leadership is lost or blocked. The sessions last an hour, so that no
-/// renewal can report the loss.
+/// Tests on KvStore and etcd how a lock or a leadership is lost or blocked. The sessions last an hour, so that no lease
+/// renewal happens during a test and reveals the loss.
 /// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
@@ -90,7 +90,8 @@ public sealed class LostTests(Members members)
         held.Lost.IsCancellationRequested.Should().BeFalse();
 
         await root.Auth.UserRevokeRoleAsync(new AuthUserRevokeRoleRequest { Name = "user", Role = "owner" });
-        // A broken connection makes the holder read its key now, and not after a third of the hour.
+        // Resets the connection, which makes the lock's holder read its key again now. Otherwise it would do so only
+        // after 20 minutes, a third of the session's TTL.
         link.Set(LinkFault.Resets);
         link.Set(LinkFault.None);
         await Until.TrueAsync(() => held.Lost.IsCancellationRequested);

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Tests the queues of locks and elections after permanent errors.</summary>
+/// <summary>
+/// Tests the keys with which sessions queue for locks and elections, after errors that a retry cannot fix.
+/// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class SessionQueueTests(Members members)
@@ -28,7 +30,8 @@ public sealed class SessionQueueTests(Members members)
     }
 
     /// <summary>
-    /// After a restore, the session's next lock key can have a lower revision than the key that it released.
+    /// After the cluster is restored from a backup, a session's next lock key can have a lower revision than the key
+    /// that it released.
     /// </summary>
     [Fact]
     public void Place_ThatIsTaken_AllowsNoDeletion_AlsoOfALowerRevision()

@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>A session whose renewals are all slow, as over a distant link, at a scripted member.</summary>
+/// <summary>
+/// Tests a session against a fake member that answers every lease renewal slowly, as over a distant link.
+/// </summary>
 public sealed class SlowRenewalTests
 {
     private const int TimeToLiveSeconds = 12;
@@ -44,7 +46,8 @@ public sealed class SlowRenewalTests
             _answers.Writer.TryWrite(new LeaseKeepAliveResponse { TTL = TimeToLiveSeconds });
         }
 
-        // A session pauses for a period after an answer, and briefly after a failed renewal.
+        // Recognizes the timers on which a session waits between lease renewals: a third of the TTL after a success,
+        // and ResumePause after a failure.
         bool IsPauseOfSession(CreatedTimer timer) =>
             timer.IsDelay && (timer.DueTime == _period || timer.DueTime == options.ResumePause);
     }

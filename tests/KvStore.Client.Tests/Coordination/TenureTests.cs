@@ -9,7 +9,10 @@ using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Losses of a lock that no event reports, at a scripted member that renews every lease.</summary>
+/// <summary>
+/// Tests that a holder notices the loss of its lock even if no watch event reports it, as after a compaction or a
+/// restore. The fake member renews every lease.
+/// </summary>
 public sealed class TenureTests : IAsyncLifetime
 {
     private const int TimeToLiveSeconds = 3600;
@@ -21,7 +24,9 @@ public sealed class TenureTests : IAsyncLifetime
         Lease = 7,
     };
 
-    /// <summary>Each item ends one watch: true as compacted, false with a broken stream.</summary>
+    /// <summary>
+    /// Each item makes the fake member end one watch: true cancels it as compacted, and false breaks its stream.
+    /// </summary>
     private readonly Channel<bool> _interruptions = Channel.CreateUnbounded<bool>();
     private ScriptedMember _member = null!;
     private volatile KeyValue[] _queue = [_own];

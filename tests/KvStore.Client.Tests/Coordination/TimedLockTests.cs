@@ -60,7 +60,8 @@ public sealed class TimedLockTests(Members members)
         using var cancellation = new CancellationTokenSource();
         var patient = client.TryLockAsync("lock", _hour, _hour);
         var cancelled = client.TryLockAsync("lock", _hour, _hour, cancellation.Token);
-        // Each call enters the lock's queue twice: first for an attempt without waiting, and then to wait.
+        // Waits for four puts of lock keys, after which both TryLockAsync calls are waiting. Each call puts a key
+        // twice: first for an attempt without waiting, and then to wait.
         await client
             .Watch.WatchAsync(
                 _queue,

@@ -39,7 +39,8 @@ public sealed class PageProgramTests(OneMember member)
     }
 
     /// <summary>
-    /// Puts the statements into a method. They begin after the first empty line, and end before the first type.
+    /// Wraps the top-level statements of a sample program in a method. They begin after the program's first empty line,
+    /// and end before its first type declaration.
     /// </summary>
     private static string Wrapped(string code, int number)
     {

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// The code that documents show is compiled and run: it is code of the examples, or a program of
-/// <see cref="PageProgramTests"/>.
+/// Every C# block in the client's documentation must be compiled and run by a test. So it must occur in the Examples
+/// folder, or in a program of <see cref="PageProgramTests"/>.
 /// </summary>
 public sealed partial class ShownCodeTests
 {

@@ -60,8 +60,9 @@ public sealed class ConfigurationFailureTests
     }
 
     /// <summary>
-    /// The fake clock advances only by the client's backoffs. Each election refuses seven streams, which takes under 4
-    /// s. All elections together take over 10 s.
+    /// The provider reports a watch that is down for 10 s. In each simulated election, the member refuses seven watch
+    /// streams, which takes under 4 s. Only all elections together exceed 10 s. The fake clock advances only by the
+    /// client's backoffs.
     /// </summary>
     [Fact]
     public async Task LeaderChanges_AreNotReported_ButALongTimeWithoutALeaderIs()
@@ -94,8 +95,8 @@ public sealed class ConfigurationFailureTests
     }
 
     /// <summary>
-    /// The member sends revision 6 to the first watch while it answers the reload, with revision 5 or, as after a
-    /// restore, 2.
+    /// A reload of the configuration races with a watch event. The fake member sends revision 6 to the old watch, and
+    /// then answers the reload with an older revision: 5, or 2 as after a restore.
     /// </summary>
     [Theory]
     [InlineData(5)]
@@ -157,8 +158,8 @@ public sealed class ConfigurationFailureTests
     }
 
     /// <summary>
-    /// The first watch delivers revision 9. Later watches are refused until the provider reads the keys again, and that
-    /// read returns the given revision.
+    /// The configuration provider sees revision 9, and then its watches are refused until it reads all keys again. It
+    /// must report a failure if that read returns a revision below 9.
     /// </summary>
     [Theory]
     [InlineData(7, 1)]

@@ -31,7 +31,7 @@ public sealed class ConfigurationTests(Members members)
             .Then(Operation.Put("app/Logging/LogLevel/Default", "Debug"), Operation.Put("app/Name", "x"))
             .CommitAsync();
         await reloads.NextAsync();
-        // A transaction is seen as a whole.
+        // The configuration shows both changes of the transaction at once.
         (root["Logging:LogLevel:Default"], root["name"]).Should().Be(("Debug", "x"));
         await scratch.Client.Kv.DeleteAsync("app/Name");
         await reloads.NextAsync();

@@ -60,8 +60,8 @@ public sealed class OptionsTests(Members members)
                 ConnectTimeout = Timeouts.Usual,
             }
         );
-        // A first call shows the client that the connection is refused, so the short LoadTimeout is enough on any
-        // machine.
+        // This call makes the client learn beforehand that its connection is refused. So the load below can name that
+        // cause within its short LoadTimeout, even on a slow machine.
         _ = client.Kv.GetAsync("key");
         await log.UntilAsync("refused");
         using var provider = new KvStoreConfigurationProvider(

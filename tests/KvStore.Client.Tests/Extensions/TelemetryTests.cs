@@ -124,7 +124,8 @@ public sealed class TelemetryTests : IDisposable
     }
 
     /// <summary>
-    /// A watch that nobody reads keeps the broken connection from being closed, so the endpoint looks connected.
+    /// The test opens a watch and never reads it. That keeps the client from closing its connection after the server
+    /// stops, so the endpoint still looks connected.
     /// </summary>
     [Fact]
     public async Task Attempt_ThatWasNeverSent_IsNotMeasured()
@@ -183,7 +184,7 @@ public sealed class TelemetryTests : IDisposable
         return services;
     }
 
-    // Other tests make calls at the same time, so only the children of one span count.
+    // Other tests make calls at the same time, so the listener collects only the tracing spans under the given parent.
     private static ActivityListener Listen(Activity parent, List<Activity> spans)
     {
         var listener = new ActivityListener

@@ -5,7 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// One caller of <see cref="FaultyLinkTests"/>. Each method is one step, and records the client's results in the model.
+/// A simulated user of the client in <see cref="FaultyLinkTests"/>. Each method performs one operation, such as a write
+/// or a lock, and records the results in <c>FaultModel</c> for the final check.
 /// </summary>
 internal sealed class FaultCaller(KvClient client, FaultModel model, string name, int seed)
 {
@@ -17,7 +18,10 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
     private string? _stored;
     private int _keys;
 
-    /// <summary>Repeats a step at a slow pace. An outage or a cancellation ends only the step.</summary>
+    /// <summary>
+    /// Repeats an operation every 100 to 150 ms until <c>stop</c> is cancelled. The loop continues after an operation
+    /// that is cancelled or meets an outage.
+    /// </summary>
     public async Task RunAsync(Func<FaultCaller, Task> step, CancellationToken stop)
     {
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(100 + _random.Next(50)));
@@ -91,7 +95,8 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
     }
 
     /// <summary>
-    /// The session lives as long as the test, so a key that it leaves behind blocks the queue for good.
+    /// Acquires and releases a lock. The session lives as long as the test, so a lock key that the client failed to
+    /// delete would block the other callers forever.
     /// </summary>
     public async Task LockAsync(Session session)
     {
@@ -118,7 +123,9 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
         (await client.ObserveLeaderAsync(Queues + "election").FirstAsync())!.Value.ToString().Should().Be(second);
     }
 
-    /// <summary>A short watch from now or from the past, which asks for progress.</summary>
+    /// <summary>
+    /// Watches for up to a second, from the current or an earlier revision, and requests a progress notification.
+    /// </summary>
     public async Task WatchAsync()
     {
         var from = _random.Next(2) == 0 ? Revision.Zero : _acknowledged;
@@ -176,8 +183,8 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
     }
 
     /// <summary>
-    /// Cancels a fifth of the steps while their first request is in flight. The other steps get a timeout that outlasts
-    /// any fault.
+    /// Returns a timeout of a few milliseconds for a fifth of the operations, to cancel them while their first request
+    /// is in flight. The other operations get a timeout that outlasts any injected fault.
     /// </summary>
     private CancellationTokenSource RandomTimeout() => new(_random.Next(5) == 0 ? _random.Next(1, 6) : 5_000);
 }

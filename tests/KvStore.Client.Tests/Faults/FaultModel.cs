@@ -27,8 +27,8 @@ internal sealed class FaultModel
     public void Count(string what) => _counts.AddOrUpdate(what, 1, static (_, count) => count + 1);
 
     /// <summary>
-    /// Runs a write whose change is unique, and classifies its outcome as the manual's example does. Returns the
-    /// revision, or null if the write was not acknowledged.
+    /// Runs a write, and classifies it as done, not done or unknown, as the manual's example does. No other write may
+    /// make the same change. Returns the revision, or null if the write was not acknowledged.
     /// </summary>
     public async Task<Revision?> WriteAsync(Change change, Func<Task<Revision>> write)
     {
@@ -106,7 +106,7 @@ internal sealed class FaultModel
             .Should()
             .BeEmpty();
 
-        // Each write changes one watched key, so each revision is there once.
+        // Each write changes one watched key, so each revision occurs only once in this list.
         var revisions = history.ConvertAll(static entry => entry.At.Value);
         foreach (var watch in _watches)
         {

@@ -102,7 +102,10 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>Runs the callers under each fault twice, and until every kind of outcome has occurred.</summary>
+    /// <summary>
+    /// Runs concurrent client operations while it injects faults into the links. Continues until each fault was
+    /// injected twice, and every kind of outcome has occurred.
+    /// </summary>
     private async Task DisturbAsync(FaultyLink[] links, KvClient client, Session[] sessions)
     {
         Func<FaultCaller, Task>[] steps =

@@ -9,8 +9,8 @@ namespace KvStore.Client.Tests;
 public sealed class FrozenMemberTests(ITestOutputHelper output)
 {
     /// <summary>
-    /// The leader is frozen, which is the worst case. Six waiters and twelve reads make sure that some are at that
-    /// member.
+    /// The leader is frozen, which is the worst case. With six waiting locks and twelve reads, some of the calls are
+    /// sure to go to the frozen member.
     /// </summary>
     [Theory]
     [InlineData(Members.Ours)]

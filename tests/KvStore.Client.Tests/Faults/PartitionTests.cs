@@ -9,8 +9,8 @@ namespace KvStore.Client.Tests;
 
 /// <summary>
 /// A member is cut off from its peers, but still accepts clients. No call that begins five seconds later may fail, and
-/// no session of ten seconds may be lost. With KVSTORE_PARTITION_SECONDS, each cut lasts that long, and each of etcd's
-/// members is cut off too. These limits are in real time, so the tests need a quiet machine.
+/// no session with a TTL of ten seconds may be lost. With KVSTORE_PARTITION_SECONDS, each partition lasts that long,
+/// and each of etcd's members is cut off too. These limits are in real time, so the tests need a quiet machine.
 /// </summary>
 [Trait("Tier", "e2e")]
 [Trait("Machine", "quiet")]
@@ -141,10 +141,10 @@ public sealed class PartitionTests(ITestOutputHelper output) : IDisposable
     private static async Task CutOffAsync(ProcessCluster cluster, int member, KvClient client)
     {
         var key = $"seen-{member}";
-        // This client logs in before the cut, because the member can check no password during it.
+        // This client logs in before the member is partitioned from its peers, because a login needs a quorum.
         using var direct = new KvClient(client.Options with { Endpoints = [cluster.Endpoints[member]] });
         await direct.Kv.GetAsync(key);
-        // Four watches use four streams, so that the member is likely to have one of them.
+        // Four watches use four streams, so one of them probably goes to the member that will be partitioned.
         var watches = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => client.Watch.StartAsync(key)));
         cluster.CutOff(cluster.Members[member]);
         var clock = Stopwatch.StartNew();

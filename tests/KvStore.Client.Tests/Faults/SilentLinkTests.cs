@@ -40,7 +40,9 @@ public sealed class SilentLinkTests(Members members)
         await Until.TrueAsync(async () => await scratch.Client.Kv.GetAsync("key") is not null);
     }
 
-    /// <summary>The open connection is frozen, while a new one works.</summary>
+    /// <summary>
+    /// The client's open connection stops carrying data without being closed. New connections still work.
+    /// </summary>
     [Theory]
     [InlineData("read")]
     [InlineData("log-in")]
@@ -59,7 +61,8 @@ public sealed class SilentLinkTests(Members members)
         );
         using var direct = members.Connect(Members.Ours);
         var lease = await direct.Lease.GrantAsync(_hour);
-        // The client logs in only before its first call, so the connection is made by a stream without a token.
+        // Opens the connection with a raw stream that needs no token. An ordinary call would already log in, but the
+        // login must happen only after the connection is frozen.
         using var opening = client.Sender.Duplex<WatchRequest, WatchResponse>(
             GrpcPaths.Watch,
             WatchResponse.Parser,
@@ -188,8 +191,8 @@ public sealed class SilentLinkTests(Members members)
     }
 
     /// <summary>
-    /// Runs a call whose first attempt is held in the link until the test ends the fault. The retry uses a new
-    /// connection.
+    /// Runs a call whose first attempt is held in the faulty network link until the test ends the fault. The retry uses
+    /// a new connection.
     /// </summary>
     private static async Task<T> WithLateFirstAttemptAsync<T>(FaultyLink link, Func<Task<T>> call)
     {

@@ -5,7 +5,9 @@ using NSubstitute.ExceptionExtensions;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>What a put with a time to live does with its lease after a failure, on a mock of the client.</summary>
+/// <summary>
+/// Tests whether a failed put with a TTL is retried, and whether its lease is revoked. The client is a mock.
+/// </summary>
 public sealed class ExpiringPutFailureTests
 {
     private readonly IKvClient _client = Substitute.For<IKvClient>();

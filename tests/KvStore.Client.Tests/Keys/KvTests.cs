@@ -124,7 +124,7 @@ public sealed class KvTests(Members members)
         KeyRange.All.Contains(new byte[] { 0 }).Should().BeTrue();
         KeyRange.From("b").Contains("z").Should().BeTrue();
         KeyRange.One("b").Contains("bb").Should().BeFalse();
-        // 0xff has no successor: the prefix ends with the key space.
+        // No byte follows 0xff, so the range of this prefix extends to the end of the key space.
         KeyRange.Prefix(new byte[] { 0xff }).End.Should().Equal(KeyRanges.FromKey);
     }
 }

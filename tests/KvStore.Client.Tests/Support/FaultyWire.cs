@@ -109,7 +109,7 @@ internal sealed class FaultyWire : IAsyncDisposable
         }
         catch (Exception ended) when (ended is IOException or OperationCanceledException or ObjectDisposedException)
         {
-            // One end of the wire is gone, so the other is cut, too.
+            // One side has closed its connection, so the relay closes the other connection too.
         }
     }
 }

@@ -23,17 +23,19 @@ internal sealed class LeaderScript
 
     public bool HoldsReads { get; set; }
 
-    /// <summary>If set, calls fail with this status after the member has admitted them.</summary>
+    /// <summary>If set, calls that pass the fake member's check for a leader then fail with this status.</summary>
     public GrpcStatus? Failure { get; set; }
 
     public int Served => Volatile.Read(ref _served);
 
     public int Refused => Volatile.Read(ref _refused);
 
-    /// <summary>The renewal streams that have arrived, whether admitted or not.</summary>
+    /// <summary>
+    /// The number of lease keep-alive streams that the fake member has received, including those that it refused.
+    /// </summary>
     public int Renewals => Volatile.Read(ref _renewals);
 
-    /// <summary>The logins that have arrived, whether admitted or not.</summary>
+    /// <summary>The number of logins that the fake member has received, including those that it refused.</summary>
     public int Logins => Volatile.Read(ref _logins);
 
     public void Script(ServerServiceDefinition.Builder service) =>

@@ -11,7 +11,7 @@ public sealed class TlsMembers : IAsyncLifetime
     private readonly TestFolder _folder = new();
     private readonly Dictionary<string, ServerProcess> _running = new(StringComparer.Ordinal);
 
-    /// <summary>Settings that both members accept.</summary>
+    /// <summary>The client's TLS settings that both the KvStore member and the etcd member accept.</summary>
     public TlsClientOptions Accepted =>
         new()
         {

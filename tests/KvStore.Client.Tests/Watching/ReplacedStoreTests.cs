@@ -98,8 +98,8 @@ public sealed class ReplacedStoreTests
     }
 
     /// <summary>
-    /// The member confirms each watch at revision 3. The first read returns revision 9, and later reads return
-    /// <c>current</c>.
+    /// The client reads at revision 9, and then the fake member confirms a watch at revision 3. A second read returns
+    /// <c>current</c>: 9 means that the member merely lags, and 3 that the store was replaced.
     /// </summary>
     [Theory]
     [InlineData(9, false)]

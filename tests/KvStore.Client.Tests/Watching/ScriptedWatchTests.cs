@@ -49,8 +49,8 @@ public sealed class ScriptedWatchTests
     }
 
     /// <summary>
-    /// Checks the start revision of a resumed watch: after only the confirmation, after events, and after a progress
-    /// notification.
+    /// Checks the revision from which a watch resumes if its stream ends right after the watch is created, after
+    /// events, or after a progress notification.
     /// </summary>
     [Fact]
     public async Task Resumption_BeginsBehindWhatWasSeenOrPromised()
@@ -59,7 +59,7 @@ public sealed class ScriptedWatchTests
         await using var member = await ScriptedMember.StartAsync(service =>
             service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
             {
-                // Only with this header does a member without a leader end the stream, as in case 3 below.
+                // A member that loses its leader ends a watch stream only if the client has sent this header.
                 call.RequestHeaders.GetValue("hasleader").Should().Be("true");
                 starts.Add((await CreateAsync(requests, responses, revision: 10)).StartRevision);
                 switch (starts.Count)

@@ -11,7 +11,10 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class SharedStreamTests(Members members)
 {
-    /// <summary>There are more watches than streams, so that each stream carries several watches.</summary>
+    /// <summary>
+    /// The number of watches that a test opens. It exceeds the client's number of streams, so that watches share
+    /// streams.
+    /// </summary>
     private const int Neighbours = 12;
 
     public static TheoryData<string> Both => Members.Both;
@@ -143,9 +146,10 @@ public sealed class SharedStreamTests(Members members)
     }
 
     /// <summary>
-    /// Each token serves one round of watches. The member confirms at revision 5, reports progress up to 50, and sends
-    /// an event to each watch that continues from there. So a watch that changes streams without asking for progress
-    /// gets no event, as if it had met a compaction.
+    /// The auth token expires after each round of new watches, so the client opens new streams and moves the old
+    /// watches to them. The fake member confirms watches at revision 5, reports progress up to 50, and sends an event
+    /// only to watches that resume from there. So a watch must request progress before it moves, as it must to survive
+    /// a compaction.
     /// </summary>
     [Fact]
     public async Task LastingWatches_OfManyTokens_MoveToFewStreams()

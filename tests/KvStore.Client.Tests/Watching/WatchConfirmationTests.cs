@@ -6,14 +6,16 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Each watch of a shared stream gets its own confirmation, in whichever order they come.</summary>
+/// <summary>
+/// Watches that share a stream must each get their own "created" response, in whichever order these arrive.
+/// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class WatchConfirmationTests(Members members)
 {
     /// <summary>
-    /// The proxy confirms a watch at once if another client watches the same key, and otherwise only after the member
-    /// has answered. So the confirmations arrive out of order.
+    /// etcd's gRPC proxy confirms a watch at once if another client watches the same key, and otherwise only after the
+    /// member has answered. So the confirmations arrive out of order.
     /// </summary>
     [Fact]
     public async Task Watches_BehindEtcdsProxy_GetTheirOwnEvents()
@@ -116,8 +118,8 @@ public sealed class WatchConfirmationTests(Members members)
     }
 
     /// <summary>
-    /// etcd's proxy echoes the start revision in its confirmation. If the client trusted that revision, the next member
-    /// would seem to have lost data.
+    /// etcd's gRPC proxy echoes a watch's start revision in the "created" response. If the client took that for the
+    /// store's revision, the next member that it connects to would seem to have lost data.
     /// </summary>
     [Fact]
     public void Confirmation_ThatRepeatsTheStart_DoesNotProveThatRevision()
