@@ -2,7 +2,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>What the package's and the chart's backup scripts leave when the check of their snapshot fails.</summary>
+/// <summary>
+/// Tests which files the backup scripts of the Linux package and the Helm chart leave when they fail to verify a new
+/// snapshot.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BackupScriptTests(OneMember member) : IDisposable
 {
@@ -42,7 +45,9 @@ public sealed class BackupScriptTests(OneMember member) : IDisposable
         Files().Should().Equal("1.db");
     }
 
-    /// <summary>The scripts recognize damage by kvctl's error messages, so this test uses the real messages.</summary>
+    /// <summary>
+    /// The backup scripts recognize a damaged snapshot by kvctl's error messages, so this test uses the real messages.
+    /// </summary>
     [Fact]
     public async Task Check_ThatFindsDamage_DeletesTheSnapshot()
     {

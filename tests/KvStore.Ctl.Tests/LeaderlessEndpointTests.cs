@@ -8,8 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// Commands with two endpoints, of which one has no leader. A command begins at a random endpoint, so each runs eight
-/// times.
+/// Tests kvctl with two endpoints, of which one has no leader. kvctl tries a random endpoint first, so each command
+/// runs eight times.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LeaderlessEndpointTests(OneMember sound)
@@ -67,7 +67,10 @@ public sealed class LeaderlessEndpointTests(OneMember sound)
         }
     }
 
-    /// <summary>A member that has just lost its leader still takes calls, because it expects an election.</summary>
+    /// <summary>
+    /// Returns true once the member refuses calls that require a leader. Just after losing its leader it still accepts
+    /// them, because it expects an election.
+    /// </summary>
     private static async Task<bool> RefusesCallsAsync(ServerProcess member)
     {
         using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions());

@@ -15,12 +15,15 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     private const string Usual = $"{Open},{Slow}";
 
     /// <summary>
-    /// This many thousand keys need 1.1 times the key memory of a 64 MiB budget. Such a member still applies entries,
-    /// so it always publishes its name and becomes ready.
+    /// A number of keys, in thousands, that needs 1.1 times the memory that a member with a 64 MiB budget has for keys.
+    /// Such a member still applies log entries, so it always publishes its name and becomes ready.
     /// </summary>
     private const int ThousandsTooManyToServe = 34;
 
-    /// <summary>This many thousand keys need 1.5 times the key memory of a 64 MiB budget.</summary>
+    /// <summary>
+    /// A number of keys, in thousands, that needs 1.5 times the memory that a member with a 64 MiB budget has for keys.
+    /// A read replica then stops applying log entries.
+    /// </summary>
     private const int ThousandsTooManyToFollow = 45;
 
     private readonly TestFolder _folder = new();
@@ -160,8 +163,8 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         for (var batch = 0; (await small.Maintenance.StatusAsync()).Errors.Count == 0; batch++)
         {
             await FillAsync(client, thousands: 1, first: batch);
-            // Waits for the replica after each batch, so that it reports being full before it is too full to apply
-            // entries.
+            // Lets the read replica catch up after each batch of keys. So it reports its lack of memory before it has
+            // too many keys to apply further log entries.
             var written = (await client.Maintenance.StatusAsync()).RaftAppliedIndex;
             while (
                 (await small.Maintenance.StatusAsync()).RaftAppliedIndex < written
@@ -186,8 +189,9 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Large values follow the replica's addition in the log, so the replica stops before it has caught up. If a slow
-    /// machine delays its memory check, the replica may become ready first.
+    /// The read replica has too little memory for the keys. The test writes large values before it starts the replica,
+    /// so that the replica stops applying entries before it has caught up. If a slow machine delays its memory check,
+    /// the replica may become ready first.
     /// </summary>
     [Fact]
     public async Task Replica_ThatIsTooFullToFollow_Returns_WhenTheKeysAreCompactedAway()
@@ -214,8 +218,8 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// The test writes the marker file member/differs itself. <c>MemberComparisonTests</c> covers how a real difference
-    /// is found.
+    /// The file member/differs records that a replica's data differed from the cluster's. The test writes it directly.
+    /// <c>MemberComparisonTests</c> covers how a real difference is found.
     /// </summary>
     [Fact]
     public async Task Replica_WhoseDataDiffered_DoesNotServeAfterARestart()

@@ -4,7 +4,8 @@ using KvStore.Protocol.Memberships;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// How `member replace` finds the old member, also after the cluster has removed it and so has forgotten its name.
+/// Tests how `kvctl member replace` finds the old member, also after the cluster has removed it and so has forgotten
+/// its name.
 /// </summary>
 public sealed class ReplacementStateTests
 {

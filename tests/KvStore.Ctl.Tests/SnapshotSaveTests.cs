@@ -16,7 +16,10 @@ public sealed class SnapshotSaveTests(OneMember member)
         events.Take().Should().Equal("rename to saved.db", "open .");
     }
 
-    /// <summary>The command has no time limit, and backup scripts go on to the next member when it fails.</summary>
+    /// <summary>
+    /// `snapshot save` has no timeout, so it must not wait for a member that is down. Backup scripts rely on the
+    /// failure to try the next member.
+    /// </summary>
     [Fact]
     public async Task Member_ThatIsDown_FailsTheCommand()
     {

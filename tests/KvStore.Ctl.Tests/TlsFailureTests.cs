@@ -7,7 +7,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// What kvctl and the member say when TLS fails. The member requires TLS 1.3 and client certificates.
+/// Tests the messages of kvctl and the member when TLS fails. The member requires TLS 1.3 and client certificates.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFixture<TlsFailureTests.TlsMember>
@@ -134,8 +134,8 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
     }
 
     /// <summary>
-    /// The command always runs until its time limit. So the limit is short, and is raised if the machine was too slow
-    /// for one handshake.
+    /// Reruns a failing command until its standard error contains the text. Each run lasts until its timeout, so the
+    /// timeout starts short, and doubles if the machine was too slow for one TLS handshake.
     /// </summary>
     private static async Task<string> UntilErrorsHaveAsync(string text, params string[] words)
     {

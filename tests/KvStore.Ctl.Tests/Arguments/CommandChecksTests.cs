@@ -2,7 +2,10 @@ using System.CommandLine;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>No endpoint is given, so a command that passes the checks ends with exit code 2.</summary>
+/// <summary>
+/// Tests the checks of flags and arguments that kvctl makes before it connects. No endpoint is given, so a command that
+/// passes these checks ends with exit code 2 (bad connection).
+/// </summary>
 public sealed class CommandChecksTests
 {
     [Fact]

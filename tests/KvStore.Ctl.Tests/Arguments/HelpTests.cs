@@ -7,7 +7,10 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed partial class HelpTests
 {
-    /// <summary>Without this minimum, a comparison that found no commands would pass (C18).</summary>
+    /// <summary>
+    /// The minimum number of commands to be found in etcdctl's help. Without it, the test would pass if it parsed no
+    /// commands at all (C18 in failures.md).
+    /// </summary>
     private const int CommandsMin = 50;
 
     [Fact]

@@ -39,7 +39,7 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
         lines[7..].Should().Equal(passed ? "PASS" : "FAIL", "");
         run.Errors.Should().Be("");
         (await CountAsync("/etcdctl-check-perf/")).Should().Be("0");
-        // The check compacted at the revision of its delete, so earlier revisions are gone.
+        // `check perf` deleted its keys and compacted at that revision, so earlier revisions are gone.
         var old = new CtlRun();
         (await old.RunAtAsync(member.Endpoint, "get", "a", "--rev", "1")).Should().Be(1);
         old.Errors.Should().Be("Error: etcdserver: mvcc: required revision has been compacted\n");

@@ -30,7 +30,8 @@ public sealed class CompletionTests
     }
 
     /// <summary>
-    /// A bash without startup files sources the script, and calls the completion function as the Tab key would.
+    /// A bash without startup files sources kvctl's completion script, and calls the completion function as the Tab key
+    /// would.
     /// </summary>
     [Theory]
     [InlineData("snapshot restore --da", "--data-dir")]
@@ -53,7 +54,7 @@ public sealed class CompletionTests
         result.Should().Be(new ProcessResult(0, $"complete -o default -F _kvctl kvctl\n{expected}\n", ""));
     }
 
-    /// <summary>In the rows, "|" marks where bash splits a word for completion.</summary>
+    /// <summary>In the test data, "|" marks where bash splits a word for completion.</summary>
     [Theory]
     [InlineData("--endpoints 127.0.0.1|:|2379 member li", "list")]
     [InlineData("--endpoints|=|http|:|//a|:|1,b|:|2 member li", "list")]
@@ -81,7 +82,7 @@ public sealed class CompletionTests
         result.Should().Be(new ProcessResult(0, expected + "\n", ""));
     }
 
-    /// <summary>The program is on the PATH only under the name of a link.</summary>
+    /// <summary>The PATH holds only a symbolic link to kvctl, which may have another name, such as etcdctl.</summary>
     [Theory]
     [InlineData("etcdctl", "etcdctl")]
     [InlineData("kv-prod", "~/kv-prod")]

@@ -48,8 +48,8 @@ public sealed class ConsoleScanTests(OneMember member)
     }
 
     /// <summary>
-    /// Includes two folders that the Top RPC cannot measure: a name that begins with the delimiter, and a prefix of 255
-    /// bytes or more.
+    /// The console gets the sizes of key folders from the server's Top RPC, or by reading the keys. Two folders here
+    /// need reading: one whose name begins with the delimiter, and one whose prefix has 255 bytes or more.
     /// </summary>
     [Fact]
     public async Task Sizes_FromTopAndFromReading_AreThoseOfKeysAndValues()

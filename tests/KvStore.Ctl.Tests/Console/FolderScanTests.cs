@@ -6,8 +6,9 @@ namespace KvStore.Ctl.Tests;
 public sealed class FolderScanTests
 {
     /// <summary>
-    /// Scans random keys with random delimiters and permissions, and compares with a model that groups all keys.
-    /// Overstated key counts make the scan guess ranges.
+    /// Lists folders of random keys, with random delimiters and permissions, and compares with a model that groups all
+    /// keys. The fake store can overstate its key counts, which makes the scan use the short ranges that it uses for
+    /// large folders.
     /// </summary>
     [Fact]
     public async Task Pages_HaveEveryReadableChildOnce()
@@ -52,8 +53,9 @@ public sealed class FolderScanTests
     }
 
     /// <summary>
-    /// etcd visits all keys of each range. Without guessed ranges, a page of a thousand folders would visit 95 million
-    /// keys.
+    /// etcd visits all keys of a requested range to count them, whatever the limit. So the scan asks for short ranges
+    /// in which it expects the next subfolder. Otherwise, one page of a listing of a thousand subfolders would visit 95
+    /// million keys.
     /// </summary>
     [Theory]
     [InlineData("000000", 100, 1)]
@@ -83,8 +85,8 @@ public sealed class FolderScanTests
     }
 
     /// <summary>
-    /// If the page were incomplete, the console's tree would offer more rows after an only child instead of expanding
-    /// that child.
+    /// The console's key tree expands a folder's only child automatically. If a slow cluster cut the listing short, the
+    /// tree would offer to load more rows instead.
     /// </summary>
     [Fact]
     public async Task Page_OfOneChild_IsCompleteHoweverSlowTheClusterIs()

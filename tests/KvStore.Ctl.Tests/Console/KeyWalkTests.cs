@@ -17,8 +17,8 @@ public sealed class KeyWalkTests : IDisposable
     public void Dispose() => _pace.Dispose();
 
     /// <summary>
-    /// Walks random keys and ranges, and compares with a model that filters all keys. Overstated key counts make the
-    /// walk narrow its ranges.
+    /// Reads random ranges of random keys in batches, and compares with a model that filters all keys. The fake store
+    /// can overstate its key counts, which makes <c>KeyWalk</c> narrow its requests as it does for a large store.
     /// </summary>
     [Fact]
     public async Task Walk_HasEveryKeyOfItsRangesOnce()
@@ -51,8 +51,8 @@ public sealed class KeyWalkTests : IDisposable
     }
 
     /// <summary>
-    /// etcd visits all keys of each range. If every call asked for all remaining keys, etcd would visit 500 million
-    /// keys.
+    /// etcd visits all keys of a requested range to count them, whatever the limit. If every call asked for all
+    /// remaining keys, etcd would visit 500 million keys.
     /// </summary>
     [Theory]
     [InlineData("000000")]
@@ -97,7 +97,8 @@ public sealed class KeyWalkTests : IDisposable
         second.IsCompleted.Should().BeFalse();
         _time.Advance(TimeSpan.FromMilliseconds(300));
         answer.SetResult(Stopwatch.GetTimestamp());
-        // The system's timers count in coarser steps than the stopwatch.
+        // The pause should last 300 ms. The test allows 20 ms less, because the system's timers are coarser than the
+        // stopwatch.
         Stopwatch
             .GetElapsedTime((await first).Answer, (await second).Answer)
             .Should()

@@ -5,7 +5,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Answers ranges from keys in order, and counts the keys that etcd would visit for them.</summary>
+/// <summary>
+/// A fake store that answers range requests from a sorted sequence of keys, and counts the keys that etcd would visit
+/// for these requests.
+/// </summary>
 internal sealed class SortedKeys(int count, Func<int, string> keyAt)
 {
     private readonly FakeTimeWithRealTimers _time = new();

@@ -7,8 +7,8 @@ using static KvStore.Ctl.Tests.Consultation;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// A new member gets its snapshot over a slow link, which then breaks. Every tool that an operator uses must show both
-/// states.
+/// A new member gets its snapshot over a slow link, which then breaks. Every tool that an operator uses must show first
+/// the slow transfer, and then the failure.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CatchingUpTests : IDisposable
@@ -92,7 +92,7 @@ public sealed class CatchingUpTests : IDisposable
         console["catchUp"]!["text"]!.ToString().Should().MatchRegex($"^is catching up: {Figures}");
         console["error"]!.ToString().Should().Be("the member serves clients when it has caught up");
 
-        // Both directions are broken, or the new member would reconnect from its side.
+        // Breaks the peer links in both directions. Otherwise the new member would reconnect from its side.
         back.Set(LinkFault.Resets);
         link.Set(LinkFault.Resets);
         var broken = await UntilAsync(["MemberCannotCatchUp"], endpoint, Ignored);

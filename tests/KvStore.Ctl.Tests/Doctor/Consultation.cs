@@ -9,8 +9,8 @@ namespace KvStore.Ctl.Tests;
 internal sealed record Consultation(int ExitCode, string Output)
 {
     /// <summary>
-    /// Groups of findings that tests ignore, because a test machine may be slow or full, and test members run without
-    /// TLS or users. The tests of these findings do not ignore them.
+    /// Groups of `kvctl doctor` findings that tests ignore, because a test machine may be slow or full, and test
+    /// members run without TLS or users. The tests of these findings do not ignore them.
     /// </summary>
     public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow," + Machine,
         Machine = "LeaderChangesOften,DiskLow",

@@ -67,7 +67,8 @@ public sealed class DoctorAgreementTests : IDisposable
     {
         var members = await RestoreAsync(isEtcd, missingPuts);
 
-        // Doctor compares revisions and hashes only while the log is idle, and etcd appends entries after its start.
+        // Doctor compares revisions and hashes only while the Raft log is idle. etcd appends entries after its start,
+        // so the test retries.
         var found = await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual);
         await Until.TrueAsync($"doctor says '{evidence}'", async () =>
         {

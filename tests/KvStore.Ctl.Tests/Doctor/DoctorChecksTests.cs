@@ -135,7 +135,10 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             .Should()
             .Be(expected);
 
-    /// <summary>The member has run for ten days, and has 500 MB left.</summary>
+    /// <summary>
+    /// Doctor forecasts when a growing store will be full. The member in this test has run for ten days, and has 500 MB
+    /// left.
+    /// </summary>
     [Theory]
     [InlineData(34_000, 0, null)]
     [InlineData(50_000, 0, "3 hours")]
@@ -397,7 +400,10 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             .Be(expected);
     }
 
-    /// <summary>If m3 is ahead, writes may close the gap before m2 is read, and only m1 is seen to be lower.</summary>
+    /// <summary>
+    /// If member m1 is seen at a lower revision than m3 only, m3 may be the faulty member: new writes may have raised
+    /// m2's revision before doctor read it. So doctor blames m1 only if it is below both m2 and m3.
+    /// </summary>
     [Theory]
     [InlineData(new ulong[] { 3 }, "The members have different data")]
     [InlineData(new ulong[] { 2, 3 }, "m1: has other data than the majority")]

@@ -280,7 +280,8 @@ public sealed class DoctorClusterTests : IDisposable
         await UntilAsync([], endpoint, Ignored);
 
         var learner = (await client.Cluster.ListAsync(new())).Members.Single(static member => member.IsLearner);
-        // The leader may still refuse the promotion, because it allows less lag than the finding MemberBehind does.
+        // Retries the promotion, because the leader may still refuse a learner whose lag is already too small for
+        // doctor to report.
         await Until.TrueAsync(
             async () => await new CtlRun().RunAtAsync(endpoint, "member", "promote", $"{learner.ID:x}") == 0,
             TimeSpan.FromMinutes(2),
@@ -295,7 +296,8 @@ public sealed class DoctorClusterTests : IDisposable
     }
 
     /// <summary>
-    /// The second member runs a copy of the program in which the last digit of the release is changed.
+    /// The second member runs a copy of the server's executable in which the last digit of the version string is
+    /// patched.
     /// </summary>
     [Theory]
     [InlineData(false)]
@@ -330,7 +332,10 @@ public sealed class DoctorClusterTests : IDisposable
         await UntilAsync(["EvenVoters"], members[0].Endpoint, $"{Open},{Slow}");
     }
 
-    /// <summary>The same peer URL and token give the same member ID in both clusters.</summary>
+    /// <summary>
+    /// The third member is restarted as a cluster of its own. It gets the same member ID there, because it has the same
+    /// peer URL and cluster token.
+    /// </summary>
     [Fact]
     public async Task Founder_ThatHasNotStarted_AndIsLaterFoundedAlone_IsFound()
     {

@@ -8,7 +8,9 @@ using static KvStore.Ctl.Tests.Consultation;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Faults of a single real member: its space, memory, disk, archive and port.</summary>
+/// <summary>
+/// Runs `kvctl doctor` on a single real member with faults of its storage space, memory, disk, archive or port.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorMemberTests(OneMember other) : IDisposable
 {
@@ -171,8 +173,8 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
     }
 
     /// <summary>
-    /// The test makes each sync take 50 ms by holding and releasing it. It breaks the archive by replacing its folder
-    /// with a file.
+    /// The test makes each fsync of the log take 50 ms by holding and releasing it. It breaks the archive by replacing
+    /// its folder with a file.
     /// </summary>
     [Fact]
     public async Task Disk_ThatIsSlowAndThenHangs_AndALostArchive_AreFound()
@@ -214,7 +216,8 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
 
         disk.HangLog();
         var held = client.Kv.PutAsync("key", "value");
-        // The member may notice that nothing is committed a moment before it notices the cause.
+        // Waits until the member's status names the hanging log sync. For a moment, it may report only that nothing is
+        // being committed.
         await Until.ResultAsync(
             async () => await client.Maintenance.StatusAsync(),
             static status =>

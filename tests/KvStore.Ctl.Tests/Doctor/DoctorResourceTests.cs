@@ -9,8 +9,8 @@ using static KvStore.Ctl.Tests.Consultation;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// Real members with few descriptors, or with the smallest budget, so that a few megabytes fill their buffers and
-/// queues.
+/// Runs `kvctl doctor` on real members that have few file descriptors, or the smallest memory budget. With that budget,
+/// a few megabytes fill their buffers and queues.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorResourceTests : IDisposable
@@ -29,7 +29,7 @@ public sealed class DoctorResourceTests : IDisposable
         _folder.Dispose();
     }
 
-    /// <summary>1,024 descriptors leave room for 390 connections.</summary>
+    /// <summary>With a limit of 1,024 file descriptors, a member accepts 390 connections. The test opens 320.</summary>
     [Fact]
     public async Task Connections_UseUpDescriptors()
     {
@@ -55,8 +55,8 @@ public sealed class DoctorResourceTests : IDisposable
     }
 
     /// <summary>
-    /// Each round of watches takes about 3 % of the clients' memory, and is answered before the next. So room stays for
-    /// doctor's own calls.
+    /// Opens watches in rounds, each of which takes about 3 % of the memory that the member allows for clients. Each
+    /// round is answered before the next begins, so the test stops while memory is left for doctor's own calls.
     /// </summary>
     [Fact]
     public async Task Watches_UseUpTheMemoryForClients()
@@ -149,7 +149,10 @@ public sealed class DoctorResourceTests : IDisposable
         await UntilAsync([], (await StartAsync(NewMember())).Member.Endpoint, $"{Open},{Machine},LogSyncSlow");
     }
 
-    /// <summary>While the archive's folder is a file, more changes come than the queue holds.</summary>
+    /// <summary>
+    /// Makes the archive unwritable by swapping its folder for a file, and then writes more than the archive's queue of
+    /// changes can hold.
+    /// </summary>
     [Fact]
     public async Task AuditLogThatHangs_AndALongOutageOfTheArchive_AreFound()
     {

@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// The voters m1 to m3 and the read replica m4 are one cluster. The former replica m5 was recovered, and is a cluster
-/// of its own with the same cluster ID.
+/// Tests doctor's diagnosis of a split cluster. The voters m1 to m3 and the read replica m4 are one cluster. The former
+/// replica m5 went through disaster recovery, and is now a cluster of its own with the same cluster ID.
 /// </summary>
 public sealed class DoctorSplitTests
 {

@@ -16,7 +16,7 @@ internal static class ExportFiles
     public static string First(string prefix) =>
         $"{{\"format\":\"kvctl-export\",\"version\":1,\"prefix\":\"{prefix}\"}}\n";
 
-    /// <summary>An export with pairs that are written as key=value.</summary>
+    /// <summary>Builds the text of an export file from "key=value" strings, with the prefix before each key.</summary>
     public static string Of(string prefix, params IEnumerable<string> pairs) =>
         First(prefix)
         + string.Concat(
@@ -36,7 +36,7 @@ internal static class ExportFiles
         return Encoding.Latin1.GetBytes(output.ToString());
     }
 
-    /// <summary>The file's keys, without the numbers of their lines.</summary>
+    /// <summary>Parses an export file, and returns its key records without their line numbers.</summary>
     public static List<KeyRecord> Read(byte[] file)
     {
         var records = new List<KeyRecord>();

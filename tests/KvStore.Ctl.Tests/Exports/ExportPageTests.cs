@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Runs the blocks of docs/reference/export.md.</summary>
+/// <summary>Runs the code blocks of docs/reference/export.md.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ExportPageTests
 {

@@ -232,7 +232,8 @@ public sealed class ImportTests(OneMember member) : IClassFixture<OneMember>, ID
     }
 
     /// <summary>
-    /// The client has one error for a response somewhat above its limit, and another for one far above.
+    /// The test uses two sizes, because the client reports different errors for a response slightly above its receive
+    /// limit and for a response far above it.
     /// </summary>
     [Theory]
     [InlineData(10)]

@@ -28,7 +28,7 @@ public sealed class ProgressLineTests
             .Be((7, ""));
     }
 
-    /// <summary>The work finishes when its progress is polled for the third time.</summary>
+    /// <summary>The simulated long operation finishes when its progress is polled for the third time.</summary>
     [Fact]
     public async Task LongWork_IsShownAsItGoes_AndTheLineWipedAtItsEnd()
     {

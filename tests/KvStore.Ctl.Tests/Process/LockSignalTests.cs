@@ -3,8 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// `lock` and `elect` in the background of a script release what they hold when they are ended. The exit codes are
-/// those of etcdctl 3.5.
+/// Tests that `kvctl lock` and `kvctl elect` release their lock or leadership when a signal ends them in the background
+/// of a script. The exit codes are those of etcdctl 3.5.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LockSignalTests(OneMember member)
@@ -54,8 +54,8 @@ public sealed class LockSignalTests(OneMember member)
     }
 
     /// <summary>
-    /// The program signals kvctl, and prints the signals that it ignores itself. Signals above 31 belong to the C
-    /// library.
+    /// The child program of `kvctl lock` sends signals to kvctl, and then prints its own mask of ignored signals.
+    /// Signals above 31 do not count, because they belong to the C library.
     /// </summary>
     [Fact]
     public async Task SignalsThatGoIgnores_DoNotEndTheHolder_AndItsProgramDoesNotIgnoreThem()
@@ -108,7 +108,8 @@ public sealed class LockSignalTests(OneMember member)
         await own.Server.KillAsync();
         holder.Signal(ChildProcess.SignalTerminate);
         await holder.WaitForExitAsync(_limit);
-        // The code is 143 if kvctl sent its last call before it noticed that the connection was closed.
+        // The exit code is 143 (SIGTERM) instead of 1 if kvctl sent its last call before it noticed that the connection
+        // was closed.
         holder.ExitCode.Should().BeOneOf(1, 143);
     }
 

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// Commands that wait for long, while their connection goes silent. They send no pings, and the member answers new
-/// connections.
+/// Tests long-running commands, such as `lock` and `watch`, whose connection stops carrying data without being closed.
+/// Keep-alive pings are off, and the member answers new connections.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SilentMemberTests(OneMember member)

@@ -26,8 +26,8 @@ public sealed class TerminalSettingsTests(OneMember member)
         ).Should().Contain($"unchanged after {code}");
 
     /// <summary>
-    /// `stty` stands in for an editor that starts after kvctl and changes the terminal. A shell's `bg` and `kill` send
-    /// SIGCONT.
+    /// `stty` stands in for an editor that starts after kvctl and changes the terminal. kvctl then gets SIGCONT, as
+    /// from a shell's `bg` or `kill`, and must not undo that change.
     /// </summary>
     [Fact]
     public async Task LockInTheBackground_ContinuedAndEnded_KeepsTheSettingsOfOtherPrograms() => (

@@ -131,8 +131,8 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         (await ChildProcess.RunAsync("mkfifo", [pipe])).ExitCode.Should().Be(0);
         using var terminal = Start("snapshot", "restore", pipe, "--data-dir", made);
         await UntilShownAsync(terminal, $"{Wiped}opening the snapshot");
-        // Nothing is written: the command may have ended by then, and a write would meet a broken pipe. Nor is the pipe
-        // locked, or the command might find it in use.
+        // Opens and closes the FIFO, only to unblock kvctl. A write could fail with a broken pipe, because kvctl may
+        // have exited by then. FileShare.ReadWrite keeps kvctl from finding the file locked.
         await using (File.Open(pipe, FileMode.Open, FileAccess.Write, FileShare.ReadWrite)) { }
 
         await terminal.WaitForExitAsync(_limit);

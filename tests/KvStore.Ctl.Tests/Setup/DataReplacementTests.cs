@@ -6,7 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// `snapshot restore --replace` and `snapshot bump`. The member has k=old in its snapshot, and k=new in its data.
+/// Tests `snapshot restore --replace` and `snapshot bump`. The key "k" has the value "old" in the snapshot, and "new"
+/// in the member's data directory.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DataReplacementTests : IDisposable

@@ -70,7 +70,8 @@ public sealed class MemberMachineTests : IDisposable
         (await _machine.RefusedAsync([.. add, "--replace", "nobody"]))
             .Should()
             .Contain("no member has the name nobody");
-        // Simulates a kill after the membership call, but before the cluster's folder was updated.
+        // Simulates that kvctl is killed after it has changed the membership, but before it has updated the folder with
+        // the cluster's configuration.
         await _machine.ShellAsync("cp -a cluster kept");
         await _machine.ChangesOnceAsync([.. add, "--replace", "a"]);
         await _machine.ShellAsync("rm -r cluster; mv kept cluster");

@@ -2,7 +2,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>A restore of one voter and one read replica, with the variables of the cluster's folder.</summary>
+/// <summary>
+/// Restores one voter and one read replica from a snapshot, with the member lists from the configuration that `kvctl
+/// cluster` wrote.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ReplicaRestoreTests : IDisposable
 {

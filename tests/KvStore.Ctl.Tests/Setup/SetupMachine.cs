@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// A cluster's folder and the directories of members, all in one test folder. Commands run in the test's process,
-/// unless they are to be killed.
+/// A temporary folder for tests of the setup commands. It holds the configuration that `kvctl cluster create` writes,
+/// and the members' directories. kvctl runs in the test's process, unless the test has to kill it.
 /// </summary>
 internal sealed class SetupMachine : IDisposable
 {
@@ -43,7 +43,8 @@ internal sealed class SetupMachine : IDisposable
     public string SettingsOf(string name) => Path.Combine(ConfigOf(name), "kvstore.env");
 
     /// <summary>
-    /// Writes settings.env, so that member files created from now on have their data directory in the test's folder.
+    /// Writes settings.env, so that members whose configuration is created from now on have their data directory in the
+    /// test's folder.
     /// </summary>
     public void PlaceData(string name)
     {
@@ -71,7 +72,9 @@ internal sealed class SetupMachine : IDisposable
     public string[] Install(string name, string? file = null) =>
         ["member", "install", file ?? Path.Combine(Cluster, name + ".member"), "--config-dir", ConfigOf(name)];
 
-    /// <summary>The flags with which root reaches a member.</summary>
+    /// <summary>
+    /// Returns the kvctl flags that connect to the named member with the root user's client certificate.
+    /// </summary>
     public string[] At(string name) =>
         [
             .. CtlWords.At(FormattableString.Invariant($"https://127.0.0.1:{_ports[name]}")),

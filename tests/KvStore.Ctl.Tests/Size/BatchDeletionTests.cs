@@ -7,7 +7,7 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`del` at a member that has the memory to delete only 30 keys at once.</summary>
+/// <summary>Tests `kvctl del` against a fake member that has the memory to delete only 30 keys at once.</summary>
 [Trait("Tier", "e2e")]
 public sealed class BatchDeletionTests
 {

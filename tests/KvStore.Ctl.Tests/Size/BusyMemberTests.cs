@@ -7,7 +7,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Commands at a member that refuses the first calls of each method.</summary>
+/// <summary>
+/// Tests kvctl against a fake member that refuses the first calls of each RPC with "too many requests".
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BusyMemberTests
 {

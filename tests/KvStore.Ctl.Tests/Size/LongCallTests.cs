@@ -19,7 +19,10 @@ public sealed class LongCallTests
         "get --prefix a --sort-by MODIFY --limit 1",
     ];
 
-    /// <summary>The member answers after the seventh probe, and the probes are a second apart.</summary>
+    /// <summary>
+    /// While it waits, kvctl probes the member with a MemberList call every second. The fake member answers the long
+    /// call after seven probes, which is beyond the default timeout of five seconds.
+    /// </summary>
     [Fact]
     public async Task Call_ThatOutlastsTheDefaultTimeout_SucceedsAndShowsProgress()
     {

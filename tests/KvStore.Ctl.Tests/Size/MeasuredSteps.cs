@@ -5,12 +5,15 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// Runs steps in a folder, and prints a row for each: its seconds, the peak memory of kvctl and of the member, and the
-/// size of the folder afterwards. A step that fails is recorded, and the next one still runs.
+/// Runs the steps of the large-store test in a folder, and prints a table row for each: its duration, the peak memory
+/// of kvctl and of the member, and the size of the folder afterwards. A step that fails is recorded, and the next one
+/// still runs.
 /// </summary>
 internal sealed class MeasuredSteps(string folder, Func<int?> memberProcess, ITestOutputHelper output)
 {
-    /// <summary>The most memory that kvctl may use at any size. A restore needs most, for RocksDB's buffers.</summary>
+    /// <summary>
+    /// The most memory that kvctl may use, however large the store is. A restore needs the most, for RocksDB's buffers.
+    /// </summary>
     private const long CtlBytesMax = 512 << 20;
 
     private const string Head =
@@ -22,7 +25,7 @@ internal sealed class MeasuredSteps(string folder, Func<int?> memberProcess, ITe
 
     public List<string> Failures { get; } = [];
 
-    /// <summary>The kvctl that runs now, or null.</summary>
+    /// <summary>The process ID of the running kvctl, or null if none is running.</summary>
     public int? CtlProcess { get; set; }
 
     /// <summary>Returns whether the step did its work, even if it took too much memory.</summary>

@@ -139,7 +139,10 @@ public sealed class PagedGetTests(OneMember member) : IClassFixture<OneMember>, 
         run.Errors.Should().Contain(text);
     }
 
-    /// <summary>The pairs fit into the memory in their encoded form, but not as objects.</summary>
+    /// <summary>
+    /// The key-value pairs would fit into kvctl's 16 KiB buffer in their encoded form, but not as .NET objects. So
+    /// kvctl must spill them to its temporary file.
+    /// </summary>
     [Fact]
     public async Task Range_OfManySmallPairs_WaitsInTheFile()
     {

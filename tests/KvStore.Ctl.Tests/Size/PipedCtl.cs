@@ -4,7 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// A running kvctl whose output may have gigabytes, so that a test reads it as a stream. The words pass through a
+/// A running kvctl whose output may have gigabytes, so that a test reads it as a stream. Its arguments pass through a
 /// shell, and may redirect the output.
 /// </summary>
 internal sealed class PipedCtl : IDisposable

@@ -9,7 +9,7 @@ namespace KvStore.Ctl.Tests;
 
 /// <summary>
 /// The keys of a large store: 10 million for 30 GB, each with an old and a live version of 1,500 bytes. Every key and
-/// value follows from its number, so that output of any size can be checked without memory.
+/// value is computed from the key's number, so that output of any size can be checked without storing the data.
 /// </summary>
 internal sealed class SizedData
 {
@@ -58,7 +58,9 @@ internal sealed class SizedData
         }
     }
 
-    /// <summary>Checks that the output is that of `get` for the first keys, and nothing else.</summary>
+    /// <summary>
+    /// Checks that the output of `kvctl get` is exactly the first <c>keys</c> keys with their latest values.
+    /// </summary>
     public void ExpectPairs(Stream output, int keys)
     {
         var read = new byte[Encoding.ASCII.GetByteCount(KeyOf(0)) + ValueBytes + 2];

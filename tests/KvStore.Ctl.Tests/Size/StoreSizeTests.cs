@@ -14,7 +14,10 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "soak")]
 public sealed class StoreSizeTests : IDisposable
 {
-    /// <summary>A larger store is not copied, because the disk would need four times its size.</summary>
+    /// <summary>
+    /// Above this store size, the test skips the procedures that copy the store, such as a backup. They need four times
+    /// the store's size on disk.
+    /// </summary>
     private const double CopiedGigabytesMax = 10;
 
     private const string Batches = "--batch-size 10000";
@@ -67,7 +70,8 @@ public sealed class StoreSizeTests : IDisposable
     [Fact]
     public async Task Commands_OnALargeStore_WorkInBoundedMemory()
     {
-        // The parts after the compaction have all keys, but no old versions, which halves their time.
+        // The parts of the test run in this order. Those after "compaction" see all keys but no old versions, which
+        // halves their running time.
         (string Name, bool Copies, Func<Task> Run)[] parts =
         [
             ("reads", false, ReadAsync),
@@ -127,7 +131,7 @@ public sealed class StoreSizeTests : IDisposable
         await PrintsAsync($"limit remove {Prefix}", "removed");
         await _steps.RunAsync("doctor --hash", async () =>
         {
-            // The findings, and thus the exit code, depend on the machine's disk and load.
+            // Doctor's findings, and thus the exit code, depend on the machine's disk and load.
             using var doctor = Start("doctor --hash --interval 100ms -w json");
             await doctor.ReadAsync(static output =>
                 ((string?)JsonNode.Parse(output)!["summary"]).Should().Contain("leader")
@@ -178,7 +182,8 @@ public sealed class StoreSizeTests : IDisposable
         }
         else
         {
-            // The failed step fails the test at its end. The remaining steps use the first member.
+            // The replacement failed, which is recorded and fails the test at its end. The remaining steps continue
+            // with the original member.
             successor.Dispose();
             Delete("second");
         }
@@ -262,7 +267,8 @@ public sealed class StoreSizeTests : IDisposable
     {
         await KnowHashAsync();
         await _steps.RunAsync("stop", StopAsync);
-        // A recovery applies the rest of the log, for which it needs the key index, as the stopped member did.
+        // `member recover` may use as much memory as the member, because it needs the index of all keys to apply the
+        // rest of the log.
         await _steps.RunAsync(
             "member recover",
             async () =>
@@ -280,7 +286,10 @@ public sealed class StoreSizeTests : IDisposable
         );
     }
 
-    /// <summary>The destination is the same member, whose memory has room for a tenth more keys.</summary>
+    /// <summary>
+    /// Mirrors a tenth of the keys to another prefix of the same member, whose memory is enough for that many more
+    /// keys.
+    /// </summary>
     private async Task MirrorAsync()
     {
         _hash = null;

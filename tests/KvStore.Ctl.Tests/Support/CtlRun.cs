@@ -27,7 +27,9 @@ internal sealed class CtlRun
 
     public Stream InputBytes { get; init; } = Stream.Null;
 
-    /// <summary>Receives standard output. A test can give one that acts when a line is written.</summary>
+    /// <summary>
+    /// Receives standard output. A test can supply a writer that runs an action when kvctl prints a line.
+    /// </summary>
     public StringWriter OutputWriter { get; init; } = new();
 
     public string Output => OutputWriter.ToString();
@@ -36,7 +38,8 @@ internal sealed class CtlRun
     {
         get
         {
-            // A synchronized writer locks itself while it writes.
+            // TextWriter.Synchronized locks the writer object during each write, so this lock keeps writes out while
+            // the text is read.
             lock (_synchronizedErrors)
                 return _errors.ToString();
         }

@@ -16,7 +16,8 @@ public sealed class TopCommandTests(OneMember member)
     {
         using var folder = new TestFolder();
         var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
-        // The shared URL always leads to the first member, and the lists of URLs begin with it.
+        // The first member's URL stands in for the load balancer's. Both members advertise it as their first client
+        // URL.
         var shared = $"http://{members[0].Endpoint}";
         using var first = members[0];
         using var second = members[1]
@@ -54,7 +55,7 @@ public sealed class TopCommandTests(OneMember member)
 
         string[] top = ["top", "/a", "-w", "json", "--window=5m", "--interval=0"];
         JsonNode? report = null;
-        // The first member may not have applied the second one's URL yet.
+        // Retries, because the first member may not have learned the second member's client URL yet.
         await Until.TrueAsync(async () =>
             (report = JsonNode.Parse(await RunAsync(first.Endpoint, top)))!["members"]!.AsArray().Count == 2
         );
@@ -62,7 +63,7 @@ public sealed class TopCommandTests(OneMember member)
 
         await second.KillAsync();
         var run = new CtlRun();
-        // The short time limit may also end the call to the member that is up.
+        // Retries, because on a busy machine the timeout of one second may also end the call to the running member.
         await Until.TrueAsync(async () =>
             await (run = new CtlRun()).RunAsync(["--endpoints", first.Endpoint, "--command-timeout=1s", .. top]) == 1
             && run.Output.Length > 0
@@ -88,7 +89,7 @@ public sealed class TopCommandTests(OneMember member)
 
         string[] top = ["--insecure-skip-tls-verify", "top", "-w", "json", "--interval=0"];
         var run = new CtlRun();
-        // The first member may not have applied the second one's URL yet.
+        // Retries, because the first member may not have learned the second member's client URL yet.
         await Until.TrueAsync(async () =>
         {
             await (run = new CtlRun()).RunAsync(["--endpoints", secure, .. _patient, .. top]);
@@ -126,7 +127,8 @@ public sealed class TopCommandTests(OneMember member)
         var stages = JsonNode.Parse(
             await RunAsync(server.Endpoint, "top", "a", "--window=5m", "--interval=0", "-w", "json")
         )!["slowest"]![0]!["stages_ms"]!.AsObject();
-        // The disk stage is not required, because a sync may take no time on an in-memory file system.
+        // The slowest call must report time for these stages. "disk" is left out, because an fsync may take no time on
+        // an in-memory file system.
         stages
             .Where(stage => (double)stage.Value! > 0)
             .Select(stage => stage.Key)
