@@ -66,7 +66,8 @@ public sealed partial class HostileValueTests
     [Fact]
     public void CutProtobuf_IsBytes()
     {
-        // The last four bytes are two empty fields of the envelope.
+        // The loop stops before the Pod's last four bytes. They are two empty fields of Kubernetes' protobuf envelope,
+        // and the value is valid without them.
         var pod = Pod();
         for (var length = 4; length < pod.Length - 4; length++)
             Decode(pod[..length])
@@ -174,8 +175,8 @@ public sealed partial class HostileValueTests
             return Utf8(new string('[', levels - 1) + "1" + new string(']', levels - 1));
         if (format == "cbor")
             return [0xD9, 0xD9, 0xF7, .. Enumerable.Repeat((byte)0x81, levels - 1), 1];
-        // A schema's field 28 is `not`, another schema; it begins at level 6, in
-        // spec.versions[0].schema.openAPIV3Schema.
+        // "known protobuf" nests the schema of a CustomResourceDefinition through its field 28 (`not`), which holds
+        // another schema. The outermost schema, spec.versions[0].schema.openAPIV3Schema, is already at depth 6.
         var isKnown = format == "known protobuf";
         var heads = new Stack<byte[]>();
         var length = 3;

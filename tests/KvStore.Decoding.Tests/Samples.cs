@@ -3,10 +3,13 @@ using static KvStore.Testing.KubernetesSamples;
 
 namespace KvStore.Decoding.Tests;
 
-/// <summary>A sample in CBOR, and short forms of the calls of the decoder.</summary>
+/// <summary>Provides a sample Kubernetes object in CBOR, and shorthands for calling the decoder.</summary>
 internal static class Samples
 {
-    /// <summary>Kubernetes writes text as byte strings, and tags real bytes.</summary>
+    /// <summary>
+    /// Encodes an object in CBOR as Kubernetes does: text as plain byte strings, and binary data as tagged byte
+    /// strings.
+    /// </summary>
     public static byte[] Cbor(string kind, string field, string content)
     {
         var writer = new CborWriter(CborConformanceMode.Lax);

@@ -6,8 +6,8 @@ using static KvStore.Testing.KubernetesSamples;
 namespace KvStore.Decoding.Tests;
 
 /// <summary>
-/// The input is a stored value and, optionally, its next version. Printing and comparing them must be safe, and their
-/// JSON output must be valid.
+/// Fuzzes the value decoder. The input is a stored value and, optionally, its next version. Printing and comparing them
+/// must be safe, and their JSON output must be valid.
 /// </summary>
 public sealed class DecoderTarget : FuzzTarget
 {

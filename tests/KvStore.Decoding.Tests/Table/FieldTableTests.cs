@@ -3,8 +3,8 @@ using System.Text.Json.Nodes;
 namespace KvStore.Decoding.Tests;
 
 /// <summary>
-/// The first two tests need Kubernetes' Go packages; <c>./build.sh kubernetes-table</c> fetches them and runs the
-/// tests.
+/// Tests the decoder's table of Kubernetes' protobuf fields. The first two tests need Kubernetes' Go packages;
+/// <c>./build.sh kubernetes-table</c> fetches them and runs the tests.
 /// </summary>
 public sealed class FieldTableTests
 {

@@ -4,9 +4,9 @@ using System.Text.RegularExpressions;
 namespace KvStore.Decoding.Tests;
 
 /// <summary>
-/// The declarations of one of Kubernetes' Go packages. The numbers come from its <c>generated.proto</c>, because the
-/// tags in the Go files are wrong in places. The names in JSON, and which fields are pointers, are only in the Go
-/// files.
+/// The declarations of one of Kubernetes' Go packages. The protobuf field numbers come from its <c>generated.proto</c>,
+/// because the tags in the Go files are wrong in places. The names in JSON, and which fields are pointers, are only in
+/// the Go files.
 /// </summary>
 internal sealed partial class GoPackage
 {

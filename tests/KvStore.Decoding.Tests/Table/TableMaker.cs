@@ -103,7 +103,8 @@ internal sealed class TableMaker(string sources)
     }
 
     /// <summary>
-    /// Translates a Go type into the table's notation, in which a message's API version is in angle brackets.
+    /// Translates a Go type into the notation of <c>kubernetes-fields.txt</c>, in which a message's API version is in
+    /// angle brackets.
     /// </summary>
     private string TypeOf(string path, GoType user, string type)
     {
