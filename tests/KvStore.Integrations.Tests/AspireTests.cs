@@ -17,7 +17,8 @@ public sealed class AspireTests : ApplicationFixture
     );
 
     /// <summary>
-    /// The test server stands in for the container. A test in tests/machines runs the real container.
+    /// The test server stands in for the KvStore container that Aspire would start. A test in tests/machines runs the
+    /// real container.
     /// </summary>
     [Fact]
     public async Task Resource_ItsConnectionString_GivesTheServiceAHealthyClient()

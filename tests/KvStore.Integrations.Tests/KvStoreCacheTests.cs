@@ -95,7 +95,10 @@ public sealed class KvStoreCacheTests : ApplicationFixture
         (await Client.Lease.ListAsync()).Leases.Should().BeEmpty();
     }
 
-    /// <summary>The cancellations are spread over the time of a write, so they hit each of its three calls.</summary>
+    /// <summary>
+    /// The test cancels cache writes after varying delays, to hit each of a write's three calls: granting the new
+    /// lease, putting the value, and revoking the old lease.
+    /// </summary>
     [Fact]
     public async Task SetAndRemove_Cancelled_LeaveNoEmptyLease()
     {

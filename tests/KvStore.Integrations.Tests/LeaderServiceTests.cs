@@ -126,8 +126,8 @@ public sealed class LeaderServiceTests : ApplicationFixture
     }
 
     /// <summary>
-    /// Real time plus the time that the test adds. The timer for renewals fires soon, so that a session sees the added
-    /// time. Time limits are longer, so that a session can resign on a busy machine.
+    /// A clock that shows the real time plus the time that the test adds. Timers for lease renewals fire early, so that
+    /// a session soon notices the added time. Timeouts are extended, so that a leader can resign on a busy machine.
     /// </summary>
     private sealed class SessionTime(TimeProvider added) : TimeProvider
     {
