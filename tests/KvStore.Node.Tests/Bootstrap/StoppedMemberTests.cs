@@ -84,7 +84,9 @@ public sealed class StoppedMemberTests
         }
     }
 
-    /// <summary>D12: the running member holds the log's lock, which both operations need.</summary>
+    /// <summary>
+    /// D12: a running member holds the lock on its write-ahead log. Offline reading and rewriting both need that lock.
+    /// </summary>
     [Fact]
     public void MemberThatRuns_IsNeitherReadNorRewritten()
     {

@@ -7,7 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Requests whose cost grows with the store. They must cost nothing while they wait, and after their caller has gone.
+/// Tests requests whose cost grows with the store, such as hashes. Such a request must cause no work while it is
+/// queued, or after its caller has gone.
 /// </summary>
 public sealed class AbandonedWorkTests
 {

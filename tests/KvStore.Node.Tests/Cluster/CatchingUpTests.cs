@@ -7,7 +7,10 @@ namespace KvStore.Node.Tests;
 /// <summary>Tests whether a returning member is sent the missing entries or the whole store.</summary>
 public sealed class CatchingUpTests
 {
-    /// <summary>The entries are small, but so many that a limit on their count would drop them from the log.</summary>
+    /// <summary>
+    /// The entries that the lagging member misses are small, but so many that a limit on their count would drop them
+    /// from the log.
+    /// </summary>
     [Fact]
     public void ManySmallEntries_AreKeptForALaggingMember()
     {
@@ -19,7 +22,7 @@ public sealed class CatchingUpTests
         late.Traced.Should().NotContain(static traced => traced.Kind == TraceKind.SnapshotInstalled);
     }
 
-    /// <summary>The member loses power while it catches up, so some appends are lost, too.</summary>
+    /// <summary>The lagging member loses power while it catches up, so some appends are lost, too.</summary>
     [Theory]
     [InlineData(1, 4096)]
     [InlineData(7, 4096)]
@@ -44,7 +47,7 @@ public sealed class CatchingUpTests
         late.Traced.Should().NotContain(static traced => traced.Kind == TraceKind.SnapshotInstalled);
     }
 
-    /// <summary>Each entry fits into a frame, but no two do.</summary>
+    /// <summary>The size limit of a peer message is set so that one log entry fits, but two entries do not.</summary>
     [Fact]
     public void LargeEntriesFromDisk_ComeInFramesThatTheMemberTakes()
     {
@@ -69,7 +72,8 @@ public sealed class CatchingUpTests
         );
         var (leader, _) = LeaveOneBehind(cluster, puts: 300, valueBytes: 1_000);
         var revision = leader.CurrentRevision;
-        // The second start shows that the first start has not deleted log entries whose changes were unflushed.
+        // Restart twice. The second restart proves that the first one kept the log entries that the store had not
+        // flushed yet.
         for (var start = 0; start < 2; start++)
         {
             leader.LosePower();
@@ -133,7 +137,8 @@ public sealed class CatchingUpTests
     }
 
     /// <summary>
-    /// A lane must know the time before its first tick. Otherwise an early snapshot would look stalled.
+    /// A member must know the time before its first timer tick. Otherwise a snapshot transfer that begins before that
+    /// tick would look stalled.
     /// </summary>
     [Fact]
     public void SnapshotBeforeTheFirstTick_IsTakenTheFirstTime()

@@ -6,7 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A defragmentation waits for the sweep of compacted versions, but skips the pauses between the sweep's steps.
+/// After a compaction, a sweep deletes the old versions in steps, with pauses between them. A defragmentation waits for
+/// that sweep, and makes it skip the pauses.
 /// </summary>
 public sealed class DefragmentedSweepTests
 {
@@ -35,7 +36,7 @@ public sealed class DefragmentedSweepTests
     public void Defragmentation_CutsThePauseShort_AndTheNextCompactionHasItsOwn()
     {
         _cluster.AwaitOk(_member, Compact(11, physical: false));
-        // Run into the sweep's first pause.
+        // Run until the compaction, which deletes old versions in steps, is in its first pause.
         _cluster.Run(TimeSpan.FromSeconds(1));
         var begun = _cluster.World.Now;
         _cluster.AwaitOk(_member, AwaitSweep());
@@ -44,7 +45,8 @@ public sealed class DefragmentedSweepTests
             .BeGreaterThanOrEqualTo(TimeSpan.Zero)
             .And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(1));
 
-        // The next sweep pauses twice: one step removes its only version, and a second step finds no more.
+        // The next compaction pauses twice, once for each step. Its first step deletes the only old version, and its
+        // second step finds nothing left.
         _cluster.AwaitOk(_member, _member.Put("a", "2"));
         var next = Compact(12, physical: true);
         _cluster.Run(1.9 * _pause);
@@ -60,7 +62,7 @@ public sealed class DefragmentedSweepTests
         _gone.Add(AwaitSweep());
         _cluster.Run(1.9 * _pause);
         _member.Answers.TryGet(compaction, out _).Should().BeFalse();
-        // A new defragmentation skips the pauses, which also completes the compaction.
+        // A second defragmentation skips the pauses between the compaction's steps, so the compaction completes too.
         _cluster.AwaitOk(_member, AwaitSweep());
         _cluster.AwaitOk(_member, compaction);
     }

@@ -2,7 +2,10 @@ using KvStore.Platform;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A member restarts the cluster's digest only if nothing else can give it one.</summary>
+/// <summary>
+/// Members compare a digest, which is a running checksum of what they have applied. A member that has lost its digest
+/// makes the cluster start a new digest only if replaying its log cannot restore the lost value.
+/// </summary>
 public sealed class DigestTests
 {
     [Theory]

@@ -52,8 +52,8 @@ public sealed class DirectoryNameTests
     }
 
     /// <summary>
-    /// The log is truncated once the store has its entries, so the store's directory entry must be as durable as the
-    /// log's.
+    /// Log entries are deleted once the store has flushed them. So the store's directory must survive a power loss,
+    /// just like the log's directory.
     /// </summary>
     [Fact]
     public void NewStore_AfterLossOfPower_HasItsName()

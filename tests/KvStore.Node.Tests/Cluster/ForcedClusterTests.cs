@@ -38,7 +38,7 @@ public sealed class ForcedClusterTests
         survivor.Status.RemovedMembers.Order().Should().Equal(others.Select(other => other.Id).Order());
         AssertData(survivor);
 
-        // Further restarts, with and without the flag, change nothing.
+        // Further restarts, with and without --force-new-cluster, change nothing.
         foreach (var forced in new[] { true, false })
         {
             isForced = forced;
@@ -57,8 +57,8 @@ public sealed class ForcedClusterTests
     }
 
     /// <summary>
-    /// An uncommitted removal of the survivor is not applied. The survivor starts alone, and members that join later
-    /// get the same history.
+    /// The log of the only surviving member has an uncommitted entry that removes this member. --force-new-cluster must
+    /// not apply that entry, and members that join later must reach the same state.
     /// </summary>
     [Theory]
     [InlineData(3)]
@@ -130,7 +130,8 @@ public sealed class ForcedClusterTests
     }
 
     /// <summary>
-    /// C15: while this CORRUPT alarm is active, the member could not send a snapshot to any new member.
+    /// C15: --force-new-cluster must clear a CORRUPT alarm that names no member. The alarm would keep the surviving
+    /// member from sending snapshots to new members.
     /// </summary>
     [Fact]
     public void AlarmCorrupt_ThatNamesNoMember_IsCleared()
@@ -152,7 +153,10 @@ public sealed class ForcedClusterTests
         }
     }
 
-    /// <summary>The first start with --force-new-cluster crashes before it has stored the new history ID.</summary>
+    /// <summary>
+    /// --force-new-cluster gives the cluster a new history ID, a random number that tells it from the old cluster. Here
+    /// the first forced start crashes before it has stored that ID.
+    /// </summary>
     [Fact]
     public void HistoryId_IsNewAfterARetry_AndStaysWhileTheFlagIsLeftSet()
     {
@@ -180,7 +184,8 @@ public sealed class ForcedClusterTests
     }
 
     /// <summary>
-    /// The forced start crashes at each disk call in turn. Another forced start must always give the same result.
+    /// A start with --force-new-cluster crashes at each disk call in turn. Another forced start must always give the
+    /// same result.
     /// </summary>
     [Fact]
     public void ForcedStart_CrashAtAnyCall_SucceedsOnRetry()

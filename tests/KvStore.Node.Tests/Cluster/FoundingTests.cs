@@ -20,8 +20,8 @@ public sealed class FoundingTests
         for (var nth = 1; nth <= 40; nth++)
         {
             var cluster = TestCluster.Founded(3, (ulong)nth, domain: "." + new string('x', 600));
-            // This member's entry is the first in the log. If only that entry survived, the member would be a cluster
-            // of one.
+            // The first log entry adds the member with the lowest ID. If only that entry survived a crash, this member
+            // would consider itself a cluster of one.
             var unlucky = cluster.Members.MinBy(member => member.Id)!;
             unlucky.Disk.FaultOnce(nth, nth % 2 == 0 ? DiskFault.CrashBefore : DiskFault.CrashAfter);
             unlucky.Start();
@@ -43,8 +43,8 @@ public sealed class FoundingTests
     }
 
     /// <summary>
-    /// The log has founding entries but no hard state, so no peer has heard of them. The member must bootstrap again or
-    /// wait, and never lead alone.
+    /// The log has the entries that add the initial members, but no hard state, so no peer has heard of these entries.
+    /// The member must bootstrap again or wait, and never lead alone.
     /// </summary>
     [Theory]
     [InlineData(1, true)]

@@ -6,8 +6,8 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A copy of the store needs more space as the store changes. If the disk is too full, the member keeps serving without
-/// the copy.
+/// A snapshot is read from a copy of the store, which takes more disk space as the store changes. If the disk is too
+/// full, the member must keep serving without that copy.
 /// </summary>
 public sealed class FullDiskTests
 {
@@ -76,7 +76,8 @@ public sealed class FullDiskTests
             var cluster = TestCluster.Found(3, seed: 72, ShortLog);
             var (leader, late) = LeaveOneBehind(cluster);
             late.Start();
-            // Wait for the transfer to start, so that the fault hits the snapshot's store and not the member's own.
+            // Wait for the snapshot transfer to start, so that the injected fault hits the store being received, and
+            // not the member's current store.
             if (call != StoreCall.Open)
                 cluster.Until(
                     () => late.Traced.Exists(traced => traced.Kind == Primitives.TraceKind.SnapshotReceiveStarted),
@@ -185,7 +186,7 @@ public sealed class FullDiskTests
         var cluster = TestCluster.Found(3, seed: 77, ShortLog);
         var (leader, late) = LeaveOneBehind(cluster);
         late.Start();
-        // The leader ticks before the first chunk is acknowledged.
+        // Slow the receiver down, so that the leader's timer ticks before the first snapshot chunk is acknowledged.
         late.Process.LaneDelay = static _ => TestMember.TickInterval;
         if (isCopyForACaller)
         {

@@ -20,7 +20,8 @@ public sealed class KeptLogTests
     private const int LinkBytesPerSecond = 80_000;
 
     /// <summary>
-    /// The log's size without a lagging member: its usual bytes, unflushed entries, and partial segments at both ends.
+    /// The maximum size of the log while no member lags: the bytes that it always keeps, the unflushed entries, and a
+    /// partial segment file at each end.
     /// </summary>
     private const int ShortLogBytesMax = UsualBytes + (4 * SegmentBytes);
 
@@ -146,8 +147,8 @@ public sealed class KeptLogTests
     }
 
     /// <summary>
-    /// The simulated store uses no disk space. The disks have room for the usual log, a merge of the store's files and
-    /// a snapshot, plus 300 KB.
+    /// Each disk has 300 KB more than the member needs for a log of normal size, a merge of the store's files and a
+    /// snapshot. The simulated store itself uses no disk space.
     /// </summary>
     [Fact]
     public void MemberDownForGood_TakesHalfOfASmallDisksSpareRoom()
@@ -224,7 +225,9 @@ public sealed class KeptLogTests
             );
     }
 
-    /// <summary>The repair installs an empty store, so the member has to replay its whole log.</summary>
+    /// <summary>
+    /// The test repairs a member with an empty replacement store, so the member would have to replay its whole log.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -184,8 +184,8 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L5: the remaining TTL was last checkpointed after ten minutes. The lease gets back the minute since then, plus
-    /// an election timeout.
+    /// L5: all members lose power eleven minutes after a grant, and one minute after the lease's last checkpoint. The
+    /// lease gets that minute back, plus an election timeout.
     /// </summary>
     [Fact]
     public void RemainingTime_AfterAllLosePower_IsThatOfTheLastFiveMinutes()
@@ -207,8 +207,8 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L10: a new leader lets all leases end in the same instant. Consensus gets their revocations a group at a time,
-    /// so its work between two heartbeats does not grow with their number.
+    /// L10: after a leader change, all leases with the same TTL expire at once. Their revocations are proposed in
+    /// groups, so the leader's work between two heartbeats does not grow with the number of leases.
     /// </summary>
     [Theory]
     [InlineData(0.05)]
@@ -272,8 +272,8 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L10 on a small scale: many leases expire within a second. They are revoked as fast as revocations are applied,
-    /// not just one group for each tick.
+    /// L10, scaled down: many leases expire within a second. The leader revokes them as fast as it can apply
+    /// revocations, instead of one group for each timer tick.
     /// </summary>
     [Fact]
     public void ManyLeases_ExpiringAtOnce_AreRevokedWithoutAnElection()
@@ -296,8 +296,8 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L5: a keep-alive is handled after a stall, before the next tick has updated the lane's time. The new TTL must
-    /// count from the keep-alive's arrival.
+    /// L5: a paused member resumes, and handles a keep-alive before a timer tick has told it the current time. The new
+    /// TTL must still count from the keep-alive's arrival.
     /// </summary>
     [Fact]
     public void KeepAlive_BeforeTheTickAfterAStall_CountsInFull()
@@ -309,7 +309,7 @@ public sealed class LeaseTests
             Grant(cluster, member, ttl: 10);
             cluster.AwaitOk(member, member.Put("a", "1", Lease));
             cluster.Run(TimeSpan.FromSeconds(1));
-            // Two overlapping pauses queue the pending tick behind the keep-alive.
+            // Pause the process twice, with an overlap, so that the overdue timer tick is handled after the keep-alive.
             member.Process.Pause(TimeSpan.FromSeconds(3));
             cluster.Run(TimeSpan.FromSeconds(2.9));
             member.Process.Pause(TimeSpan.FromSeconds(3));

@@ -5,8 +5,8 @@ namespace KvStore.Node.Tests;
 public sealed class LogRetentionTests
 {
     /// <summary>
-    /// The converse of N-1: entries that the store has flushed are deleted from the log, even if the member is never
-    /// idle. The log keeps fewer entries for catching up than arrive while a flush is reported, as on a busy member
+    /// Entries that the store has flushed must be deleted from the log, even if the member is never idle (the converse
+    /// of N-1). Here more entries arrive during one flush than the log keeps for lagging followers, as on a busy member
     /// with large values.
     /// </summary>
     [Fact]
@@ -37,7 +37,8 @@ public sealed class LogRetentionTests
     }
 
     /// <summary>
-    /// The trace shows only truncations of the log on disk, each of which implies a truncation in memory.
+    /// The test observes only truncations of the log on disk, because only these emit a trace event. Each implies that
+    /// the log in memory was truncated too.
     /// </summary>
     [Theory]
     [InlineData(1, null, true)]

@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// N-9: a member may serve linearizable reads without a read index (AnswersAlone) only while its views include
-/// everything that any client was told.
+/// N-9: a cluster's only member may serve linearizable reads without a read index (AnswersAlone). It may do so only
+/// while readers can see every change that any client was told of.
 /// </summary>
 public sealed class LoneReadTests
 {
@@ -56,8 +56,8 @@ public sealed class LoneReadTests
     }
 
     /// <summary>
-    /// The leader applies slowly. So the other member answers a put that follows its own removal in the log, before the
-    /// leader has applied that put.
+    /// In a cluster of two, a put is committed right after the follower's removal. The leader applies slowly, so the
+    /// removed follower acknowledges the put before the leader has applied it.
     /// </summary>
     [Fact]
     public void AnswersAlone_AfterTheOtherMemberIsRemoved_WaitsForWhatThatMemberAnswered()
@@ -90,7 +90,8 @@ public sealed class LoneReadTests
     }
 
     /// <summary>
-    /// The list of leases is answered in the middle of a batch, when the views still have the key of the revoked lease.
+    /// A request to list the leases is answered while a revocation is being applied. The list already lacks the revoked
+    /// lease, but readers still see the lease's key.
     /// </summary>
     [Fact]
     public void AnswersAlone_WhileARevocationIsApplied_IsWithdrawn()

@@ -37,8 +37,8 @@ public sealed class LostLogTests
     }
 
     /// <summary>
-    /// A snapshot was adopted, but no start has checked it against the log yet. If the log is damaged now, the previous
-    /// store may be the last valid data, so the refused start must keep that store.
+    /// A member has switched to a snapshot's store, and has not restarted since. If its log is damaged now, the
+    /// previous store may be the last valid data. So the failing start must not delete that store.
     /// </summary>
     [Fact]
     public void LogDamaged_AfterASnapshotWasAdopted_KeepsThePreviousStore()
@@ -125,7 +125,9 @@ public sealed class LostLogTests
         cluster.Until(() => member.IsAlive && member.Status.IsLeader, "the member leads");
     }
 
-    /// <summary>The acknowledged writes were only in the log, so the member cannot start without it.</summary>
+    /// <summary>
+    /// The store was never flushed, so only the lost log had the acknowledged writes. The member must refuse to start.
+    /// </summary>
     [Fact]
     public void LogGone_StoreNeverFlushed_IsRefused()
     {

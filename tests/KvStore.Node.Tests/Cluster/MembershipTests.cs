@@ -192,8 +192,8 @@ public sealed class MembershipTests
     }
 
     /// <summary>
-    /// C1: a member must find its removal in its own store at startup. It no longer campaigns, so it gets no answer
-    /// that would tell it, and its former peers may be slow to reject it.
+    /// C1: a removed member must learn of its removal from its own store at startup. It cannot rely on its former
+    /// peers: it sends them no vote requests, and they may be slow to reject it.
     /// </summary>
     [Fact]
     public void RemovedAndFlushed_KnowsItAtItsStart()
@@ -233,7 +233,7 @@ public sealed class MembershipTests
             .Be(EtcdErrors.PeerUrlExists);
     }
 
-    /// <summary>R14: changes asked for at once are carried out one after the other.</summary>
+    /// <summary>R14: membership changes that are requested concurrently are carried out one after the other.</summary>
     [Fact]
     public void ChangesAtOnce_AreMadeInTurn()
     {
@@ -271,7 +271,9 @@ public sealed class MembershipTests
         follower.Status.Members.Should().HaveCount(6);
     }
 
-    /// <summary>A change that waited for an earlier change is checked against the resulting membership.</summary>
+    /// <summary>
+    /// A membership change that waited for an earlier change is checked against the resulting membership.
+    /// </summary>
     [Fact]
     public void ChangeThatWaited_IsJudgedWhenItsTurnComes()
     {
@@ -315,7 +317,7 @@ public sealed class MembershipTests
             member.Start();
         var leader = cluster.Leader();
         cluster.AwaitOk(leader, leader.Put("a", "1"));
-        // The put was applied after the promotion; the status follows when the Consensus lane hears of it.
+        // The acknowledged put proves that the promotion is applied, but the member's status is updated a little later.
         cluster.Until(
             () => leader.Status.Members.All(member => !member.IsLearner),
             "the promoted member in the status"

@@ -6,7 +6,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A leader cannot answer the callers of its followers, so it must not drop their writes.</summary>
+/// <summary>
+/// A leader must not drop writes that its followers forward, because it cannot send an error to their clients.
+/// </summary>
 public sealed class OverloadTests
 {
     [Fact]

@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The leadership moves to the highest priority, slowly, and priority never keeps a member from leading (RAFT-22).
+/// After a delay, the leadership moves to the member with the highest priority. A member with a low priority can still
+/// be elected (RAFT-22).
 /// </summary>
 public sealed class PriorityTests
 {
@@ -73,7 +74,10 @@ public sealed class PriorityTests
         Transfers(cluster).Should().Be(before);
     }
 
-    /// <summary>Two of five members are no majority, so each transfer deposes the leader and elects nobody.</summary>
+    /// <summary>
+    /// The member with the highest priority reaches only the leader, and two of five are no majority. So each
+    /// leadership transfer to that member deposes the leader and elects nobody.
+    /// </summary>
     [Fact]
     public void PreferredMember_ThatReachesOnlyTheLeader_IsTriedLessAndLessOften()
     {
@@ -172,7 +176,8 @@ public sealed class PriorityTests
         );
 
     /// <summary>
-    /// Returns a cluster that m0 has led for so long that earlier leadership transfers no longer count.
+    /// Returns a cluster that its first member, m0, has led for so long that no earlier leadership transfer delays the
+    /// next transfer.
     /// </summary>
     private static TestCluster LedByTheFirst(params int[] priorities)
     {

@@ -27,7 +27,8 @@ public sealed class ReplacementTests
     }
 
     /// <summary>
-    /// Simulates a learner that is restarted without more room, and suspends itself again a few ticks later.
+    /// Simulates a learner that stops serving for lack of memory. After each restart it looks healthy for a few ticks,
+    /// and then stops serving again.
     /// </summary>
     [Fact]
     public void AutoPromotedLearner_ThatIsOnlyBrieflyHealthy_GetsNoVote()
@@ -124,7 +125,8 @@ public sealed class ReplacementTests
     }
 
     /// <summary>
-    /// All members lose power during the joint change. It must complete, however much of it the stores had flushed.
+    /// All members lose power while a replacement is in joint consensus. The change must complete, however much of it
+    /// the stores had flushed.
     /// </summary>
     [Theory]
     [InlineData(6, 1)]
@@ -182,8 +184,8 @@ public sealed class ReplacementTests
     }
 
     /// <summary>
-    /// A member that missed the start of a joint change gets a snapshot with the joint membership, and then the entry
-    /// that ends the change.
+    /// A member that missed the start of joint consensus gets a snapshot with the joint configuration, and then the
+    /// entry that leaves that configuration.
     /// </summary>
     [Fact]
     public void SnapshotInTheMiddle_CarriesBothSetsOfVoters()
@@ -221,7 +223,10 @@ public sealed class ReplacementTests
         cluster.Until(() => others[0].Status.IsRemoved, "the replaced one's knowledge");
     }
 
-    /// <summary>Any promotion of the learner, by any RPC, removes the replaced voter in the same change.</summary>
+    /// <summary>
+    /// A learner is added to replace a voter. Whichever RPC promotes the learner, the same membership change must
+    /// remove that voter.
+    /// </summary>
     [Fact]
     public void Successor_PromotedByHand_StillReplacesItsVoter()
     {
@@ -252,7 +257,8 @@ public sealed class ReplacementTests
     }
 
     /// <summary>
-    /// An operator removes the voter before its successor has caught up, so the successor is just promoted.
+    /// An operator removes a voter before the learner that is to replace it has caught up. The learner is then simply
+    /// promoted.
     /// </summary>
     [Fact]
     public void ReplacedRemovedByHand_LearnerIsPromotedAlone()
@@ -272,7 +278,7 @@ public sealed class ReplacementTests
         UntilMembers(cluster, [.. cluster.Members.Where(member => member != old).Select(member => member.Id)]);
     }
 
-    /// <summary>An existing learner is made the successor of a voter.</summary>
+    /// <summary>An existing learner is chosen to replace a voter.</summary>
     [Fact]
     public void AdoptedLearner_ReplacesTheVoter()
     {

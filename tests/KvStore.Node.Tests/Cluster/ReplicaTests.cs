@@ -3,7 +3,10 @@ using KvStore.Protocol;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What a member that cannot stand for election reports, and how a suspended read replica returns.</summary>
+/// <summary>
+/// Tests the status that a non-voting member reports, and how a read replica recovers after it has suspended its
+/// service.
+/// </summary>
 public sealed class ReplicaTests
 {
     private static readonly TimeSpan _second = TimeSpan.FromSeconds(1);
@@ -72,7 +75,10 @@ public sealed class ReplicaTests
         replica.Status.Suspension!.Reason.Should().StartWith(KvStoreErrors.DataDiffers);
     }
 
-    /// <summary>A replica that takes no entries needs the snapshot even if the leader's log has them all.</summary>
+    /// <summary>
+    /// A suspended read replica that refuses log entries needs a snapshot, even if the leader's log has all the missing
+    /// entries.
+    /// </summary>
     [Theory]
     [InlineData(true, 5)]
     [InlineData(false, 5)]

@@ -70,7 +70,9 @@ public sealed class RollCallTests
             .Be(EtcdErrors.NotLeader);
     }
 
-    /// <summary>Changes the membership as the API does, after a roll call.</summary>
+    /// <summary>
+    /// Changes the membership as the API does: the leader first checks which members answer now (a roll call).
+    /// </summary>
     private static EtcdError? Change(TestCluster cluster, TestMember leader, MembershipRequest change)
     {
         var call = new RollCall();

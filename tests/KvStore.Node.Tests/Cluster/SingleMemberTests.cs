@@ -96,7 +96,7 @@ public sealed class SingleMemberTests
             CommandKind.Compaction,
             new CompactionRequest { Revision = 18, Physical = true }.ToByteArray()
         );
-        // Let the first sweep start, so that the next compaction has to wait for it.
+        // Let the first compaction start deleting old versions, so that the next compaction has to wait for it.
         cluster.Run(1.5 * pause);
         if (!isFull)
             cluster.AwaitOk(
@@ -120,7 +120,8 @@ public sealed class SingleMemberTests
     }
 
     /// <summary>
-    /// A member serves clients only after it has published itself, so this time adds to every first start.
+    /// A member serves clients only after it has published its name and URLs through the log, so the time to publish
+    /// delays every first start.
     /// </summary>
     [Fact]
     public void NewMember_IsPublishedBeforeItsSecondTick()
@@ -206,8 +207,8 @@ public sealed class SingleMemberTests
     }
 
     /// <summary>
-    /// A lane retries a failed post by the next tick. Here the Consensus lane is full of reads when the log has synced,
-    /// and nothing but a tick would wake the Log lane again.
+    /// The Log thread cannot report a finished sync, because the Consensus thread's queue is full of reads. No other
+    /// message wakes the Log thread, so it must retry at the next timer tick.
     /// </summary>
     [Fact]
     public void FullConsensusLane_WhenTheLogHasSynced_DelaysTheCommitOnly()

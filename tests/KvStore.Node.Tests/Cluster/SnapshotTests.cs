@@ -179,7 +179,8 @@ public sealed class SnapshotTests
     }
 
     /// <summary>
-    /// C10, D11: the data is read right after the start, before a second snapshot can hide what the crash left.
+    /// C10, D11: a member crashes while it receives a snapshot. The test reads its data right after the restart, before
+    /// a second snapshot can hide any damage.
     /// </summary>
     [Fact]
     public void Receiver_DyingAtAnyCallOfItsDiskOrStore_HasTheOldOrTheNewData()
@@ -225,7 +226,9 @@ public sealed class SnapshotTests
         outcomes.Should().HaveCount(2);
     }
 
-    /// <summary>C9: each entry is a put here, so an index determines its revision.</summary>
+    /// <summary>
+    /// C9: every new log entry in this test is a put, so the snapshot's expected revision follows from its log index.
+    /// </summary>
     [Fact]
     public void Snapshot_SentWhileTheLeaderWrites_HasTheDataOfItsIndex()
     {
@@ -250,7 +253,10 @@ public sealed class SnapshotTests
             .BeGreaterThan(late.CurrentRevision.Value, "the leader wrote during the transfer");
     }
 
-    /// <summary>C12: the member never sees the entries that enabled authentication, or that ended a token.</summary>
+    /// <summary>
+    /// C12: a member that catches up by snapshot never sees the log entries that enabled authentication or invalidated
+    /// a token.
+    /// </summary>
     [Fact]
     public void Users_InASnapshot_ArriveTogetherWithItsKeys()
     {

@@ -43,7 +43,8 @@ public sealed class ThreeMemberTests
         var follower = cluster.Members.First(member => member != leader);
         foreach (var other in cluster.Members.Where(member => member != follower))
             other.Kill();
-        // A message that is still on its way would make the follower believe in its leader again.
+        // Wait for messages in flight. A late message from the leader would make the follower consider that leader
+        // alive again.
         cluster.Run(TestMember.TickInterval);
         cluster.Until(() => !follower.Status.HasLeader, "no leader");
         var asked = cluster.World.Now;
@@ -81,7 +82,8 @@ public sealed class ThreeMemberTests
     }
 
     /// <summary>
-    /// R2, R4: a leader that was cut off answers no read, however long it waits and whatever comes late.
+    /// R2, R4: a partitioned leader answers no linearizable read, however long the read waits and whichever delayed
+    /// messages arrive.
     /// </summary>
     [Fact]
     public void IsolatedLeader_AnswersNoRead()
@@ -155,8 +157,8 @@ public sealed class ThreeMemberTests
     }
 
     /// <summary>
-    /// C17: a stopping leader hands over, and a put asked for meanwhile anywhere else is answered without an election
-    /// timeout.
+    /// C17: a stopping leader transfers its leadership. A put that another member gets meanwhile is answered without
+    /// waiting for an election timeout.
     /// </summary>
     [Fact]
     public void StoppingLeader_HandsOver_WithinAnElectionTimeout()

@@ -6,12 +6,13 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// When a write becomes visible: only after a majority has it on disk, and also if its caller has gone.
+/// A write becomes visible only after a majority has it on disk. It becomes visible even if its caller has gone.
 /// </summary>
 public sealed class VisibleWriteTests
 {
     /// <summary>
-    /// M15: in the moment in which any member could serve the value, all lose power. Each majority must still have it.
+    /// M15: all members lose power as soon as any member can serve a new value. Whichever majority restarts must still
+    /// have that value.
     /// </summary>
     [Theory]
     [InlineData(0)]
@@ -24,8 +25,8 @@ public sealed class VisibleWriteTests
             var cluster = TestCluster.Found(3, seed);
             var leader = cluster.Leader();
             cluster.UntilConverged();
-            // The followers have the entry in memory long before it is on their disks. In every second run, the leader
-            // is as slow.
+            // Slow down the followers' log writes, so that they have an entry in memory long before it is on disk. With
+            // an even seed, slow down the leader's log writes too.
             foreach (var member in cluster.Members.Where(member => member != leader || seed % 2 == 0))
                 member.Process.LaneDelay = static lane => TimeSpan.FromMilliseconds(lane == "log" ? 50 : 0.05);
             leader.Put("a", "1");

@@ -4,7 +4,9 @@ namespace KvStore.Node.Tests;
 
 public sealed class MembershipCodecTests
 {
-    /// <summary>The kind in a client's request is cast to the kind that the log stores.</summary>
+    /// <summary>
+    /// A request's MembershipRequestKind is cast to the StepKind that the log stores, so the two enums must match.
+    /// </summary>
     [Fact]
     public void KindsOfRequests_AreTheStoredOnes() =>
         Enum.GetValues<MembershipRequestKind>()

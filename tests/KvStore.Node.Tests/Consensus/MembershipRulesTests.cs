@@ -36,7 +36,8 @@ public sealed class MembershipRulesTests
     [InlineData(3, 3, 3, 1, null)]
     [InlineData(3, 3, 2, 1, "unhealthy")] // An active member is removed while another member is down.
     [InlineData(3, 3, 2, 3, null)] // The member that is down may be removed.
-    // Only the leader answers: the follower that stays may be dead, and the removed follower only slow.
+    // Only the leader answers, so removing a follower is unsafe: that follower may be merely slow, and the remaining
+    // follower dead.
     [InlineData(3, 3, 1, 3, "unhealthy")]
     [InlineData(2, 2, 2, 2, "unhealthy-not")]
     [InlineData(1, 1, 1, 1, "started")]
@@ -47,8 +48,8 @@ public sealed class MembershipRulesTests
             .Be(Expected(refusal == "unhealthy-not" ? null : refusal));
 
     /// <summary>
-    /// C7: a follower makes the leader's checks with the result of the leader's roll call. Without that result, it
-    /// refuses the change.
+    /// C7: a follower checks a membership change as the leader would, using the leader's list of the members that
+    /// answer now. Without that list, the follower refuses the change.
     /// </summary>
     [Theory]
     [InlineData(MembershipRequestKind.AddVoter, 9, 2, "unhealthy")]

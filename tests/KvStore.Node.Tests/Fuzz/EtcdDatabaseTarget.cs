@@ -8,9 +8,9 @@ using KvStore.Testing;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Fuzzes etcd's database format, which is also its backup format. The input's first part says whether the other parts
-/// are pages, or records as bucket, key and value. A file that a restore accepts must let a member start, with the keys
-/// that `get --snapshot` shows.
+/// Fuzzes etcd's database format, which is also its backup format. The fuzz input is split into parts. The first part
+/// says whether the rest are raw pages, or the buckets, keys and values of records. A file that a restore accepts must
+/// let a member start, with the keys that `get --snapshot` shows.
 /// </summary>
 public sealed class EtcdDatabaseTarget : FuzzTarget
 {

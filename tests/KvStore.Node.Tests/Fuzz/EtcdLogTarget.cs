@@ -8,13 +8,14 @@ using static KvStore.Node.Tests.EtcdLogWriter;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The log of an etcd member whose database has two entries. Each part is the type of a record and its data. A
-/// directory that a takeover accepts must be converted to a log that opens, with entries that can be applied.
+/// Fuzzes the WAL of an etcd member whose database has applied two entries. The fuzz input is split into parts, each
+/// with a record's type and data. If KvStore accepts this data directory, the converted log must open, and its entries
+/// must be applicable.
 /// </summary>
 public sealed class EtcdLogTarget : FuzzTarget
 {
-    // These part types are not records. They start the next file, write the v2 store's file, add bytes after the last
-    // record, and select a later etcd version.
+    // These type bytes of the fuzz input are commands, not WAL record types. In order, they start the next WAL file,
+    // write the v2 store's file, add bytes after the last record, and select a later etcd version.
     private const byte Cut = 4;
     private const byte V2Store = 6;
     private const byte Tail = 7;

@@ -6,8 +6,8 @@ using static KvStore.Node.Tests.KnowingMember;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// C8, C11: which processes may listen to each other. All clusters here have the same IDs, as if started with the same
-/// flags.
+/// C8, C11: tests which peers a member admits when they connect. All clusters here have the same cluster and member
+/// IDs, as if started with the same flags.
 /// </summary>
 public sealed class AcquaintancesTests
 {
@@ -28,7 +28,8 @@ public sealed class AcquaintancesTests
             .Known.Judge(emptied.Id, emptied.Known.IntroduceBriefly(), restarted.Status)
             .Should()
             .Be(DirectoryIsNew);
-        // The member is admitted again with its real directory, as if its disk had just not been mounted.
+        // With its original data directory, the member is admitted again. This simulates a disk that was unmounted for
+        // one start.
         Both(restarted, members[2].Restart()).Should().Be((Admitted, Admitted));
     }
 
@@ -101,7 +102,8 @@ public sealed class AcquaintancesTests
     }
 
     /// <summary>
-    /// If the identity file cannot be written, the peers that it already lists must still be able to connect.
+    /// A member records its peers' directory IDs in its identity file. If that file cannot be written, the peers that
+    /// it already lists must still be able to connect.
     /// </summary>
     [Fact]
     public void Peer_WaitsOnlyForItsOwnIdAndTheHistory()
@@ -127,8 +129,8 @@ public sealed class AcquaintancesTests
     }
 
     /// <summary>
-    /// The wiped founder's flags still describe a single-member cluster, so it could serve an empty store without a
-    /// vote.
+    /// A member started a cluster alone, and is wiped after the cluster has grown. Its flags still describe a cluster
+    /// of one, so it could serve an empty store without any peer's vote.
     /// </summary>
     [Fact]
     public void EmptiedFounder_OfAClusterThatHasGrown_MustStop()
@@ -330,7 +332,10 @@ public sealed class AcquaintancesTests
         joining.Meet(old[2]).Should().Be(OtherHistory);
     }
 
-    /// <summary>An admitted stream stays open, also when its sender later leads the other cluster.</summary>
+    /// <summary>
+    /// A joining member must not be admitted on trust. Its peer stream would stay open, even if it later led a
+    /// different cluster.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -371,8 +376,8 @@ public sealed class AcquaintancesTests
     }
 
     /// <summary>
-    /// The leader ran an older release when the history ID was applied, and the member that knows the ID is down or
-    /// behind.
+    /// A cluster must get only one history ID, the random number that tells it from restored copies. The leader may
+    /// have missed that ID while it ran an older release, and a member that knows the ID may be down or behind.
     /// </summary>
     [Fact]
     public void HistoryId_AfterAnUpgrade_IsProposedOnlyIfNoMemberCanKnowOne()
@@ -433,7 +438,9 @@ public sealed class AcquaintancesTests
         members[0].Meet(Found(3, _prng)[2]).Should().Be(DirectoryIsNew);
     }
 
-    /// <summary>Returns each member's verdict on the other.</summary>
+    /// <summary>
+    /// Connects two members in both directions, and returns each member's decision on admitting the other.
+    /// </summary>
     private static (PeerVerdict, PeerVerdict) Both(KnowingMember left, KnowingMember right) =>
         (left.Meet(right), right.Meet(left));
 }

@@ -6,13 +6,17 @@ using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Tests when a start of member m1, whose peers are m2 and m3, is fenced.</summary>
+/// <summary>
+/// Tests when a starting member is fenced: its data directory is refused, and the refusal is stored for later starts.
+/// The member is m1, and its peers are m2 and m3.
+/// </summary>
 public sealed class FenceRulesTests
 {
     private static readonly BootstrapPlan _founding = FoundingWith("token");
 
     /// <summary>
-    /// A row has the two peers' answers at each start, and then the reason of the last start's fence.
+    /// A row lists what the two peers answer at each start of the member, with commas between the starts. Then comes
+    /// the reason for which the last start is refused, or null.
     /// </summary>
     [Theory]
     [InlineData("silent silent", null)]

@@ -5,7 +5,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A process as its <see cref="Acquaintances"/> see it: what its start found, and a status that the test sets.
+/// A fake member for testing <see cref="Acquaintances"/>, which decides what peers to admit. It has only the facts that
+/// a start reads from disk, and a status that the test sets.
 /// </summary>
 internal sealed class KnowingMember
 {
@@ -77,7 +78,9 @@ internal sealed class KnowingMember
         );
     }
 
-    /// <summary>Gives the members a history ID, and checks that they all admit each other.</summary>
+    /// <summary>
+    /// Makes the members one running cluster by giving them the same history ID. Checks that they all admit each other.
+    /// </summary>
     public static void Run(ulong history, params KnowingMember[] members)
     {
         foreach (var member in members)
@@ -99,7 +102,8 @@ internal sealed class KnowingMember
         };
 
     /// <summary>
-    /// Another process on this directory, or on a copy whose log ends earlier. It has applied nothing yet.
+    /// Returns this member after a restart, before it has applied any entry. <paramref name="logEnd"/> simulates an
+    /// older copy of its data directory, whose log ends at that index.
     /// </summary>
     public KnowingMember Restart(ulong? logEnd = null, bool isForced = false)
     {
@@ -152,7 +156,7 @@ internal sealed class KnowingMember
         );
     }
 
-    /// <summary>Returns this member's verdict when the other member connects.</summary>
+    /// <summary>Returns whether this member admits the other member's connection, or why it does not.</summary>
     public PeerVerdict Meet(KnowingMember other) => Known.Meet(other.Id, other.Known.Introduce(other.Status), Status);
 
     public PeerVerdict MeetOlderRelease(KnowingMember other) => Known.Meet(other.Id, peer: null, Status);

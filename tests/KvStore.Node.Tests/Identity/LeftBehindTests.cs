@@ -6,7 +6,8 @@ using static KvStore.Node.Tests.KnowingMember;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A member that starts a new cluster from its data, by recovery or by force, never stops its former peers.
+/// A member that starts a new cluster from its data, by `member recover` or --force-new-cluster, must never cause its
+/// former peers to stop.
 /// </summary>
 public sealed class LeftBehindTests
 {

@@ -6,8 +6,8 @@ using Kind = KvStore.Protocol.Starts.MemberReport.Types.Kind;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The decisions of the member m1, which has no data. A row gives the answers of m2, m3 and so on, then the other
-/// facts, and then the decision, or a part of the reason to wait.
+/// Tests how member m1, which has no data, decides whether to found a cluster, join or wait. A row gives the answers of
+/// its peers m2, m3 and so on, then facts about m1, and then the expected decision or a part of the reason to wait.
 /// </summary>
 /// <remarks>
 /// An answer is silent, empty, founded, data, leader or older. A suffix adds to it: +met (it has met a directory of
@@ -169,7 +169,8 @@ public sealed class StartRulesTests
     }
 
     /// <summary>
-    /// Returns the decision as text. Actions are in brackets, so that they never match part of a reason to wait.
+    /// Returns the starting member's decision as text: an action such as "[found]", or a reason to wait. The brackets
+    /// keep an action from matching a word in a reason.
     /// </summary>
     private static string Decide(string answers, string facts) =>
         StartRules.Decide(FactsOf(answers, facts), stored: null) switch

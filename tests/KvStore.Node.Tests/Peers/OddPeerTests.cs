@@ -9,8 +9,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// No message from a peer may crash a lane or keep the member from restarting. The tests play the two other members of
-/// a cluster. A lane that throws fails the simulation.
+/// No message from a peer may crash a member or keep it from restarting. The tests play the two other members of a
+/// cluster. Any unhandled exception in the member fails the simulation.
 /// </summary>
 public sealed class OddPeerTests
 {

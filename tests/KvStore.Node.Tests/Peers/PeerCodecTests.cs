@@ -25,8 +25,8 @@ public sealed class PeerCodecTests
     }
 
     /// <summary>
-    /// Releases up to 0.2 refuse a message with flags above 3. Without the flag they would ignore the proposal's term,
-    /// and might append the command in another term.
+    /// A proposal that is valid in only one term sets flag 8, because releases up to 0.2 refuse flags above 3. Those
+    /// releases would otherwise ignore the term, and might append the command in another term.
     /// </summary>
     [Fact]
     public void Proposal_ForOneTerm_HasAFlagThatOlderReleasesRefuse()

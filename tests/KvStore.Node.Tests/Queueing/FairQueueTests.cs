@@ -117,7 +117,7 @@ public sealed class FairQueueTests
         return added;
     }
 
-    /// <summary>Returns the users of the next calls, one letter for each call.</summary>
+    /// <summary>Dequeues this many calls, and returns the one-letter names of their users in order.</summary>
     private string Take(int calls, Instant now = default) =>
         string.Concat(Enumerable.Range(0, calls).Select(turn => _users[_queue.Take(now, out _)]));
 }

@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The <see cref="WriteQueue"/>s of three members in front of a model of their log: a link of limited width, a
-/// distance, and a disk whose sync stores all that has arrived. Time advances in milliseconds.
+/// Simulates the <see cref="WriteQueue"/>s of three members in front of a replicated log. The log is modelled as a link
+/// with limited bandwidth and a delay, and a disk whose sync stores all writes that have arrived. Time advances in
+/// milliseconds.
 /// </summary>
 internal sealed class ModelledLog
 {
@@ -104,7 +105,10 @@ internal sealed class ModelledLog
     }
 }
 
-/// <summary>A connection with callers that await their answers, or with calls on a fixed schedule.</summary>
+/// <summary>
+/// A simulated client connection. Its callers either wait for each answer before the next call, or call at a fixed
+/// rate.
+/// </summary>
 internal sealed class ModelledClient(int member, int valueBytes)
 {
     private double _scheduled;

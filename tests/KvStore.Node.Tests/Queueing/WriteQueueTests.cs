@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The first write fills the window, and two more wait.</summary>
+/// <summary>
+/// Each test starts with one write that uses up the limit on bytes in flight (the write window), and two writes queued
+/// behind it.
+/// </summary>
 public sealed class WriteQueueTests
 {
     private readonly WriteQueue _queue = new(

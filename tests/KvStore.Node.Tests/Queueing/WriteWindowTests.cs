@@ -74,7 +74,10 @@ public sealed class WriteWindowTests
         (second.DoneMegabytes / first.DoneMegabytes).Should().BeInRange(0.5, 2);
     }
 
-    /// <summary>Without a window, a write would take the distance and two syncs. A third sync is allowed.</summary>
+    /// <summary>
+    /// Without throttling, a write would take the network delay plus two disk syncs. The test allows three times the
+    /// sum of one delay and one sync.
+    /// </summary>
     [Theory]
     [InlineData(800, 0, 700, SmallBytes)]
     [InlineData(800, 0, 140, 10_000)]

@@ -5,8 +5,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The durability checker must examine the disks of an entry's real voters, even while a member replays an old
-/// membership.
+/// The simulator checks that a committed entry is on the voters' disks. It must use the voters at that entry's index,
+/// even while a restarted member replays an older membership.
 /// </summary>
 public sealed class AppliedVotersTests
 {

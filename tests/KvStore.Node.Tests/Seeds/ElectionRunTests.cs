@@ -3,7 +3,8 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// How long clients wait for the next leader. <c>./build.sh simulate --elections TIMES</c> shows the figures by delay.
+/// Tests how long clients wait for a new leader. <c>./build.sh simulate --elections TIMES</c> prints these times for
+/// different network delays.
 /// </summary>
 public sealed class ElectionRunTests
 {
@@ -45,7 +46,8 @@ public sealed class ElectionRunTests
     }
 
     /// <summary>
-    /// Calls that require a leader wait for an election only if the status says that the leader was lost recently.
+    /// Calls that require a leader wait for an election only if the member's status says that the leader was lost
+    /// recently.
     /// </summary>
     [Fact]
     public void LeaderKilled_TheStatusSaysSinceWhen_UntilTheNextLeads()

@@ -3,8 +3,8 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Enough seeds of whole members to reach every fault. They use all processors, so they run alone. A failing seed is
-/// reproduced by <c>./build.sh simulate --seed N --lines</c>.
+/// Runs the cluster simulation with enough seeds to inject every kind of fault. These tests use all processors, so they
+/// run alone. A failing seed is reproduced by <c>./build.sh simulate --seed N --lines</c>.
 /// </summary>
 [Trait("Tier", "e2e")]
 [Trait("Machine", "quiet")]
@@ -13,7 +13,8 @@ public sealed class ManySeedsTests
     private const int Seeds = 200;
 
     /// <summary>
-    /// C18: the seeds must pass and also reach the minimum coverage. Some run twice, and must give the same transcript.
+    /// C18: every simulation seed must pass, and together the seeds must reach each required situation often enough.
+    /// Some seeds run twice, to check that the simulation is deterministic.
     /// </summary>
     [Fact]
     public void ManySeeds_FaultsOfEveryKind_SafeAndLiveAndNotIdle()
@@ -29,7 +30,7 @@ public sealed class ManySeedsTests
     [Fact]
     public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
     {
-        // The last four seeds detect a write window that shrinks too far on a slow disk.
+        // The last four seeds fail if the limit on writes in flight (the write window) shrinks too far on a slow disk.
         int[] seeds = [.. Enumerable.Range(1, 10), 748, 1789, 8141, 8253];
 
         var results = seeds.Select(static seed => NodeRun.RunOverloaded((ulong)seed));

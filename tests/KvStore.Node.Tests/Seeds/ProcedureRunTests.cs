@@ -3,8 +3,9 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A few seeds; <c>./build.sh soak procedures proc-archive</c> runs many. A failing seed is reproduced by
-/// <c>./build.sh simulate --procedures [--archive] --seed N --lines</c>.
+/// Simulates an operator who recovers, restores and replaces members during faults. These tests run a few seeds;
+/// <c>./build.sh soak procedures proc-archive</c> runs many. A failing seed is reproduced by <c>./build.sh simulate
+/// --procedures [--archive] --seed N --lines</c>.
 /// </summary>
 public sealed class ProcedureRunTests
 {
@@ -26,7 +27,7 @@ public sealed class ProcedureRunTests
             .Should()
             .Contain(["archive: InheritedUploaded", "a restored state was compared"]);
 
-    /// <summary><c>./build.sh simulate --directories --seed N --lines</c> repeats one of these seeds.</summary>
+    /// <summary>Reproduce a failing seed with <c>./build.sh simulate --directories --seed N --lines</c>.</summary>
     [Fact]
     public void Seeds_WithWrongDirectories_KeepEachRefusedOneOut() =>
         Reached(seeds: 24, static seed => ProcedureRun.RunWithWrongDirectories(seed))

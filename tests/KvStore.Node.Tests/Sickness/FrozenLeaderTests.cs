@@ -34,7 +34,8 @@ public sealed class FrozenLeaderTests
     }
 
     /// <summary>
-    /// A client that gives up a lock deletes its key after the put. The key must not appear afterwards.
+    /// A lost put must not be resent once a later write is applied. Otherwise a client could give up a lock by deleting
+    /// its key, and the resent put would create that key again.
     /// </summary>
     [Fact]
     public void Write_ThatWasLostBeforeALaterOneWasApplied_IsNotRepeated()
@@ -51,7 +52,8 @@ public sealed class FrozenLeaderTests
     }
 
     /// <summary>
-    /// An older leader may forward the command when it resumes, so a resent command could be applied twice.
+    /// A frozen leader of an older release may pass a follower's write to the new leader when it resumes. If the
+    /// follower resent the write too, it could be applied twice.
     /// </summary>
     [Fact]
     public void Write_PassedToAFrozenLeaderOfAnOlderRelease_IsNotRepeated()

@@ -6,7 +6,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>N-11: no lease ends because of time in which its renewals could not be answered.</summary>
+/// <summary>N-11: time during which the cluster cannot answer keep-alives must not make a lease expire.</summary>
 public sealed class LeaseOutageTests
 {
     private const long Lease = 7;

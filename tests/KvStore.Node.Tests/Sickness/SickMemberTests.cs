@@ -4,7 +4,8 @@ using KvStore.Protocol;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Who leads while members hang or are slow (RAFT-19), and how much a member that hangs keeps in memory (RAFT-20).
+/// Tests which member leads while members hang or are slow (RAFT-19), and how much a member that hangs keeps in memory
+/// (RAFT-20).
 /// </summary>
 public sealed class SickMemberTests
 {
@@ -91,7 +92,10 @@ public sealed class SickMemberTests
         cluster.Await(leader, transfer).Error.Should().Be(EtcdErrors.BadLeaderTransferee);
     }
 
-    /// <summary>Membership changes count on the members that answer a roll call.</summary>
+    /// <summary>
+    /// Before a membership change, the leader checks which members answer (a roll call). A hanging member must not
+    /// count as available.
+    /// </summary>
     [Fact]
     public void RollCall_DoesNotCountAMemberThatHangs()
     {
@@ -144,7 +148,8 @@ public sealed class SickMemberTests
                 .OnlyContain(static stall => stall!.Value.IsHang && !stall.Value.SendsClientsAway);
         }
 
-        // The followers hear of each other only from the leader, which still hangs.
+        // Resume one follower. The other follower can learn of this recovery only through the leader, which still
+        // hangs.
         var sound = cluster.Members.FirstOrDefault(member => member != leader) ?? leader;
         sound.Process.Resume();
         cluster.Run(_noticed);
@@ -201,7 +206,8 @@ public sealed class SickMemberTests
     }
 
     /// <summary>
-    /// An older leader would reject a heartbeat response that reports the hang, and so lose its quorum.
+    /// A leader of an older release would reject a heartbeat response in which a follower reports that it hangs, and so
+    /// lose its quorum.
     /// </summary>
     [Fact]
     public void Follower_ThatHangs_DoesNotTellALeaderOfAnOlderRelease()

@@ -8,7 +8,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What a member knows about its own progress (N-10).</summary>
+/// <summary>Tests how a member detects that its own work has stalled (N-10).</summary>
 public sealed class StallTests
 {
     private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);
@@ -36,7 +36,7 @@ public sealed class StallTests
     }
 
     /// <summary>
-    /// A member that cannot store its snapshot applies nothing, although its Log and Apply lanes are idle.
+    /// A member that cannot store its snapshot applies nothing, although its Log and Apply threads are idle.
     /// </summary>
     [Fact]
     public void Snapshot_ThatCannotBeStored_IsAStall()

@@ -85,8 +85,8 @@ public sealed class BoltTests
     }
 
     /// <summary>
-    /// Each bbolt transaction moves the same records to other pages, and so overwrites every page that the reader
-    /// expects.
+    /// Simulates a bbolt file that is written while it is read. Each transaction moves the same records to other pages,
+    /// so the page numbers that the reader holds become invalid.
     /// </summary>
     [Theory]
     [InlineData(60)]

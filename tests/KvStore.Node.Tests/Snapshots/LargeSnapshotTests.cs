@@ -7,7 +7,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Work on snapshots and restored stores whose keys or leases do not fit into memory.</summary>
+/// <summary>Tests snapshots and restored stores whose keys or leases do not fit into memory.</summary>
 public sealed class LargeSnapshotTests
 {
     [Theory]
@@ -96,8 +96,8 @@ public sealed class LargeSnapshotTests
     }
 
     /// <summary>
-    /// Some keys are another key plus bytes that look like a revision, so that their rows interleave. A revision may
-    /// change a key several times.
+    /// Some test keys consist of another key plus bytes that look like a revision, so the two keys' rows interleave in
+    /// the store. One revision may change a key several times.
     /// </summary>
     [Fact]
     public void OfflineSweep_LeavesTheSameRows_AsTheSweepOfAMember()
@@ -168,7 +168,9 @@ public sealed class LargeSnapshotTests
         return record.ToArray();
     }
 
-    /// <summary>A file in memory that counts the bytes read, and fails when it would grow beyond its room.</summary>
+    /// <summary>
+    /// A file in memory that counts the bytes read, and fails when it would grow beyond <c>roomBytes</c>.
+    /// </summary>
     private sealed class LimitedFile(byte[] content, long roomBytes) : IFile
     {
         private byte[] _bytes = content;

@@ -91,8 +91,8 @@ public sealed class OddRecordTests
     }
 
     /// <summary>
-    /// A revision bump leaves an empty record, which etcd's hash includes. The hash that members compare omits the
-    /// record, because earlier releases drop it.
+    /// A restore with --bump-revision leaves an empty record, which etcd's hash includes. The hash that members compare
+    /// with each other omits that record, because earlier releases drop it.
     /// </summary>
     [Theory]
     [InlineData(false)]

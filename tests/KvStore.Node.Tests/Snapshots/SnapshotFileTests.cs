@@ -40,12 +40,12 @@ public sealed class SnapshotFileTests
         SnapshotFixture.Table(store, 'a').Should().HaveCount(3);
     }
 
-    /// <summary>Of 30 keys, each was written twice, and one was deleted.</summary>
+    /// <summary>The snapshot has 30 keys that were each written twice. One of these keys was then deleted.</summary>
     [Fact]
     public void Status_CountsTheKeysThatExist() =>
         SnapshotStatus.Of(SnapshotFixture.Open(_small.Value)).TotalKeys.Should().Be(29);
 
-    /// <summary>etcd 3.6 does not start with a file of a later version.</summary>
+    /// <summary>etcd 3.6 does not start with a snapshot file of a later storage version.</summary>
     [Fact]
     public void File_DuringADowngrade_HasTheTargetVersion()
     {
@@ -159,7 +159,10 @@ public sealed class SnapshotFileTests
         member.Node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)).Should().BeTrue();
     }
 
-    /// <summary>C11: the store continues at the bumped revision, and all earlier revisions are compacted.</summary>
+    /// <summary>
+    /// C11: after a restore with a revision bump, the store continues at the bumped revision, and all earlier revisions
+    /// are compacted.
+    /// </summary>
     [Fact]
     public void Bump_RaisesTheRevisionAndCompactsBelow()
     {

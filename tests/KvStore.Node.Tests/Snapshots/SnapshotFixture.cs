@@ -8,7 +8,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A member with keys of every kind, and its snapshot.</summary>
+/// <summary>Fills a simulated member with test data, and saves and opens snapshots of it.</summary>
 internal static class SnapshotFixture
 {
     public static TestMember Member(TestCluster cluster, int keys)

@@ -11,7 +11,7 @@ public sealed class SnapshotRestoreTests
     private static readonly Lazy<byte[]> _file = new(() => Make(keys: 200));
 
     /// <summary>
-    /// C4, C11: members of any number, each restored from the same file, form a cluster of their own with the same
+    /// C4, C11: any number of members that are restored from one snapshot file form a new cluster with the snapshot's
     /// data.
     /// </summary>
     [Theory]
@@ -75,7 +75,8 @@ public sealed class SnapshotRestoreTests
             member.Disk.FaultOnce(nth, DiskFault.CrashBefore);
             var ended = TryRestore(member, file);
             member.LosePower(PowerLoss.KeepSome);
-            // Until the log's directory exists, the data cannot be mistaken for a restored member.
+            // Skip crashes that came before the log's directory was created: what they leave cannot be mistaken for a
+            // restored member.
             if (
                 member.Disk.Exists("data/member/wal.part")
                 || Wal.WriteAheadLog.Exists(member.Disk, "data/member/wal")

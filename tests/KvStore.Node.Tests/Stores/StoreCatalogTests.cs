@@ -36,7 +36,7 @@ public sealed class StoreCatalogTests
             disk.Faults = static (_, _) => DiskFault.None;
             var opened = StoreCatalog.Open(disk, stores, Folder);
             var current = opened.Current;
-            // The switch to the new store and the log's new start are recorded atomically.
+            // The switch to the new store and the index at which the log now begins are recorded atomically.
             Assert.Equal(current == incoming ? (new LogIndex(7), new Term(3)) : null, opened.LogBegins);
             current.Should().BeOneOf(Folder + "/db-0", incoming);
             sawOld |= current != incoming;

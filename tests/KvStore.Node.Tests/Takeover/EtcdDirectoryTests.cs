@@ -8,7 +8,7 @@ using static KvStore.Node.Tests.EtcdMember;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// What is read from the states in which etcd can leave its directory, and which of them are refused.
+/// Tests reading an etcd data directory in each state in which etcd can leave it, and which states are refused.
 /// </summary>
 public sealed class EtcdDirectoryTests
 {
@@ -202,7 +202,8 @@ public sealed class EtcdDirectoryTests
     }
 
     /// <summary>
-    /// The checksums are valid, so the bytes reach the translation. Every exception but a refusal fails the test.
+    /// Passes damaged etcd log entries directly to the translator, so that no checksum rejects them first. Any
+    /// exception other than a StorageException fails the test.
     /// </summary>
     [Fact]
     public void DamagedRequests_AreRefusedOrTranslated()

@@ -62,7 +62,7 @@ public sealed class EtcdLogTests
         ForSeeds(
             (history, disk, prng) =>
             {
-                // Spare the last record: a wrong record type is detected only through later records.
+                // Leave the last record undamaged: a wrong record type is detected only through later records.
                 var end = history.Writer.Offset;
                 history.Commit();
                 history.Writer.WriteTo(disk, Directory);
@@ -86,8 +86,8 @@ public sealed class EtcdLogTests
     }
 
     /// <summary>
-    /// Records with valid checksums and any content, and any bytes at all. Every exception but a refusal fails the
-    /// test.
+    /// Adds random records with valid checksums to an etcd log, and overwrites random bytes. The reader may refuse the
+    /// log, but any other exception fails the test.
     /// </summary>
     [Fact]
     public void Garbage_IsRefusedOrGivesALogWithoutGaps() =>
@@ -145,7 +145,8 @@ public sealed class EtcdLogTests
     }
 
     /// <summary>
-    /// Where a sector's part of a record has only zeros, no reader can tell damage from a torn write.
+    /// True if a disk sector of the segment begins or ends with eight zero bytes. A reader may then be unable to tell
+    /// damage from a torn write.
     /// </summary>
     private static bool LooksTorn(byte[] segment, int end) =>
         Enumerable
@@ -194,7 +195,8 @@ public sealed class EtcdLogTests
         $"{state} after {snapshot}: {string.Join(' ', entries.Select(entry => $"{entry.Index}/{entry.Term}/{Crc32C.Of(entry.Data):x}"))}";
 
     /// <summary>
-    /// A follower that appends, has entries replaced, takes and receives snapshots, and crashes while it receives one.
+    /// A model of an etcd follower that writes a random log. It appends and overwrites entries, takes and receives
+    /// snapshots, and crashes while it receives a snapshot.
     /// </summary>
     private sealed class History
     {

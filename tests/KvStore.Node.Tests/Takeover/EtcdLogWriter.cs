@@ -24,11 +24,12 @@ internal sealed class EtcdLogWriter
 
     public int Segments => _segments.Count;
 
-    /// <summary>The end of the last segment.</summary>
+    /// <summary>The number of bytes written to the last WAL segment so far.</summary>
     public int Offset => _segments[^1].WrittenCount;
 
     /// <summary>
-    /// A protobuf message of numbers, texts and bytes. Like etcd's, it also has the fields that are zero.
+    /// Encodes a protobuf message from numbers, strings and bytes. Like etcd, it also writes fields whose value is
+    /// zero.
     /// </summary>
     public static byte[] Message(params (int Field, object Value)[] fields)
     {

@@ -9,8 +9,8 @@ using static KvStore.Node.Tests.EtcdLogWriter;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The files of an etcd member. The log begins with the founders, in term 1. Each later entry, in term 2, puts the key
-/// "k" + its index.
+/// Builds the data directory of an etcd member. The log begins with the entries that add the initial members, in term
+/// 1. Each later entry, in term 2, puts the key "k" + its index.
 /// </summary>
 internal sealed class EtcdMember
 {

@@ -5,7 +5,10 @@ using static KvStore.Node.Tests.EtcdMember;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Starts simulated members on etcd's files, and checks the takeover's invariants T-1 to T-3.</summary>
+/// <summary>
+/// Starts simulated members on etcd's data directories, and checks the invariants T-1 to T-3 for taking these
+/// directories over.
+/// </summary>
 public sealed class TakeoverTests
 {
     private const string Marker = "data/proxy";
@@ -13,7 +16,8 @@ public sealed class TakeoverTests
     private const string OldDatabase = Database + ".before-takeover";
 
     /// <summary>
-    /// The first two members have different terms, and agree on the higher term. The other three have longer logs.
+    /// Two of five members start first on etcd's data directories. They agree on the higher of their terms, but must
+    /// leave the directories usable by etcd. The other three members have longer logs.
     /// </summary>
     [Fact]
     public void Minority_KeepsTheWayBackOpen_UntilTheOthersCome()
@@ -54,8 +58,8 @@ public sealed class TakeoverTests
     }
 
     /// <summary>
-    /// The late member neither votes nor appends, because the snapshot includes the leader's last entry. So only the
-    /// snapshot can trigger the takeover.
+    /// The member that starts last gets a snapshot that includes the leader's last entry, so it neither votes nor
+    /// appends. Installing the snapshot must therefore mark etcd's directory as taken over.
     /// </summary>
     [Fact]
     public void LateMember_TakesOver_WhenItInstallsASnapshot()

@@ -207,7 +207,7 @@ public sealed class CatchUpReportTests
 
     private static LateMember Behind(CatchUpStage stage, int keys, int valueBytes, int linkRate)
     {
-        // Small appends, so that heartbeats do not wait long behind them.
+        // Keep the leader's append messages small, so that heartbeats do not wait long behind them.
         var scene = new LateMember(options =>
             (stage == CatchUpStage.Log ? options : LateMember.ShortLog(options)) with
             {

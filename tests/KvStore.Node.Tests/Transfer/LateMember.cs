@@ -4,7 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Members with an <see cref="Uplink"/> each. One of them is stopped, and misses what the test writes.
+/// A simulated cluster in which one member is stopped, and misses what the test writes. Each member sends through an
+/// <see cref="Uplink"/>, which the test can slow down.
 /// </summary>
 internal sealed class LateMember
 {

@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A snapshot on a link that is slow or breaks, and between members of two releases (ADR 0062).</summary>
+/// <summary>
+/// Tests snapshot transfers on a link that is slow or breaks, and between members of two releases (ADR 0062).
+/// </summary>
 public sealed class SnapshotLinkTests
 {
     private const int PartKindAt = 25;
@@ -149,8 +151,8 @@ public sealed class SnapshotLinkTests
     }
 
     /// <summary>
-    /// The first snapshot's failure must not make raft request a third snapshot, which would replace the second, and so
-    /// on.
+    /// A re-elected leader replaces its running snapshot transfer with a second transfer. The failure of the first must
+    /// not trigger a third, or transfers would replace each other forever.
     /// </summary>
     [Fact]
     public void Leader_ElectedAgainMidway_SendsOneMoreSnapshot()
@@ -219,7 +221,9 @@ public sealed class SnapshotLinkTests
         }
     }
 
-    /// <summary>A member with little memory has a window of two chunks.</summary>
+    /// <summary>
+    /// The window is the number of snapshot chunks in flight. It is 2 on a member with little memory.
+    /// </summary>
     [Theory]
     [InlineData(2)]
     [InlineData(8)]
@@ -255,7 +259,7 @@ public sealed class SnapshotLinkTests
         records.ToArray().Should().Equal(plain);
     }
 
-    /// <summary>Starts a snapshot that occupies the leader's only send slot for about 40 s.</summary>
+    /// <summary>Starts a snapshot transfer of about 40 s, on a leader that sends only one snapshot at a time.</summary>
     private static (LateMember Scene, TestMember Far) WhileASlowSnapshotIsSent(bool isReadReplica)
     {
         var scene = new LateMember(options =>

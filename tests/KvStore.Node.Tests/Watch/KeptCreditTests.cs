@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A stream's sink keeps credit until the lane asks for it. No watcher may wait for a tick because of that (WA-5).
+/// A watch stream collects flow-control credit for the responses it has sent, and returns it when the Watch thread
+/// asks. This delay must never make a watcher wait for a timer tick (WA-5).
 /// </summary>
 public sealed class KeptCreditTests
 {
@@ -30,7 +31,8 @@ public sealed class KeptCreditTests
             stream.ReadAll().Show().Should().Equal($"0@{revision}: a=v@{revision}");
         }
 
-        // The first ten frames need no credit message. After that, every eleventh frame needs one.
+        // The stream's initial flow-control credit covers ten responses. After that, every eleventh response needs a
+        // message that returns credit.
         stream.CreditMessages.Should().Be(9);
         fixture.Traces.Should().BeEmpty();
     }
@@ -50,7 +52,8 @@ public sealed class KeptCreditTests
         (statistics.FramesInFlight, statistics.BytesInFlight).Should().Be((1L, stream.WaitingBytes));
     }
 
-    // There is little credit and little memory for past events, so both run out all the time. The test never ticks.
+    // The streams' flow-control credit and the memory for past events are so small that both run out all the time. The
+    // test sends no timer tick, which could hide a missed wake-up.
     [Fact]
     public void ClientsThatReadAtRandom_GetEveryEvent_WithoutATick()
     {

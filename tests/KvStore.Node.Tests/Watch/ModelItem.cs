@@ -6,8 +6,8 @@ using KeyValue = KvStore.Protocol.Mvcc.KeyValue;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// One recorded change. The replaced version was live just before the change. The previous version, for prev_kv, was
-/// live before the change's revision; a key created in that revision has no previous version.
+/// One change in the model store. <c>replaced</c> is the key's version just before this change. <c>before</c>, used for
+/// prev_kv, is its version before the whole revision; a key created in that revision has no prev_kv.
 /// </summary>
 internal sealed class ModelItem
 {

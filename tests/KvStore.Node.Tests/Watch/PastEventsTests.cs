@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Clients catch up but do not read. Each holds its own copy of the past events, and the memory suffices for two.
+/// Tests watchers that start at a past revision and whose clients do not read. Each watcher holds its own copy of the
+/// past events, and the memory budget admits two copies.
 /// </summary>
 public sealed class PastEventsTests
 {

@@ -76,7 +76,8 @@ public sealed class ProgressTests
     }
 
     /// <summary>
-    /// W3: the lane was full at the last commit, so the watcher starts at a revision that the lane has not seen.
+    /// W3: the Watch thread missed the last commit, as if its queue were full. So the watcher starts after a revision
+    /// that this thread has not seen.
     /// </summary>
     [Fact]
     public void Request_AfterACommitThatTheLaneMissed_IsAnsweredWithinTwoTicks()
@@ -117,8 +118,8 @@ public sealed class ProgressTests
         stream.ReadAll().Show().Should().Equal("1@1: canceled", "-1@1:");
     }
 
-    // W2: the request precedes the commit in one batch, but the response has the commit's revision, so it must follow
-    // the events.
+    // W2: a progress request is queued just before a write, and both are handled in one batch. The progress response
+    // has the write's revision, so it must follow the write's events.
     [Fact]
     public void Request_InOneBatchWithACommit_IsAnsweredAfterTheEvents()
     {
@@ -138,7 +139,7 @@ public sealed class ProgressTests
         _fixture.Put("b");
         _fixture.Tick(_interval - TimeSpan.FromMilliseconds(1));
         stream.ReadAll().Should().BeEmpty();
-        // A notification may be late by a tenth of the interval.
+        // A periodic progress notification may be late by a tenth of the interval.
         _fixture.Tick(_interval / 10 + TimeSpan.FromMilliseconds(1));
         stream.ReadAll().Show().Should().Equal("0@2:");
         _fixture.Tick(_interval * 1.1);
@@ -171,7 +172,7 @@ public sealed class ProgressTests
         stream.ReadAll().Show().Should().Equal("0@2: a=0@2", "0@3: a=1@3", "0@5: a=2@4 a=3@5");
     }
 
-    // W12: closing a stream frees its watchers and frames.
+    // W12: closing a stream frees its watchers and its queued responses.
     [Fact]
     public void CloseStream_LeavesNothing()
     {
@@ -191,7 +192,7 @@ public sealed class ProgressTests
         _fixture.Statistics().Should().Be(WatchStatistics.Empty with { EventsSent = 2 });
     }
 
-    // W12: the stream's sink refuses frames before the Watch service has reported the close.
+    // W12: a closed stream already refuses responses before the Watch service has reported that it is closed.
     [Fact]
     public void Stream_WhoseSinkIsGone_IsForgotten()
     {

@@ -4,7 +4,9 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Responses as short texts, so that a test shows the whole of what a client got.</summary>
+/// <summary>
+/// Formats watch responses as short strings, so that a test can assert everything that a client received.
+/// </summary>
 internal static class Shown
 {
     /// <summary>

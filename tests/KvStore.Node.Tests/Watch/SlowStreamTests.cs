@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Tests clients that do not read, missed commits, compactions and snapshots. A watcher without credit keeps only its
-/// next revision (W5 to W8, W14).
+/// Tests clients that do not read, missed commits, compactions and snapshots. When its stream is full, a watcher
+/// buffers no more events, and remembers only its next revision (W5 to W8, W14).
 /// </summary>
 public sealed class SlowStreamTests
 {
@@ -44,14 +44,14 @@ public sealed class SlowStreamTests
         stream.Create("a");
         for (var i = 0; i < 100; i++)
             fixture.Put("a", new string('x', 300));
-        // A stream may exceed its byte limit by one frame.
+        // A stream may exceed its byte limit by one response.
         stream.Waiting.Should().Be(4);
         var events = stream.ReadAll().SelectMany(response => response.Events).Select(e => e.Kv.ModRevision);
         events.Should().Equal(Enumerable.Range(2, 100).Select(revision => (long)revision));
     }
 
-    // W8: each of a thousand clients that never read holds only the frames within its credit, and delays no other
-    // client.
+    // W8: each of a thousand clients that never read holds only the responses that its flow-control limit allows, and
+    // delays no other client.
     [Fact]
     public void StuckStreams_HoldTheirCreditAndNothingElse()
     {
@@ -70,7 +70,7 @@ public sealed class SlowStreamTests
 
         Assert.All(stuck, stream => stream.Waiting.Should().Be(3));
         fixture.Statistics().LaggingWatchers.Should().Be(1000);
-        // Each stuck stream holds frames of the same three events.
+        // Each of the 1,000 streams that are never read holds three responses, for the same three events.
         fixture.Statistics().FramesInFlight.Should().Be(3 * 1000);
         stuck[500].ReadAll().Sum(response => response.Events.Count).Should().Be(200);
     }
@@ -112,7 +112,8 @@ public sealed class SlowStreamTests
         fixture.Statistics().Watchers.Should().Be(0);
     }
 
-    // W7: a compaction up to the cursor takes nothing from a lagging watcher.
+    // W7: a lagging watcher loses no event if the store is compacted exactly at the next revision that the watcher
+    // needs.
     [Fact]
     public void SlowWatcher_WithACompactionAtItsCursor_LosesNoEvent()
     {
@@ -144,7 +145,8 @@ public sealed class SlowStreamTests
             .Equal("0@2: a=1@2", "0@4: a=2@3 a=3@4", "0@5: a=4@5", "1@5: a=4@5");
     }
 
-    // The lane was full and missed the last commit. No later commit reveals the gap, so a tick must.
+    // The Watch thread misses the last commit, as if its queue were full. No later commit reveals the gap, so the next
+    // timer tick must find it.
     [Fact]
     public void Gap_WithoutALaterCommit_IsFilledAtTheNextTick()
     {
@@ -194,7 +196,8 @@ public sealed class SlowStreamTests
         stream.ReadAll().Show().Should().Equal("1@6: a=6@6");
     }
 
-    // W14. The two watchers share their events, whichever is served first.
+    // W14: one watcher accepts fragmented responses, and one does not. They share the encoded events, so the test
+    // serves them in both orders.
     [Theory]
     [InlineData(0, 1)]
     [InlineData(1, 0)]

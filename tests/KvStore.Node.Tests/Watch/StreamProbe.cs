@@ -5,7 +5,7 @@ namespace KvStore.Node.Tests;
 
 /// <summary>
 /// A test's client for one watch stream. It decodes frames only when the test reads them, and then returns their
-/// credit.
+/// flow-control credit.
 /// </summary>
 internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWatchStreamSink
 {
@@ -68,7 +68,7 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
 
     public WatchResponse Read() => TryRead() ?? throw new InvalidOperationException("no response is waiting");
 
-    /// <summary>Reads until nothing comes any more.</summary>
+    /// <summary>Reads responses until no more arrive.</summary>
     public List<WatchResponse> ReadAll()
     {
         var responses = new List<WatchResponse>();

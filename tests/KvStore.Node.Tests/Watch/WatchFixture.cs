@@ -4,7 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A Watch lane over a model store. The test drives the lane: nothing happens before <see cref="Run"/>.
+/// Runs the Watch thread's code (its lane) over a model store, on the test's thread. No queued message is handled
+/// before <see cref="Run"/>.
 /// </summary>
 internal sealed class WatchFixture : ILane<WatchMessage>, ITraceSink
 {
@@ -23,7 +24,7 @@ internal sealed class WatchFixture : ILane<WatchMessage>, ITraceSink
 
     public WatchLane Lane { get; }
 
-    /// <summary>The maximum number of messages in one batch of the lane.</summary>
+    /// <summary>The maximum number of queued messages that the Watch thread's code handles in one batch.</summary>
     public int BatchMax { get; set; } = 8;
 
     public bool IsFull { get; set; }
@@ -48,14 +49,14 @@ internal sealed class WatchFixture : ILane<WatchMessage>, ITraceSink
         Run();
     }
 
-    /// <summary>Runs the lane until its inbox is empty.</summary>
+    /// <summary>Runs the Watch thread's code until its message queue is empty.</summary>
     public void Run()
     {
         while (_inbox.Count > 0)
             Step();
     }
 
-    /// <summary>Lets the lane handle one batch of messages.</summary>
+    /// <summary>Lets the Watch thread's code handle one batch of queued messages.</summary>
     public void Step()
     {
         var batch = new List<WatchMessage>();
@@ -78,7 +79,9 @@ internal sealed class WatchFixture : ILane<WatchMessage>, ITraceSink
 
     public void Delete(string key) => Commit(Change.Delete(key));
 
-    /// <summary>A commit that the lane is not told of, as when its inbox was full.</summary>
+    /// <summary>
+    /// Commits a transaction without telling the Watch thread, as happens when that thread's queue is full.
+    /// </summary>
     public void CommitUnseen(params Change[] transaction) => Store.Commit(transaction);
 
     public void Tick(TimeSpan passed = default)

@@ -333,7 +333,7 @@ public sealed class WatchLaneTests
         frames[0].Content.Events.Span[0].Equals(frames[1].Content.Events.Span[0]).Should().BeTrue();
         // A creation has no prev_kv, so even the watcher that asked for prev_kv shares the same bytes.
         frames[0].Content.Events.Span[0].Equals(frames[2].Content.Events.Span[0]).Should().BeTrue();
-        // The two watchers of the same kind share the whole response.
+        // The two watchers that did not ask for prev_kv share the whole response.
         frames.Select(frame => frame.Content).Distinct(ReferenceEqualityComparer.Instance).Should().HaveCount(2);
     }
 
@@ -352,8 +352,8 @@ public sealed class WatchLaneTests
         (stream.Waiting, stream.Flushes, other.Flushes).Should().Be((10, before + 1, ofOther));
     }
 
-    // History and progress responses are produced after the lane handles its messages. They must be flushed too, or the
-    // client would wait forever.
+    // Responses with past events or progress are written after the Watch thread has handled its batch of messages.
+    // These responses must be flushed too, or the client would wait forever.
     [Fact]
     public void HistoryAndProgressResponses_AreFlushed()
     {

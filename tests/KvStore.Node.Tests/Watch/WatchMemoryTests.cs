@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The limits on the memory of live events, of one pass, and of watchers.</summary>
+/// <summary>
+/// Tests the memory limits for live watch events, for one round of event delivery, and for the watchers themselves.
+/// </summary>
 public sealed class WatchMemoryTests
 {
     private static readonly WatchLaneOptions _usual = new() { Prng = new Prng(1) };
@@ -91,7 +93,9 @@ public sealed class WatchMemoryTests
         stream.ReadAll().Show().Should().Equal("0@3: a=now@3");
     }
 
-    /// <summary>The watchers catch up in the same step of the lane, but share no events.</summary>
+    /// <summary>
+    /// Three watchers read their past events at the same time. They watch different keys, so they share no memory.
+    /// </summary>
     [Fact]
     public void PastEvents_OfDifferentKeys_EachCountInFull()
     {

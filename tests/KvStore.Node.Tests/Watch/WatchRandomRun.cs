@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>One random history, with limits drawn small so that rare paths are common.</summary>
+/// <summary>
+/// One seeded run of random writes and watch operations. The limits are random but small, so that rare code paths run
+/// often.
+/// </summary>
 internal sealed class WatchRandomRun
 {
     private readonly Prng _prng;
@@ -133,7 +136,7 @@ internal sealed class WatchRandomRun
     {
         var current = _fixture.Store.Current.Value;
         var at = new Revision(_prng.Between(Math.Max(1, current - 20), current));
-        // A compaction must advance. It may pass the last revision that the lane has seen.
+        // Skip a revision that is already compacted. A revision that the Watch thread has not seen yet is allowed.
         if (at <= _fixture.Store.Compacted)
             return;
         _fixture.Store.Compact(at);
