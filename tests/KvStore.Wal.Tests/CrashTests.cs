@@ -67,7 +67,7 @@ public sealed class CrashTests
         }
     }
 
-    /// <summary>D3: after a failed sync the log refuses every further call and the disk sees none.</summary>
+    /// <summary>D3: after a failed sync the log refuses every further call, without touching the disk.</summary>
     [Fact]
     public void Sync_Failed_LogIsUnusableAndNotSyncedAgain()
     {
@@ -123,7 +123,9 @@ public sealed class CrashTests
         }
     }
 
-    /// <summary>D6: a full disk stops the log; with space again it opens with everything synced.</summary>
+    /// <summary>
+    /// D6: a full disk stops the log. Once there is space again, the log reopens with everything that was synced.
+    /// </summary>
     [Fact]
     public void DiskFull_ThenFreed_BootsWithEverythingSynced()
     {

@@ -3,7 +3,8 @@ using static KvStore.Wal.Tests.LogFixture;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// D2, D10: damage to what was synced is refused with file and offset, never served and never repaired away.
+/// D2, D10: if synced data is damaged, the log fails with the file's name and the offset. It never returns the damaged
+/// data, and never silently discards it.
 /// </summary>
 public sealed class DamageTests
 {
@@ -64,7 +65,9 @@ public sealed class DamageTests
         fixture.OpenRefused().Should().Contain(first);
     }
 
-    /// <summary>D10: after a clean stop every flipped bit is refused, or lies in padding and changes nothing.</summary>
+    /// <summary>
+    /// D10: after a clean stop, flipping any bit must make the log refuse to open, unless the bit is in padding.
+    /// </summary>
     [Fact]
     public void AnyBit_FlippedAfterCleanStop_RefusedOrHarmless()
     {
@@ -96,7 +99,8 @@ public sealed class DamageTests
     }
 
     /// <summary>
-    /// D10: no later record proves that the last batch was synced, and its own zeros look like unwritten space.
+    /// D10: damage is hardest to tell from a torn write in the last batch before a crash, because no later record
+    /// proves that it was synced. Here that batch also has an entry of zeros, which looks like unwritten space.
     /// </summary>
     [Theory]
     [InlineData(false)]
@@ -145,8 +149,8 @@ public sealed class DamageTests
     }
 
     /// <summary>
-    /// No later record proves that the last record was synced, and no single flipped bit explains its checksum. It is
-    /// still damage, because a torn write would have left zeros.
+    /// The last record has a wrong checksum that a single flipped bit cannot explain, and no later record proves that
+    /// it was synced. It must still count as damage, because a torn write would have left zeros.
     /// </summary>
     [Fact]
     public void LastRecord_CompleteButWithSeveralWrongBits_IsRefused()
@@ -162,7 +166,7 @@ public sealed class DamageTests
         fixture.OpenRefused().Should().Contain("a complete record has a wrong checksum");
     }
 
-    /// <summary>A segment of another member's log, or of another time, does not fit into this one.</summary>
+    /// <summary>A segment file that was copied in from a different log must be reported as damage.</summary>
     [Fact]
     public void ForeignSegment_InPlaceOfOurs_Refused()
     {

@@ -5,8 +5,8 @@ using static KvStore.Wal.Tests.LogFixture;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// D8, CVE-2020-15106, CVE-2020-15112: any bytes in a segment lead to a recovery with contiguous indexes or to a
-/// refusal, never to another exception and never to more memory than the file justifies.
+/// D8, CVE-2020-15106, CVE-2020-15112: whatever bytes a segment has, the log either recovers with contiguous indexes or
+/// refuses to open. It throws no other exception, and its memory use is bounded by the file's size.
 /// </summary>
 public sealed class DecoderFuzzTests
 {
@@ -82,8 +82,8 @@ public sealed class DecoderFuzzTests
             fixture.Disk.Kill();
         }
 
-        // The limit allows for the simulated disk's copies of the segments. The decoder's own allocations are bounded
-        // by the file's size.
+        // The allocation limit allows for the simulated disk's copies of the segments. The decoder's own allocations
+        // are bounded by the file's size.
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 20 * (content.Length + 4096) + (256 << 10));
     }
 

@@ -77,7 +77,8 @@ public sealed class EntryReadingTests
     }
 
     /// <summary>
-    /// Opening the log must skip the segments kept for lagging members. If it read them, it would report the damage.
+    /// Opening the log must skip old segments that are kept only for lagging members. The test damages such a segment,
+    /// so that reading it would fail.
     /// </summary>
     [Fact]
     public void KeptSegments_AreReadOnlyForAMember()

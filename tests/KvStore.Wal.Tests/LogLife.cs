@@ -5,8 +5,8 @@ using KvStore.Simulation;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// A random but repeatable use of a log, with a model beside it. The model keeps the state after every record since the
-/// last sync: a crash may leave any of them, and nothing else.
+/// Runs seeded random operations on a write-ahead log and on a model. The model keeps the state after each record since
+/// the last sync, because a crash must leave one of these states.
 /// </summary>
 internal sealed class LogLife
 {
@@ -23,7 +23,9 @@ internal sealed class LogLife
 
     private LogModel Now => _possible[^1];
 
-    /// <summary>Opens the log and uses it; false when a crash or a failure ended it.</summary>
+    /// <summary>
+    /// Opens the log and runs random operations on it. Returns false if a crash or a disk failure ended the run.
+    /// </summary>
     public bool Run(int steps)
     {
         try
@@ -110,7 +112,7 @@ internal sealed class LogLife
             )
             : null;
 
-        // The model is changed first: a crash inside the call may leave any of these records.
+        // Update the model before the log, because a crash inside Append may leave the log at any of these records.
         foreach (var entry in entries)
             _possible.Add(Now.With(entry));
         if (state is { } hardState)

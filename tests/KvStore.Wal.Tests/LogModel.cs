@@ -29,8 +29,8 @@ internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term Ma
     }
 
     /// <summary>
-    /// Adjusts the hard state as recovery does: raises the term to the last entry's, and the commit index to the
-    /// snapshot mark's.
+    /// Adjusts the hard state as recovery does. Raises the term to that of the last entry, and the commit index to the
+    /// index up to which the store is recorded as flushed.
     /// </summary>
     public LogModel Completed()
     {

@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Wal.Tests;
 
-/// <summary>The limits of the small types from which segments are read and written.</summary>
+/// <summary>
+/// Tests the edge cases of the small types that read and write log segments, such as the parser of their file names.
+/// </summary>
 public sealed class SegmentPartsTests
 {
     [Theory]

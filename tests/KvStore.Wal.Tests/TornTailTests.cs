@@ -11,8 +11,8 @@ public sealed class TornTailTests
     private readonly LogFixture _fixture = new();
 
     /// <summary>
-    /// D1: the last record is cut or zeroed from any byte on; everything before it, which is what was acknowledged,
-    /// stays.
+    /// D1: the last record is truncated or zeroed from each byte on in turn. All earlier records, which were
+    /// acknowledged, must survive.
     /// </summary>
     [Theory]
     [InlineData(true, 10)]
@@ -32,7 +32,7 @@ public sealed class TornTailTests
             _fixture.Disk.WriteAll(path, content);
             var recovered = _fixture.Recover();
             WriteAheadLogTests.AssertSame(acknowledged, recovered.Entries);
-            // The repair is complete: the next process finds a clean end and can append.
+            // Recovery has removed the torn write, so the next process finds a clean end of the log and can append.
             var log = _fixture.Open();
             _fixture.Recovered.RepairedBytes.Should().Be(0);
             log.Append(null, Entries(11, 1, term: 2));
@@ -41,9 +41,7 @@ public sealed class TornTailTests
         }
     }
 
-    /// <summary>
-    /// D1 with disk sectors: any of the sectors of an un-synced batch may be there, in any combination.
-    /// </summary>
+    /// <summary>D1: after a power loss, any subset of an unsynced batch's sectors may have reached the disk.</summary>
     [Fact]
     public void UnsyncedBatch_AnySectorsMissing_BootsWithEverythingSynced()
     {
@@ -81,7 +79,7 @@ public sealed class TornTailTests
     }
 
     /// <summary>
-    /// D5: a segment gets its final name only after its head is written. Recovery deletes a segment with a temporary
+    /// D5: a segment gets its final name only after its header is written. Recovery deletes a segment with a temporary
     /// name.
     /// </summary>
     [Fact]

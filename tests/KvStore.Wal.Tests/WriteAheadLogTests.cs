@@ -218,7 +218,8 @@ public sealed class WriteAheadLogTests
         _fixture.Recovered.Identity.Should().Be(Identity);
     }
 
-    // C8: an emptied directory must not quietly become a new log; the caller has to say that it wants one.
+    // C8: opening an emptied directory must not silently create a new log. The caller must ask for a new log
+    // explicitly.
     [Fact]
     public void Open_WithoutIdentityNorLog_NotFound()
     {
@@ -244,7 +245,8 @@ public sealed class WriteAheadLogTests
     }
 
     /// <summary>
-    /// A reader and a writer that changed together would pass all other tests, and refuse the logs of earlier releases.
+    /// Pins the log's format on disk. If the reader and the writer changed together, all other tests would pass, but
+    /// the logs of earlier releases would be refused.
     /// </summary>
     [Fact]
     public void Checksum_CoversThePlaceTheFieldsAndThePayload()

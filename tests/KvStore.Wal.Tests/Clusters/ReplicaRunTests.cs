@@ -3,17 +3,21 @@ using KvStore.Simulation;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// Simulates clusters of only consensus, log and disk (D4, D7, D9 and the R rows of testing/failures.md). Reproduce a
-/// failure with <c>./build.sh simulate --raft --seed N --lines</c>.
+/// Simulates clusters whose members consist only of raft, the write-ahead log and a disk (D4, D7, D9 and the R rows of
+/// testing/failures.md). Reproduce a failure with <c>./build.sh simulate --raft --seed N --lines</c>.
 /// </summary>
 public sealed class ReplicaRunTests
 {
-    /// <summary>The hundred seeds from here on reach the rarest case: a state that is ahead of its log.</summary>
+    /// <summary>
+    /// The hundred seeds that start here include the rarest case: a crash leaves a member with an installed snapshot
+    /// that its log has not recorded.
+    /// </summary>
     private const ulong FirstSeed = 101;
     private const ulong Seeds = 100;
 
     /// <summary>
-    /// C18: the seeds must pass and also reach the minimum coverage. Some run twice, and must give the same transcript.
+    /// C18: every simulation seed must pass, and together the seeds must reach each required situation often enough.
+    /// Some seeds run twice, to check that the simulation is deterministic.
     /// </summary>
     [Fact]
     public void ManySeeds_FaultsOfEveryKind_SafeAndLiveAndNotIdle()

@@ -7,8 +7,9 @@ using static KvStore.Wal.Tests.LogFixture;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// Fuzzes the write-ahead log. Each part of the input is a flag byte and a record's payload, and a head record starts a
-/// new segment. A log that opens must accept one more entry, and have all its entries when it is reopened.
+/// Fuzzes the write-ahead log. The fuzz input is split into parts, each with a flag byte and a record's payload. A
+/// segment header record starts a new segment. A log that opens must accept one more entry, and have all its entries
+/// when it is reopened.
 /// </summary>
 public sealed class LogTarget : FuzzTarget
 {

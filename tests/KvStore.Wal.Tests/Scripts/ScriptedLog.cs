@@ -8,8 +8,9 @@ using KvStore.Testing;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// The log that the scripts in testdata drive. Between "watch" and "quiet", the transcript has its events and its calls
-/// of the disk. <see cref="SegmentForger"/> has the commands that change the files directly.
+/// The write-ahead log that the scripts in testdata drive. Between the commands "watch" and "quiet", a script's output
+/// includes the log's trace events and disk calls. <see cref="SegmentForger"/> has the commands that change the files
+/// directly.
 /// </summary>
 /// <remarks>
 /// Sizes on disk: a head has 56 bytes, a hard state 48, a mark 40 and a seal 24. An entry has 48, unless bytes= gives

@@ -59,7 +59,8 @@ internal sealed class SegmentForger(SimulatedDisk disk)
     }
 
     /// <summary>
-    /// Creates a segment from the arguments, a sequence number and a first index. Options override fields of its head.
+    /// Creates a segment file. The command's two arguments are its sequence number and first index, and the command's
+    /// options override fields of its header.
     /// </summary>
     private void PutSegment(ScriptCommand command)
     {
