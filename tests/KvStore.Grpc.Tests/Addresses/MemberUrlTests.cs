@@ -46,7 +46,9 @@ public sealed class MemberUrlTests
         (url.Text, url.Host).Should().Be((written, host));
     }
 
-    /// <summary>A member may listen at such a URL, and a cluster of one may advertise it.</summary>
+    /// <summary>
+    /// A member may listen at a URL that peers cannot dial, and a single-member cluster may advertise that URL.
+    /// </summary>
     [Theory]
     [InlineData("http://:2380", "")]
     [InlineData("http://127.0.0.1:0", "127.0.0.1")]
@@ -153,7 +155,8 @@ public sealed class MemberUrlTests
                     .BeFalse(name.Text);
                 break;
             case DnsEndPoint dns:
-                // The platform's DNS look-up accepts such names without throwing an unexpected kind of exception.
+                // The host name must be ASCII and have 1 to 254 characters. For other names, .NET's DNS look-up may
+                // throw an unexpected type of exception.
                 (dns.Host.Length is > 0 and <= 254 && dns.Port > 0 && dns.Host.All(char.IsAscii))
                     .Should()
                     .BeTrue(name.Text);

@@ -5,14 +5,16 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A stream that must keep up sends in large chunks. The client here reads nothing, so the memory of its connection
-/// shows the size of the chunk that waits.
+/// A stream that must keep up with all writes, such as a watch, sends its responses in large chunks. The test's client
+/// reads nothing, so its connection's memory shows the size of the blocked chunk.
 /// </summary>
 public sealed class LargeChunksTests
 {
     private const int MiB = 1 << 20;
 
-    /// <summary>The size that the clients' memory budget must have to allow one large chunk.</summary>
+    /// <summary>
+    /// The memory budget for client connections allows one large response chunk for each this many bytes.
+    /// </summary>
     private const int MemoryPerChunk = 16 * AnswerChunks.BytesMax;
 
     [Theory]

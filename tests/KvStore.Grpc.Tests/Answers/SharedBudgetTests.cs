@@ -20,7 +20,7 @@ public sealed class SharedBudgetTests
         var first = _budget.TryTake(80, Nothing)!;
         _budget.TryTake(30, Nothing).Should().BeNull();
         var second = _budget.TakeAsync(30, Nothing, _limit, default).AsTask();
-        // Ten bytes would fit, but must not overtake the waiting request.
+        // Ten bytes would fit into the budget, but this request must not overtake the waiting request for 30 bytes.
         _budget.TryTake(10, Nothing).Should().BeNull();
         second.IsCompleted.Should().BeFalse();
 

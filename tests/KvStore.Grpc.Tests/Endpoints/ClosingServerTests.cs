@@ -50,7 +50,7 @@ public sealed class ClosingServerTests : IDisposable
                 await stream.ReadExactlyAsync(new byte[length]);
         }
 
-        // GOAWAY after stream 1, with ENHANCE_YOUR_CALM.
+        // Sends a GOAWAY frame with last stream ID 1 and the error code ENHANCE_YOUR_CALM.
         await stream.WriteAsync(new byte[] { 0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0xb });
         client.Client.Shutdown(SocketShutdown.Send);
 

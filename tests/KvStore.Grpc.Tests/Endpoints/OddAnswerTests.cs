@@ -70,7 +70,10 @@ public sealed class OddAnswerTests : IAsyncLifetime
         streamed.Status.Should().Be(new GrpcStatus(code, text));
     }
 
-    /// <summary>gRPC maps this reset to ResourceExhausted, which callers would take for a refusal.</summary>
+    /// <summary>
+    /// The server resets the stream with ENHANCE_YOUR_CALM. gRPC normally maps that to ResourceExhausted, from which
+    /// callers would conclude that the call had no effect.
+    /// </summary>
     [Fact]
     public async Task Call_WhoseStreamIsReset_IsUnavailable()
     {

@@ -59,8 +59,8 @@ public sealed class SlowDialTests : IDisposable
     }
 
     /// <summary>
-    /// An answer to the first attempt simulates a slow link. An answer to the second attempt simulates a member that
-    /// has come back.
+    /// Two connection attempts are pending. Answering the first attempt simulates a slow link, and answering the second
+    /// simulates a member that has come back.
     /// </summary>
     [Theory]
     [InlineData(true)]

@@ -34,7 +34,8 @@ public sealed class SlowTransferTests
     }
 
     /// <summary>
-    /// Two links are chained. The first link holds the ping back until the response is queued in the second, slow link.
+    /// The connection passes through two relays. The first relay holds the client's ping back until a large response is
+    /// queued in the second, slow relay. So the ping's acknowledgement arrives behind the response.
     /// </summary>
     [Fact]
     public async Task Download_AheadOfTheAnswerToAPing_Succeeds()

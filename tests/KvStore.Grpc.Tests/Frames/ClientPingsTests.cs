@@ -44,7 +44,8 @@ public sealed class ClientPingsTests
     {
         Open(1);
         _pings.OnWritten(new FrameHead(0, FrameHead.Headers, 0x5, 1));
-        // The response resets the strike count, and the first ping after a response is not a strike.
+        // A ping that comes too early counts as a strike. A response resets the strikes, and the first ping after it is
+        // always allowed.
         Ping(4, TimeSpan.FromSeconds(6)).Should().Equal(true, true, true, false);
     }
 

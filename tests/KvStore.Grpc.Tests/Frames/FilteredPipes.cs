@@ -6,16 +6,16 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// The HTTP/2 filter on a connection in memory, whose preface has passed. The test plays both the client and Kestrel,
-/// and everything runs on its thread.
+/// Runs Http2Filter on an in-memory connection whose HTTP/2 preface is already sent. The test plays both the client and
+/// Kestrel, and everything runs on the test's thread.
 /// </summary>
 internal sealed class FilteredPipes : IDuplexPipe
 {
     private readonly Pipe _input = NewPipe(unreadBytesMax: 0);
     private readonly Pipe _output;
 
-    /// <param name="time">The guard's clock.</param>
-    /// <param name="unreadBytesMax">A flush waits while the client has this many bytes to take; 0 for never.</param>
+    /// <param name="time">The clock of the filter's ClientGuard.</param>
+    /// <param name="unreadBytesMax">A flush blocks while the client has this many unread bytes. 0: never.</param>
     public FilteredPipes(TimeProvider time, int unreadBytesMax = 0)
     {
         _output = NewPipe(unreadBytesMax);
@@ -57,7 +57,7 @@ internal sealed class FilteredPipes : IDuplexPipe
         return bytes;
     }
 
-    // The segments are tiny, so that many frame headers lie in two of them.
+    // The pipe's buffer segments are tiny, so that many frame headers straddle two segments.
     private static Pipe NewPipe(int unreadBytesMax) =>
         new(
             new PipeOptions(

@@ -116,7 +116,9 @@ public sealed class Http2FilterTests
         await Until.TrueAsync(() => memory.HeldBytes == 0);
     }
 
-    /// <summary>Method: the filter's output is its own input, and the frames fit into one buffer of the pipe.</summary>
+    /// <summary>
+    /// One pipe loops the HTTP/2 filter's output back to its input. All frames fit into one buffer of that pipe.
+    /// </summary>
     [Fact]
     public async Task Frames_ThatPass_StayInTheirBufferAndAllocateNothing()
     {

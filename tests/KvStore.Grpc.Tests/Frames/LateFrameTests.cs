@@ -68,8 +68,8 @@ public sealed class LateFrameTests
         release.SetResult();
         await client.UntilAsync(Http2Frame.ResetStream);
         await client.SendAsync(data[50..]);
-        // This update is for the dropped frame: Kestrel itself would wait for far more bytes before it sends a
-        // WINDOW_UPDATE.
+        // This WINDOW_UPDATE must come from our filter, for the 100 bytes of DATA that it dropped. Kestrel itself would
+        // wait for far more bytes.
         (await client.UntilAsync(Http2Frame.WindowUpdate)).Payload.Should().Equal(0, 0, 0, 100);
     }
 
@@ -148,8 +148,8 @@ public sealed class LateFrameTests
     }
 
     /// <summary>
-    /// Makes Kestrel forget its closed streams now, instead of after five seconds, by filling its list with refused
-    /// streams.
+    /// Makes Kestrel forget its closed streams now, instead of after five seconds, by filling its list of closed
+    /// streams with refused streams.
     /// </summary>
     private async Task ForgetAsync(Http2Wire client)
     {

@@ -93,7 +93,7 @@ public sealed class UploadPingsTests
             .WaitAsync(TimeSpan.FromSeconds(60));
     }
 
-    /// <summary>A frame of this total size.</summary>
+    /// <summary>Returns a DATA frame of this size, including the frame header.</summary>
     private static byte[] Upload(int bytes) =>
         Http2Wire.Frame(Http2Frame.Data, 0, 1, new byte[bytes - FrameHead.Bytes]);
 }

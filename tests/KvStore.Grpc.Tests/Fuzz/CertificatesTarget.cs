@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// The input's first part says what the other parts are: a chain, name constraints with names, a revocation list, or a
-/// file of certificates.
+/// Fuzzes the certificate checks. The fuzz input is split into parts, and the first part says what the rest are: a
+/// chain, name constraints with names, a revocation list, or a file of certificates.
 /// </summary>
 public sealed class CertificatesTarget : FuzzTarget
 {
@@ -16,7 +16,7 @@ public sealed class CertificatesTarget : FuzzTarget
 
     public override IEnumerable<byte[]> StartingInputs()
     {
-        // Adds one seed input for each fault, with the fault in the intermediate CA.
+        // Adds one seed input for each kind of certificate defect, with the defect in the intermediate CA.
         foreach (
             var made in Faults
                 .All.Select(static (_, i) => ChainCase.Of((3 * i) + 1))

@@ -5,7 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// One connection through the filter, to a stand-in for Kestrel that acknowledges SETTINGS and answers valid HEADERS.
+/// Runs one connection through Http2Filter to a stand-in for Kestrel that acknowledges SETTINGS and answers valid
+/// HEADERS.
 /// </summary>
 internal sealed class Http2Exchange
 {
@@ -18,8 +19,9 @@ internal sealed class Http2Exchange
     public int WriteBytes { get; init; } = 1000;
 
     /// <summary>
-    /// Whether the server answers with headers and data, resets streams, and sees time pass. Then the result depends on
-    /// when a frame arrives. Otherwise it answers with WINDOW_UPDATE, which no rule counts.
+    /// If true, the fake server answers with HEADERS and DATA and resets streams, and the clock advances. The result
+    /// then depends on when a frame arrives. If false, the server answers with WINDOW_UPDATE, which the filter's rules
+    /// ignore.
     /// </summary>
     public bool IsLively { get; init; }
 

@@ -5,7 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// The parts are the pieces in which a client's frames arrive. Both directions must keep the invariants of FILTER.md.
+/// Fuzzes Http2Filter. The fuzz input is a client's bytes, split into the pieces in which they arrive. Both directions
+/// must keep the invariants of FILTER.md.
 /// </summary>
 public sealed class Http2Target : FuzzTarget
 {
@@ -50,7 +51,7 @@ public sealed class Http2Target : FuzzTarget
         CheckOutput(sent, inPieces);
         CheckOutput(sent, lively);
 
-        // F-1
+        // F-1: the result must not depend on how the client's bytes are split.
         Assert.Equal(atOnce.HasTooManyPings, inPieces.HasTooManyPings);
         AssertSame(atOnce.ServerGot, inPieces.ServerGot);
         if (inPieces.HasTooManyPings)
@@ -64,7 +65,7 @@ public sealed class Http2Target : FuzzTarget
 
     private static void CheckOutput(List<byte[]> sent, Http2Exchange exchange)
     {
-        // F-3
+        // F-3: the filter injects no frame inside a header block or after its GOAWAY.
         var got = Heads(exchange.ClientGot);
         foreach (var (frame, next) in got.Zip(got.Skip(1)))
             Assert.True(frame.NeedsContinuation == (next.Type == FrameHead.Continuation));
@@ -73,10 +74,11 @@ public sealed class Http2Target : FuzzTarget
         if (exchange.HasTooManyPings)
             return;
 
-        // F-2
+        // F-2: the server gets at least one frame for each frame that the client sent.
         Assert.True(exchange.ServerGot.Count >= sent.Count);
 
-        // F-4
+        // F-4: each dropped DATA byte is returned to the client's flow-control window once, and the client gets one
+        // acknowledgement for each SETTINGS frame that it sent.
         var credit = exchange
             .ClientGot.Where(static frame => FrameHead.Read(frame) is { Type: FrameHead.WindowUpdate, Stream: 0 })
             .Sum(static frame => BinaryPrimitives.ReadInt32BigEndian(frame.AsSpan(FrameHead.Bytes)));

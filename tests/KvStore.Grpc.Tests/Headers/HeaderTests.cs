@@ -110,7 +110,7 @@ public sealed class HeaderTests
     [Fact]
     public void Text_NotUtf8_IsRefusedWithoutAnException()
     {
-        // Ada Logics 2022: invalid UTF-8 in client-api-version.
+        // A case from Ada Logics' 2022 fuzzing audit of etcd: the client-api-version header has invalid UTF-8.
         MetadataText.TryDecode("3.5", out var ascii).Should().BeTrue();
         ascii.Should().Be("3.5");
         MetadataText.TryDecode(Encoding.Latin1.GetString(Encoding.UTF8.GetBytes("ü")), out var text).Should().BeTrue();

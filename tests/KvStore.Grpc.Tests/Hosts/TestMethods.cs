@@ -109,7 +109,8 @@ internal static class TestMethods
     }
 
     /// <summary>
-    /// Answers with a message of each length that the request names. Only large ones are flushed before the next.
+    /// Reads the request as a list of lengths, and answers with one message of each length. Flushes only after a large
+    /// message.
     /// </summary>
     private static async Task LengthsAsync(
         EncodedRequest request,

@@ -128,8 +128,8 @@ public sealed class LocalChannelTests
     }
 
     /// <summary>
-    /// The budget counts at least twice the response's size, because the JSON gateway holds both the response and its
-    /// JSON form.
+    /// The memory budget for responses counts at least twice the response's size, because the JSON gateway holds both
+    /// the response and its JSON form.
     /// </summary>
     [Fact]
     public async Task LargeAnswer_IsCountedUntilTheChannelIsDisposed()
@@ -147,7 +147,8 @@ public sealed class LocalChannelTests
     }
 
     /// <summary>
-    /// CVE-2018-16886: the connection's certificate does not identify an HTTP caller. A gRPC caller keeps its identity.
+    /// CVE-2018-16886: an in-memory call for the JSON gateway must not carry the connection's client certificate. An
+    /// in-memory call on behalf of a gRPC caller must carry it.
     /// </summary>
     [Fact]
     public async Task Certificate_OfTheConnection_GoesOnlyWithCallsInTheCallersName()

@@ -6,7 +6,7 @@ using KvStore.Grpc.Server;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Spans have the attributes that etcd's have, so that queries and dashboards made for them find ours.
+/// Our tracing spans have the same attributes as etcd's, so that queries and dashboards made for etcd keep working.
 /// </summary>
 public sealed class CallSpansTests
 {

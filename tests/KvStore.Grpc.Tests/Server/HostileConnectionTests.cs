@@ -85,7 +85,8 @@ public sealed class HostileConnectionTests
     [Fact]
     public async Task Silence_OnClearText_IsClosedWhenTheTimeIsOver()
     {
-        // CVE-2026-73500, on the listener without TLS: many silent connections, all closed at the same limit.
+        // CVE-2026-73500, without TLS: many connections send nothing, and the server must close them all after its
+        // timeout.
         var time = new RecordingFakeTime();
         await using var host = await GrpcHost.StartAsync(
             TestMethods.AddAll,
@@ -104,8 +105,8 @@ public sealed class HostileConnectionTests
     [Fact]
     public async Task SlowHeaders_AreCutAtTheirTime()
     {
-        // #22143: a client never finishes its headers. Kestrel checks this timeout on its own clock, so the test takes
-        // a real second.
+        // etcd #22143: a client never finishes its headers. Kestrel checks this timeout on its own clock, so the test
+        // takes a real second.
         await using var host = await GrpcHost.StartAsync(
             TestMethods.AddAll,
             kestrel: new GrpcKestrelOptions { HeadersTimeout = TimeSpan.FromSeconds(1) }
@@ -126,7 +127,7 @@ public sealed class HostileConnectionTests
     [Fact]
     public async Task Header_NotUtf8_ReachesTheHandlerAndNothingBreaks()
     {
-        // Ada Logics 2022: client-api-version with invalid UTF-8.
+        // A case from Ada Logics' 2022 fuzzing audit of etcd: the client-api-version header has invalid UTF-8.
         string? seen = null;
         await using var host = await GrpcHost.StartAsync(table => table.Unary(TestMethods.Echo, (_, context) =>
             {

@@ -73,7 +73,8 @@ public sealed class Http1Tests
         var aborted = new TaskCompletionSource();
         await using var host = await WireHost.StartAsync(tls: false, async http =>
         {
-            // A TCP reset aborts any request. An orderly close aborts only a request that has called EndsWait.
+            // A TCP reset aborts any request. An orderly close aborts only a request whose handler has opted in by
+            // calling EndsWait.
             using var wait = isReset ? null : HalfClose.EndsWait(http);
             await using var registration = http.RequestAborted.Register(aborted.SetResult);
             begun.SetResult();

@@ -31,8 +31,8 @@ public sealed class KeepAliveTests
         using var wire = await Http2Wire.ConnectAsync(host.Port, tls);
         await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, TestMethods.Echo.Path, [1, 2])]);
         await wire.UntilAnsweredAsync(1);
-        // The first ping after a response is free, and the next two are strikes. All three are answered, but the fourth
-        // closes the connection.
+        // The first ping after a response is allowed, and the next two count as too early. The server answers all
+        // three, but closes the connection at the fourth ping.
         for (var i = 0; i < 3; i++)
         {
             await wire.SendAsync(Ping(i));
@@ -72,7 +72,7 @@ public sealed class KeepAliveTests
     [Fact]
     public async Task ClientThatMeasuresTheWay_IsNotCutOff()
     {
-        // .NET's client pings while it receives, to size its windows.
+        // .NET's client sends pings while it receives data, to size its flow-control windows.
         await using var host = await StartAsync(null);
         using var channel = new GrpcChannel(host.Endpoint);
         var large = new byte[1024 * 1024];

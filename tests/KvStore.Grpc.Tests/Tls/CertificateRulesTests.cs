@@ -55,7 +55,8 @@ public sealed class CertificateRulesTests : IDisposable
     }
 
     /// <summary>
-    /// A peer's address has several names, and a wildcard stands for any number of labels, as in etcd.
+    /// A reverse DNS look-up of a peer's address may give several names, and any of them may match its certificate. As
+    /// in etcd, a wildcard matches any number of labels.
     /// </summary>
     [Theory]
     [InlineData(true, "other.invalid.", "m1.members.example.com.")]

@@ -32,7 +32,9 @@ internal sealed class Blueprint
 
     public List<(string Oid, bool IsCritical, byte[] Value)> Extensions { get; } = [];
 
-    /// <summary>Changes the finished certificate.</summary>
+    /// <summary>
+    /// A function that corrupts the certificate's DER bytes after signing. By default it changes nothing.
+    /// </summary>
     public Func<byte[], byte[]> Damage { get; set; } = static der => der;
 
     public TestKey Key => TestKey.Of(KeyName);

@@ -11,7 +11,7 @@ internal sealed class ChainCase
 {
     public const int Count = 700;
 
-    /// <summary>The number of a case whose client is accepted.</summary>
+    /// <summary>The number of a test case whose certificate chain the server accepts.</summary>
     public const int Plain = 2 + (3 * Depth);
 
     private const int Depth = 3; // A chain has a root, an intermediate CA and a client.
@@ -23,7 +23,7 @@ internal sealed class ChainCase
 
     public int Number { get; }
 
-    /// <summary>The case's description in the table of verdicts.</summary>
+    /// <summary>The text that describes this certificate chain in the table of expected results.</summary>
     public string Story => string.Join("; ", _story);
 
     public List<byte[]> Trusted { get; } = [];

@@ -80,7 +80,7 @@ internal static class EtcdVerdicts
         await File.WriteAllTextAsync(folder.Combine("chain.pem"), string.Concat(made.Sent.Skip(1).Select(Pem)));
         string[] chain = made.Sent.Count > 1 ? ["-cert_chain", folder.Combine("chain.pem")] : [];
         var before = Reasons(etcd).Count;
-        // With TLS 1.2 the client hears the verdict before its handshake ends.
+        // With TLS 1.2, the client learns during the handshake whether its certificate is accepted.
         var result = await ChildProcess.RunAsync(
             "openssl",
             [

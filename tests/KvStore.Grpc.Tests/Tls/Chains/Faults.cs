@@ -5,7 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Ways in which a certificate can be unusual or invalid. The table of Go's verdicts says which of them cause a
+/// Ways in which a certificate can be unusual or invalid. A table recorded from a real etcd says which of them cause a
 /// refusal.
 /// </summary>
 internal static class Faults
