@@ -12,7 +12,7 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
     public async Task Bench_OfEachKind_CountsWhatTheServerDid()
     {
         var before = await RevisionAsync();
-        // 200 puts one after the other fill the space of 100 keys, so that the reads below find them.
+        // 200 puts of sequential keys write all 100 keys, so that the reads below find them.
         var put = await RunAsync(
             "put",
             "--sequential-keys",
@@ -45,7 +45,7 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
         Figures(await RunAsync("lease-keepalive", "--leases", "5", "--total", "20")).Should().Be((20, 0));
         (await RevisionAsync()).Should().Be(before + 200);
 
-        // The first transaction of a key reads it, each further one puts it.
+        // No other client writes the key, so each of the 30 transactions passes its comparison and makes one revision.
         Figures(await RunAsync("txn", "--key-space", "1", "--total", "30", "--key-prefix", "t/")).Should().Be((30, 0));
         (await RevisionAsync()).Should().Be(before + 230);
     }

@@ -22,7 +22,8 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         "0s",
     ];
 
-    // The test accepts either verdict on the latencies, because they depend on the machine.
+    // The benchmark may report its latencies as good enough or as too high. The test accepts both, because they depend
+    // on the machine.
     [Fact]
     public async Task Run_MakesEveryKindOfCall_AndLeavesNothing()
     {
@@ -78,7 +79,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     }
 
     // The test sends SIGTERM, which kvctl handles like Ctrl-C, because child processes of tests may ignore SIGINT. The
-    // first LeaseGrant happens during the fill, and the first Compact during the load.
+    // first LeaseGrant happens while the benchmark fills the store, and the first Compact while it runs its load.
     [Theory]
     [InlineData("LeaseGrant")]
     [InlineData("Compact")]

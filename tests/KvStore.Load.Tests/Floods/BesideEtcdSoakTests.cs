@@ -3,8 +3,8 @@ using KvStore.Benchmarks;
 namespace KvStore.Load.Tests;
 
 /// <summary>
-/// Gives etcd and KvStore the same calls under the same <see cref="Conditions"/>. KVSTORE_CONDITIONS is `all`, or names
-/// of rows with commas between them.
+/// Gives etcd and KvStore the same calls under the same <see cref="Conditions"/>. KVSTORE_CONDITIONS is `all`, or a
+/// comma-separated list of scenario names.
 /// </summary>
 [Trait("Tier", "soak")]
 public sealed class BesideEtcdSoakTests(ITestOutputHelper output)

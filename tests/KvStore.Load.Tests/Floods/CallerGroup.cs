@@ -5,7 +5,10 @@ using static System.FormattableString;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>Callers of one kind, on connections that no other group uses. Each has one call open at a time.</summary>
+/// <summary>
+/// A group of callers that run one workload, on connections that no other group uses. Each caller has one call in
+/// flight at a time.
+/// </summary>
 internal sealed record CallerGroup(string Name, IWorkload Workload, int Callers)
 {
     /// <summary>
@@ -13,7 +16,7 @@ internal sealed record CallerGroup(string Name, IWorkload Workload, int Callers)
     /// </summary>
     public static readonly CallOptions Patient = new() { Timeout = TimeSpan.FromSeconds(30) };
 
-    /// <summary>The 5 MB that <see cref="Lists"/> reads. Fill the store with them first.</summary>
+    /// <summary>The keys that <see cref="Lists"/> reads, 5 MB in total. Put them into the store first.</summary>
     public static readonly KeySpace ListedKeys = new()
     {
         Prefix = "listed/",
@@ -92,7 +95,9 @@ internal sealed record CallerGroup(string Name, IWorkload Workload, int Callers)
     }
 }
 
-/// <summary>Where a group connects. The members are in the order of <see cref="MeasuredCluster.Urls"/>.</summary>
+/// <summary>
+/// The members to which a group of callers connects. The values are in the order of <see cref="MeasuredCluster.Urls"/>.
+/// </summary>
 internal enum Route
 {
     Leader,

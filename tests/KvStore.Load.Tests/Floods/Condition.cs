@@ -3,15 +3,20 @@ using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>A row of <see cref="Conditions"/>: a fresh cluster, its faults, and its groups of callers.</summary>
+/// <summary>
+/// One load scenario of <see cref="Conditions"/>: a fresh cluster, its faults, and its groups of callers.
+/// </summary>
 internal sealed record Condition(string Name)
 {
     /// <summary>
-    /// The stall starts this late, so that a server that adapts to its load first sees normal conditions.
+    /// The time into a run at which a part of the cluster is stalled. The delay lets a server that adapts to its load
+    /// see normal conditions first.
     /// </summary>
     private static readonly TimeSpan _stallStart = TimeSpan.FromSeconds(3);
 
-    /// <summary>The stall is shorter than the quiet client's timeout.</summary>
+    /// <summary>
+    /// How long a part of the cluster is stalled. This is less than the 5 s call timeout of CallerGroup.Quiet.
+    /// </summary>
     private static readonly TimeSpan _stallLength = TimeSpan.FromSeconds(3);
 
     public required CallerGroup[] Groups { get; init; }
@@ -33,10 +38,12 @@ internal sealed record Condition(string Name)
 
     public Stall Stall { get; init; }
 
-    /// <summary>Some call must take this long, which proves that the disk or the link was slow.</summary>
+    /// <summary>
+    /// The slowest call must take at least this long, which proves that the disk or the link was really slowed down.
+    /// </summary>
     public int LongestMillisMin { get; init; }
 
-    /// <summary>True if the load is CPU-bound, so that the two servers cannot be measured at the same time.</summary>
+    /// <summary>True if the load is CPU-bound, so that etcd and KvStore cannot be measured at the same time.</summary>
     public bool IsBusy => SyncDelay is null && Links is null && Stall == Stall.None;
 
     public async Task<GroupResult[]> RunAsync(string program)

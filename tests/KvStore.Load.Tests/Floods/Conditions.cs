@@ -33,7 +33,7 @@ internal static class Conditions
                 },
             ],
         },
-        // These puts end in time only if each sync stores many of them.
+        // This scenario's puts meet their timeout only if the server batches many of them into each disk sync.
         new("slow-disks-many-writers")
         {
             SyncDelay = TimeSpan.FromMilliseconds(300),
@@ -99,8 +99,8 @@ internal static class Conditions
             }
         ),
         OnSlowLinks("bulk-writers-on-one-connection", Puts(callers: 50, bytes: 100_000), Quiet),
-        // With equal shares for the connections, each put on the shared connection would wait longer than the request
-        // timeout.
+        // 16 writers have a connection each, and 16 more share one. If the server gave each connection equal bandwidth,
+        // the puts on the shared connection would exceed the request timeout.
         OnSlowLinks("uneven-bulk-writers", BulkWriters, Puts(callers: 16, bytes: 100_000), Quiet),
         new("large-values-on-one-connection")
         {
@@ -139,7 +139,10 @@ internal static class Conditions
         WithLogins("costly-logins", programs: 200),
     ];
 
-    /// <summary>On a <see cref="SlowLink"/>, each put takes 1.6 s, and nothing piles up.</summary>
+    /// <summary>
+    /// Sixteen writers of large values. On a <see cref="SlowLink"/>, each put takes 1.6 s, and the backlog does not
+    /// grow.
+    /// </summary>
     public static CallerGroup BulkWriters => Puts(callers: 16, bytes: 200_000) with { Connections = 16 };
 
     public static void SlowLink(FaultyLink link) => link.Limit(bytesPerSecond: 2_000_000);

@@ -19,7 +19,7 @@ internal sealed class ConfigMapWorkload : IWorkload
 
     public string Name => "ConfigMaps";
 
-    /// <summary>Creates the maps that the callers need.</summary>
+    /// <summary>Creates the ConfigMaps that the workload updates and lists.</summary>
     public static async Task CreateAsync(HttpClient api)
     {
         var random = new Prng(0);
@@ -44,7 +44,9 @@ internal sealed class ConfigMapWorkload : IWorkload
 
     private static string NameOf(int number) => $"map-{number % Maps}";
 
-    /// <summary>Each map has new data, because the API server does not store an update that changes nothing.</summary>
+    /// <summary>
+    /// Returns a ConfigMap with new random data, because the API server does not store an update that changes nothing.
+    /// </summary>
     private static JsonContent Map(int number, Prng random)
     {
         var bytes = new byte[RandomBytes];

@@ -5,7 +5,7 @@ namespace KvStore.Load.Tests;
 
 /// <summary>
 /// A real API server, controller manager and scheduler use three members with mutual TLS, which are flooded for
-/// KVSTORE_FLOOD_MINUTES. Calls of the floods may fail, but no update of a Lease may.
+/// KVSTORE_FLOOD_MINUTES. The flooding calls may fail, but every update of a Kubernetes Lease must succeed.
 /// </summary>
 [Trait("Tier", "soak")]
 public sealed class KubernetesFloodSoakTests(ITestOutputHelper output)
@@ -14,7 +14,7 @@ public sealed class KubernetesFloodSoakTests(ITestOutputHelper output)
 
     private static readonly string[] _apiFlags =
     [
-        // The floods write tens of megabytes a second, which must not fill the disk.
+        // Compact often, because the test writes tens of megabytes a second, which must not fill the disk.
         "--etcd-compaction-interval=10s",
         // Without a cache, each list of ConfigMaps reaches the store.
         "--watch-cache-sizes=configmaps#0",

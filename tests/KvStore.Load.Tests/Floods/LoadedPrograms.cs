@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>The servers that the long runs put under load.</summary>
+/// <summary>The paths of the server programs that the soak tests put under load.</summary>
 internal static class LoadedPrograms
 {
     public static string Server => PathIn("KVSTORE_LOAD_SERVER") ?? Checkout.Server;

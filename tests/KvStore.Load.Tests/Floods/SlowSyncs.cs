@@ -9,7 +9,9 @@ namespace KvStore.Load.Tests;
 /// </summary>
 internal static class SlowSyncs
 {
-    /// <summary>Disposing the result ends the delays, also those that have begun.</summary>
+    /// <summary>
+    /// Starts delaying the processes' disk syncs. Disposing the result ends all delays, including those in progress.
+    /// </summary>
     public static async Task<IDisposable> StartAsync(IReadOnlyList<int> processes, TimeSpan delay)
     {
         string[] words =

@@ -1,6 +1,9 @@
 namespace KvStore.Load.Tests;
 
-/// <summary>A caller for which all steps of a function count as one call. The answers' sizes are not counted.</summary>
+/// <summary>
+/// A load client that counts one run of <c>steps</c> as one call, however many RPCs it makes. It reports no response
+/// bytes.
+/// </summary>
 internal sealed class StepsClient(Func<Task> steps) : ILoadClient
 {
     public async ValueTask<long> CallAsync(CancellationToken cancellationToken)

@@ -80,7 +80,8 @@ internal sealed class WatchStreamsWorkload(int streams, bool closesWatches) : IW
         await watch.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = watch.Current.WatchId } });
         await watch.CompleteAsync();
         await ExpectAsync(watch, static answer => answer.Canceled);
-        // A client releases a stream when it reads the end, if the server ever sends one.
+        // Keep reading in the background, because the client frees the HTTP/2 stream only when it reads the stream's
+        // end. The server may never send that end.
         _ = watch.MoveNextAsync().AsTask();
     }
 

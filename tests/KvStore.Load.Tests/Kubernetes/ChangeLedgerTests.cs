@@ -9,8 +9,8 @@ public sealed class ChangeLedgerTests
 
     public ChangeLedgerTests() => _ledger = new ChangeLedger(static number => $"key{number}", _tally);
 
-    // The writes of revisions 5 and 6 are acknowledged, and two watches get both. The script says what the third gets:
-    // events, progress (p) or a compaction (c).
+    // The writes of revisions 5 and 6 are acknowledged, and two watches get both. A row's first string says what a
+    // third watch gets: an event ("5"), a progress notification ("p5") or a compaction ("c6").
     [Theory]
     [InlineData("5 6", "")]
     [InlineData("p4 5 p5 6 p9", "")]

@@ -23,14 +23,14 @@ internal sealed class FaultyStore(string member) : IAsyncDisposable
     public string Endpoint => _host!.Urls.Single();
 
     /// <summary>
-    /// Gets the method and the first request of a call. It may wait, throw a status, or return an answer, so that the
-    /// member never sees the call.
+    /// A hook that runs before a call is forwarded, with its method and first request. It may wait. If it throws a
+    /// status or returns an answer, the member never sees the call.
     /// </summary>
     public Func<string, byte[], Task<byte[]?>> OnCall { get; init; } = static (_, _) => Task.FromResult<byte[]?>(null);
 
     /// <summary>
-    /// Gets the method and the first request of a call. It may return a function that replaces each answer of the call
-    /// or throws a status.
+    /// A hook that receives the method and the first request of a call. It may return a function that replaces each
+    /// answer of the call or throws a status.
     /// </summary>
     public Func<string, byte[], Func<byte[], IEnumerable<byte[]>>?> AnswersOf { get; init; } = static (_, _) => null;
 

@@ -11,7 +11,8 @@ public sealed class KeyLedgerTests
 
     public KeyLedgerTests() => _ledger = new KeyLedger(capacity: 1, static _ => "key", _tally);
 
-    // A put of revision 5 was acknowledged, and then something else happened to the key.
+    // A put at revision 5 is acknowledged. A row gives what happens to the key next, the revision and value stamp that
+    // are then read back, and the expected counts of missing and wrong keys.
     [Theory]
     [InlineData("nothing", 5, Stamp, 0, 0)]
     [InlineData("nothing", 0, 0, 1, 0)]

@@ -13,7 +13,7 @@ namespace KvStore.Load.Tests;
 public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMember>
 {
     // A run of 300 ms makes 40 watched writes (15 of the node's lease, 1 of its status, 21 of pods, 3 of other
-    // objects), and creates 15 events.
+    // objects), and creates 15 Kubernetes Event objects.
     private const int WatchedWrites = 40;
     private const int Writes = WatchedWrites + 15;
 
@@ -131,8 +131,8 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
             .Be((Writes - 1, 3 * (takesEffect ? WatchedWrites : WatchedWrites - 1)));
     }
 
-    // The lease's first write is held until the last event is sent, which is due at 280 ms. Its next writes are due
-    // every 20 ms, and wait unsent.
+    // The proxy holds the first update of the node's Lease until the last Kubernetes Event is created, at 280 ms. The
+    // Lease's later updates are due every 20 ms, and queue up in the client.
     [Fact]
     public async Task WriteThatIsHeldUp_DoesNotStopTheSchedule_AndTheWritesBehindItCountTheirWait()
     {
@@ -166,8 +166,8 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         result.Reasons.Should().ContainMatch("99 % of the writes took up to * ms; the limit is 100 ms");
     }
 
-    // The first refusal is a reset stream, as etcd 3.5 sometimes sends it. A sixtieth of the events expires in each
-    // minute, so 11,000 of them still need a second page after a slow run.
+    // The proxy refuses RangeStream, the first time with a stream reset, as etcd 3.5 sometimes does. A sixtieth of the
+    // Kubernetes Events expires each minute, so 11,000 Events need a second page even after a slow run.
     [Fact]
     public async Task StoreWithoutRangeStream_IsListedInPagesAtOneRevision()
     {
@@ -204,7 +204,8 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         pages.Select(static page => (page.Limit, page.Revision > 0)).Should().Equal((10_000, false), (10_000, true));
     }
 
-    // This test lists keys without leases, and runs no schedule, so its result does not depend on the machine's speed.
+    // This test lists keys without leases, and makes no timed writes, so its result does not depend on the machine's
+    // speed.
     [Theory]
     [InlineData(true, "RangeStream")]
     [InlineData(false, "Range")]

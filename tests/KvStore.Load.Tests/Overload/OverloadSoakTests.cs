@@ -27,7 +27,9 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     /// </summary>
     private const int SecondsToNormalMax = 19;
 
-    /// <summary>The last step is long enough for the recovery, followed by three seconds of normal service.</summary>
+    /// <summary>
+    /// The length of the phase after the overload: time to recover, plus three seconds of normal service.
+    /// </summary>
     private const int ReturnSeconds = SecondsToNormalMax + 3;
 
     /// <summary>
@@ -50,7 +52,10 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private static readonly string? _seconds = Environment.GetEnvironmentVariable("KVSTORE_OVERLOAD_SECONDS");
     private static readonly TimeSpan _probeInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>The limit for a health check, for the time between two lists, and for the lag of the watch.</summary>
+    /// <summary>
+    /// The longest allowed duration of a health check, gap between two completed list requests, and lag of the test's
+    /// watch.
+    /// </summary>
     private static readonly TimeSpan _delayMax = TimeSpan.FromSeconds(5);
 
     private static readonly CallOptions _inTime = new() { Timeout = _delayMax };
@@ -159,7 +164,8 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         Check(overload.Step.DonePerSecond > 0, $"no put of the flood was done");
         foreach (var (name, step) in steps[..2])
             Check(step is { RefusedPerSecond: 0, Failed: 0 }, $"{name}: puts were refused or failed without a flood");
-        // The deadline of these puts is far beyond the request timeout, so each must be done or refused.
+        // During and after the overload, each put must succeed or be refused, because its deadline is far beyond the
+        // server's request timeout.
         foreach (var (name, step) in steps[2..])
             Check(step.Failed == 0, $"{name}: {step.Failed:N0} puts were neither done nor refused");
         Check(closes == 0, $"{closes} connections were closed");

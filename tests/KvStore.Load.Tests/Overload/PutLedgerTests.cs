@@ -4,7 +4,10 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>One key gets put 0 and put 1 at the revisions 2 and 3. Put 2 is refused, and put 3 times out.</summary>
+/// <summary>
+/// Each test has four numbered puts of one key. Puts 0 and 1 succeed at revisions 2 and 3, put 2 is refused, and put 3
+/// times out.
+/// </summary>
 public sealed class PutLedgerTests
 {
     private readonly PutLedger _ledger = new(new KeySpace { Count = 1 });

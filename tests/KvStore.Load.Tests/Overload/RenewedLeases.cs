@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Load.Tests;
 
 /// <summary>
-/// Short leases that are renewed as etcd's client does, three times in their lifetime: one on each connection of a
-/// load, and one on each of some other connections.
+/// Keeps short leases alive by renewing them three times per TTL, as etcd's client does. Each connection of the load
+/// generator has one lease, and so has each of some quiet connections.
 /// </summary>
 internal sealed class RenewedLeases(GrpcChannel granter) : IAsyncDisposable
 {

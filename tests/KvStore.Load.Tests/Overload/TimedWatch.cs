@@ -10,7 +10,10 @@ using static System.FormattableString;
 
 namespace KvStore.Load.Tests;
 
-/// <summary>Watches all keys of a load, gives the events to its ledger, and measures how far they lag behind.</summary>
+/// <summary>
+/// Watches all keys that the load generator writes, records the events in a PutLedger, and measures how far they lag
+/// behind the puts.
+/// </summary>
 internal sealed class TimedWatch : IAsyncDisposable
 {
     private readonly PutLedger _ledger;
