@@ -97,7 +97,8 @@ public sealed class ConcurrentReadersTests
             using var view = store.OpenView();
             for (var again = 1 + prng.Below(4); again > 0; again--)
             {
-                // A round is one transaction: the empty store is at 1, round 0 made revision 2.
+                // Pick a random readable revision. The writer's first transaction made revision 2, because an empty
+                // store is at revision 1.
                 var at = prng.Between(Math.Max(2, view.Compacted.Value), view.Current.Value);
                 ReadAt(view, at, pair);
                 reads++;

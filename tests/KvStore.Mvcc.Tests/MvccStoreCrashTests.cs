@@ -8,7 +8,7 @@ public sealed class MvccStoreCrashTests
 {
     /// <summary>
     /// M1, M2, M8, M10: a crash loses a suffix of the writes. The store must then hold exactly the state at its stored
-    /// consistent index, and the sweep must resume from there.
+    /// consistent index, and an unfinished compaction must resume from there.
     /// </summary>
     [Theory]
     [MemberData(nameof(MvccStoreModelTests.Seeds), MemberType = typeof(MvccStoreModelTests))]
@@ -29,8 +29,9 @@ public sealed class MvccStoreCrashTests
     }
 
     /// <summary>
-    /// M1, M5, M10: fails the first write, then the second, and so on, until a run succeeds. The write may be a batch,
-    /// a compaction mark or a step of the sweep. Each restart must find the state at the stored consistent index.
+    /// M1, M5, M10: fails the first write, then the second, and so on, until a run succeeds. The write may be a batch
+    /// of changes, the record of a compaction, or a deletion of compacted versions. Each restart must find the state at
+    /// the stored consistent index.
     /// </summary>
     [Fact]
     public void Store_EachWriteFailsInTurn_RestartsAtItsConsistentIndex()
@@ -41,7 +42,10 @@ public sealed class MvccStoreCrashTests
         failures.Should().BeInRange(50, 200);
     }
 
-    /// <summary>False when the run ended before the write that should fail.</summary>
+    /// <summary>
+    /// Runs random operations, and fails the store write with this number. Returns false if the run ended before that
+    /// write.
+    /// </summary>
     private static bool RunUntilWriteFails(int failing)
     {
         var writes = 0;

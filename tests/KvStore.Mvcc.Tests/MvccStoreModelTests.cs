@@ -19,8 +19,8 @@ public sealed class MvccStoreModelTests
     }
 
     /// <summary>
-    /// M13, M14, M17: writer and views, some kept open over many batches and compactions, answer what the model
-    /// answers.
+    /// M13, M14, M17: reads through the writer and through read views must match the model. Some views stay open across
+    /// many batches and compactions.
     /// </summary>
     [Theory]
     [MemberData(nameof(Seeds))]
@@ -32,8 +32,8 @@ public sealed class MvccStoreModelTests
     }
 
     /// <summary>
-    /// M8, M10: a restart at any point, in the middle of a sweep too, finds the same history, and the sweep ends in the
-    /// same state.
+    /// M8, M10: a restart at any point finds the same history. A compaction that the restart interrupts still ends in
+    /// the same state.
     /// </summary>
     [Theory]
     [MemberData(nameof(Seeds))]
@@ -49,8 +49,8 @@ public sealed class MvccStoreModelTests
     }
 
     /// <summary>
-    /// M9, M10: when views are closed and the sweep is done, memory and store hold exactly what the compaction must
-    /// leave.
+    /// M9, M10: once all read views are closed and a compaction has finished, the index and the store hold exactly the
+    /// versions that it must keep.
     /// </summary>
     [Theory]
     [MemberData(nameof(Seeds))]

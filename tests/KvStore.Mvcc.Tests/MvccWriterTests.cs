@@ -122,7 +122,9 @@ public sealed class MvccWriterTests
         view.TryGet("a"u8, Revision.Zero, out _).Should().BeTrue();
     }
 
-    /// <summary>M1: the state machine's records and the data are one store write.</summary>
+    /// <summary>
+    /// M1: the keys and the state machine's own records, such as the consistent index, are stored in one atomic write.
+    /// </summary>
     [Fact]
     public void Commit_WithTheStateMachinesRecords_IsOneWrite()
     {
@@ -140,7 +142,8 @@ public sealed class MvccWriterTests
     }
 
     /// <summary>
-    /// M5: when the write fails, nothing of the batch is stored, no view sees it, and a restart is at the state before.
+    /// M5: if the store fails to write a batch, no part of the batch is stored or visible to readers. A restart finds
+    /// the state before the batch.
     /// </summary>
     [Fact]
     public void Commit_StoreFails_NothingIsVisible()
@@ -245,8 +248,8 @@ public sealed class MvccWriterTests
     }
 
     /// <summary>
-    /// If one key is a prefix of another, their rows interleave in the k table, because each row's key ends with the
-    /// revision.
+    /// The index is rebuilt from stored rows that are sorted by key bytes followed by a revision. So if one key is a
+    /// prefix of another, their rows can interleave.
     /// </summary>
     [Fact]
     public void Open_RowsOfAKeyAmongThoseOfALongerOne_BuildsTheSameIndex()

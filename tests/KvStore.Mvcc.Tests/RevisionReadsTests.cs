@@ -6,8 +6,8 @@ using KvStore.Simulation;
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// A view steps an iterator to pairs that are read in revision order, and looks up other pairs directly. Both ways must
-/// return the requested pair.
+/// A read view fetches key-value pairs with an iterator if they are requested in revision order, and with point
+/// look-ups otherwise. Both ways must return the requested pair.
 /// </summary>
 public sealed class RevisionReadsTests : IDisposable
 {
@@ -189,7 +189,7 @@ public sealed class RevisionReadsTests : IDisposable
         }
 
         using var view = _store.OpenView();
-        // These keys are committed after the view is opened, but before its scan is opened.
+        // These keys are committed after the view is opened, but before it opens its iterator on the store.
         Fill(keys: 10, perTxn: 1);
         var found = 0;
         var missing = 0;

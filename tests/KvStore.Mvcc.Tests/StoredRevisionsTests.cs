@@ -3,7 +3,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>What a restore writes into a store, and what a member checks in the store of a snapshot.</summary>
+/// <summary>Tests what a restore writes into a store, and what a member checks in the store of a snapshot.</summary>
 public sealed class StoredRevisionsTests
 {
     private readonly StoreScript _script = new(seed: 1, keys: 5);
@@ -18,7 +18,8 @@ public sealed class StoredRevisionsTests
     }
 
     /// <summary>
-    /// A revision bump leaves an empty record in etcd. etcd's hash covers the bucket's name and that record's key.
+    /// A restore with --bump-revision leaves an empty record in etcd. etcd's hash covers the bucket's name and that
+    /// record's key.
     /// </summary>
     [Fact]
     public void Bump_IsInEtcdsHash_ButNotInThatForMembers()

@@ -111,8 +111,8 @@ public sealed class CompactionTests
     }
 
     /// <summary>
-    /// New views see the compaction at once, but the sweep waits for older views, which may still read the compacted
-    /// versions.
+    /// New read views see a compaction at once. The deletion of compacted versions (the sweep) waits for older views,
+    /// which may still read those versions.
     /// </summary>
     [Fact]
     public void Sweep_ViewOpenedBeforeTheCompaction_WaitsUntilItCloses()
@@ -134,7 +134,7 @@ public sealed class CompactionTests
     }
 
     /// <summary>
-    /// M11: the second, later compaction is swept after the first; each is reported as finished by itself.
+    /// M11: two pending compactions delete their old versions in order, and each is reported as finished separately.
     /// </summary>
     [Fact]
     public void Sweep_TwoCompactionsScheduled_FinishesBothInOrder()
@@ -152,7 +152,8 @@ public sealed class CompactionTests
     }
 
     /// <summary>
-    /// M10: the finished revision stays behind the scheduled revision until the sweep completes, also across a restart.
+    /// M10: a scheduled compaction counts as finished only when all its old versions are deleted, even across a
+    /// restart.
     /// </summary>
     [Fact]
     public void Sweep_RestartedInTheMiddle_Resumes()
@@ -184,7 +185,7 @@ public sealed class CompactionTests
     }
 
     /// <summary>
-    /// A sweep's work depends on the number of versions that it removes, not on the size of the store.
+    /// A compaction's work depends on the number of versions that it removes, not on the size of the store.
     /// </summary>
     [Fact]
     public void Sweep_LittleGarbageInALargeStore_TakesOneStep()
@@ -219,7 +220,7 @@ public sealed class CompactionTests
     {
         Schedule(revision);
         _store.Sweep.Next(1000).Should().Be(SweepProgress.Finished);
-        // The next commit frees the index memory that the sweep has retired.
+        // The index memory of the deleted versions is freed only by the next commit.
         _store.Writer.Commit();
     }
 

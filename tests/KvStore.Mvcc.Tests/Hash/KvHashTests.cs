@@ -76,8 +76,8 @@ public sealed class KvHashTests
     }
 
     /// <summary>
-    /// M11, M12: the hash at every readable revision equals the model's hash. This holds before, during and after a
-    /// sweep, for slices of any size, and with or without the index.
+    /// M11, M12: the hash at every readable revision equals the model's hash. This holds before, during and after the
+    /// deletion of compacted versions, for hashing steps of any size, and with or without the key index.
     /// </summary>
     [Theory]
     [InlineData(1)]

@@ -6,8 +6,9 @@ namespace KvStore.Mvcc.Tests;
 public sealed class HistoryTests
 {
     /// <summary>
-    /// W7, W11: reads random revision ranges in portions of random size during a sweep. Each event must come once and
-    /// in order, with its previous version unless that is compacted. No revision may be split between portions.
+    /// W7, W11: reads random revision ranges in portions of random size while compacted versions are being deleted.
+    /// Each event must come once and in order, with its previous version unless that is compacted. No revision may be
+    /// split between portions.
     /// </summary>
     [Theory]
     [InlineData(1, 4)]
@@ -98,7 +99,8 @@ public sealed class HistoryTests
             events.AddRange(portion);
         }
 
-        // At the compacted revision itself, what a transaction has overwritten may or may not be swept yet.
+        // Ignore versions that were overwritten within the compacted revision itself, because the compaction may or may
+        // not have deleted them yet.
         events.RemoveAll(e =>
             e.Revision.Main.Value == compacted && !expected.Exists(v => v.Main == compacted && v.Sub == e.Revision.Sub)
         );

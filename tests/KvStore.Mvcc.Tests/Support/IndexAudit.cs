@@ -2,7 +2,10 @@ using System.Runtime.CompilerServices;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>Walks a whole tree, checks every rule of its nodes, and counts what it refers to.</summary>
+/// <summary>
+/// Walks the key index's whole tree, checks the invariants of each node, and counts the memory items that the tree
+/// refers to.
+/// </summary>
 internal sealed class IndexAudit
 {
     private readonly IndexSlabs _slabs;
@@ -89,7 +92,8 @@ internal sealed class IndexAudit
             Holds(record.Next == next);
             next = number;
             Records++;
-            // Compaction removes the oldest records, so the record that created the key may be missing from the chain.
+            // Compaction removes the oldest records, so the record that created the key may be missing from its chain
+            // of versions.
             if (record.ChangesLiveness)
                 changed = Math.Max(changed, record.Main);
         }

@@ -104,8 +104,8 @@ internal sealed class StoreScript
     }
 
     /// <summary>
-    /// A crash: a suffix of the unflushed writes is lost. The consistent index in the store says what the model must
-    /// forget (M1).
+    /// Simulates a crash, which loses a suffix of the unflushed writes. The model is rolled back to the consistent
+    /// index that the store still has (M1).
     /// </summary>
     public void Crash()
     {
@@ -175,8 +175,8 @@ internal sealed class StoreScript
     }
 
     /// <summary>
-    /// Finishes all sweeps, and compares the store with the model. The extra batch frees the memory that the sweep
-    /// retired; it may schedule another compaction, so a second sweep follows.
+    /// Finishes all compactions, and compares the store with the model. One more batch is needed to free the deleted
+    /// versions' memory. That batch may schedule another compaction, which is finished too.
     /// </summary>
     public void SettleAndCompare()
     {
@@ -188,8 +188,8 @@ internal sealed class StoreScript
     }
 
     /// <summary>
-    /// Checks for leaks when no view is open and no sweep is due. The memory must hold only what the tree refers to,
-    /// and the store only the model's versions.
+    /// Checks for leaks when no read view is open and no compaction is pending. The memory must hold only what the
+    /// index tree refers to, and the store only the model's versions.
     /// </summary>
     public void CompareAtRest()
     {
