@@ -8,8 +8,8 @@ using KvStore.Testing;
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>
-/// The member Open cannot dial the member Closed, because it has a port for Closed where nothing listens. Closed can
-/// dial Open.
+/// Tests two members, named Open and Closed, of which only Closed can dial the other. Open knows Closed by a port where
+/// nothing listens, so it must ask Closed to call back.
 /// </summary>
 public sealed class CallBackTests : IAsyncDisposable
 {
@@ -183,7 +183,10 @@ public sealed class CallBackTests : IAsyncDisposable
         );
     }
 
-    /// <summary>The receiver is slow, so the called-back connection is full of frames when the port opens.</summary>
+    /// <summary>
+    /// A member sends over a connection that its unreachable peer has dialled for it. The peer reads slowly, so that
+    /// connection is still full of frames when the peer's own port becomes reachable.
+    /// </summary>
     [Fact]
     public async Task Port_ThatOpensAgain_IsUsed_WithEveryFrameOnceAndInOrder()
     {

@@ -19,7 +19,9 @@ internal sealed class Member : IAsyncDisposable
 
     public GrpcHost Host { get; private set; } = null!;
 
-    /// <summary>The open connections for frames that peers have made at this member's request.</summary>
+    /// <summary>
+    /// The number of open streams that peers have dialled because this member asked them to call back.
+    /// </summary>
     public int CalledBackStreams => Volatile.Read(ref _calledBackStreams);
 
     public MemberId Id => Network.Options.Self;

@@ -1,6 +1,6 @@
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>Two members that know each other.</summary>
+/// <summary>Two test members that have each other's peer URLs.</summary>
 internal sealed class Pair : IAsyncDisposable
 {
     public required Member A { get; init; }

@@ -8,7 +8,7 @@ namespace KvStore.PeerTransport.Tests;
 /// </summary>
 public sealed class PeerAnswerTests
 {
-    // These texts are those of older releases, which compare them letter by letter.
+    // Older releases send these refusal texts, and recognize a refusal by its exact text.
     private const string Rejoin =
         "remove the member from the cluster and add it again with an empty data directory. If the other members have no majority, "
         + "stop all, and run \"kvctl member recover\" for the one with the newest data (--dry-run shows what each has), or restore a backup";

@@ -49,7 +49,7 @@ public sealed class PeerCallTests
     [Fact]
     public async Task Call_TooLarge_IsRefused()
     {
-        // #22147: the size of a peer's request is limited.
+        // etcd #22147: the size of a peer's request is limited.
         await using var pair = await Pair.StartAsync();
         pair.B.Network.Handle("big", (_, _, _) => ValueTask.FromResult<ReadOnlyMemory<byte>>(default));
         var max = pair.B.Network.Options.CallBytesMax;

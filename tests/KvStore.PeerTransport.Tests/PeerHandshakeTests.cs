@@ -52,8 +52,8 @@ public sealed class PeerHandshakeTests
     }
 
     /// <summary>
-    /// The removed member and its successor may spell the same address differently, so only the handshake's answer
-    /// reveals the replacement.
+    /// A new member listens at a removed member's address. Their URLs may be spelled differently, so only the answer to
+    /// the handshake reveals the replacement.
     /// </summary>
     [Fact]
     public async Task Member_RemovedAndReplacedAtItsAddress_IsNoLongerDialled()

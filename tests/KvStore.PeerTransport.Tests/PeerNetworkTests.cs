@@ -66,7 +66,7 @@ public sealed class PeerNetworkTests
     }
 
     /// <summary>
-    /// Votes and heartbeats do not wait. If the inbox is full, they are dropped and counted in
+    /// If the receiver's inbox is full, votes and heartbeats are dropped and counted in
     /// etcd_network_peer_received_failures_total.
     /// </summary>
     [Fact]
@@ -135,8 +135,8 @@ public sealed class PeerNetworkTests
     public async Task Peer_Restarts_IsLostAndConnectedAgain()
     {
         var lost = new TaskCompletionSource<string>();
-        // Waits for the loss of the log stream in particular, because frames are lost if they are sent before that
-        // stream notices.
+        // The test waits until the stream for log entries is disconnected, not just any stream. A frame that is sent
+        // before that stream notices the restart would be lost.
         await using var a = await Member.StartAsync(
             1,
             new PeerEvents

@@ -20,7 +20,8 @@ public sealed class SupersededStreamTests
         await DeliverAsync(otherChannel, member, PeerChannel.Log);
         using var later = await ConnectAsync(member, PeerChannel.Control);
 
-        // A handshake alone supersedes nothing, and an earlier stream never supersedes a later one.
+        // The earlier stream still works after the later stream's handshake. Its frame must not close the later stream
+        // either.
         await DeliverAsync(earlier, member, PeerChannel.Control);
         await DeliverAsync(later, member, PeerChannel.Control);
 

@@ -3,8 +3,8 @@ using KvStore.Testing;
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>
-/// The input is the bytes of a connection between members. Each frame is read as a call and as an answer, and written
-/// again.
+/// Fuzzes the bytes of a connection between members. Each frame is parsed both as a request and as a response, and then
+/// encoded again.
 /// </summary>
 public sealed class PeerFramesTarget : FuzzTarget
 {
@@ -56,7 +56,7 @@ public sealed class PeerFramesTarget : FuzzTarget
         }
         catch (GrpcException)
         {
-            // A refusal is expected, because few frames parse both as a call and as an answer.
+            // A parse error is expected, because few frames are valid both as a request and as a response.
         }
     }
 
