@@ -1,7 +1,7 @@
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>
-/// These tests run alone, because the thread pool is process-wide. The guard adds threads only while no work item
+/// These tests run alone, because the thread pool is process-wide. ThreadPoolGuard adds threads only while no work item
 /// completes, so the work of other tests would delay it.
 /// </summary>
 [Collection(nameof(ThreadPoolGuardTests))]
@@ -49,7 +49,7 @@ public sealed class ThreadPoolGuardTests
                 ThreadPool.UnsafeQueueUserWorkItem(_ => Compute(ref isOver, over), null);
 
             var isLent = SpinWait.SpinUntil(() => Lent() >= 8, TimeSpan.FromSeconds(10));
-            // Lets the guard poll twenty more times, to see that it adds no further thread.
+            // Lets ThreadPoolGuard poll twenty more times, to see that it adds no further thread.
             var isMoreLent = SpinWait.SpinUntil(() => Lent() > 8, TimeSpan.FromMilliseconds(200));
             Volatile.Write(ref isOver, 1);
             over.Wait();

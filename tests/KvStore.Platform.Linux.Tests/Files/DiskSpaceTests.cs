@@ -6,7 +6,9 @@ public sealed class DiskSpaceTests
 {
     private const long Giga = 1_000_000_000;
 
-    /// <summary>The figures are those of virtiofs, which Docker Desktop and Kata Containers use for volumes.</summary>
+    /// <summary>
+    /// The transfer and block sizes are those of virtiofs, which Docker Desktop and Kata Containers use for volumes.
+    /// </summary>
     [Fact]
     public void SpaceOf_TransfersLargerThanBlocks_CountsBlocks()
     {
@@ -38,7 +40,8 @@ public sealed class DiskSpaceTests
             .Equal("OsFileSystem.cs");
 
     /// <summary>
-    /// The log and the archive's queue take turns to claim all that SpareBytes allows, on a disk of 100 GB.
+    /// Two consumers, standing for the write-ahead log and the continuous backup's queue, take turns to claim all the
+    /// space that SpareBytes allows. The disk has 100 GB.
     /// </summary>
     [Theory]
     [InlineData(40, 15)]

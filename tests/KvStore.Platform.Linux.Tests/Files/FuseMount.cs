@@ -71,7 +71,7 @@ internal sealed partial class FuseMount : IDisposable
         {
             byte[] body = MemoryMarshal.Read<int>(request.AsSpan(4)) switch
             {
-                // The answer names version 7.8 of the protocol, and no features.
+                // The reply to FUSE_INIT names protocol version 7.8, and no features.
                 Init => [7, 0, 0, 0, 8, .. new byte[19]],
                 StatFs => _figures,
                 _ => [],

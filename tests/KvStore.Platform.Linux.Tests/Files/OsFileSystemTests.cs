@@ -4,7 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>
-/// Tests the real disk's features beyond the contract: permissions, reserved space and the sync hook.
+/// Tests what OsFileSystem offers beyond the contract of all file systems: permissions, reserved space and the sync
+/// hook.
 /// </summary>
 public sealed partial class OsFileSystemTests : IDisposable
 {

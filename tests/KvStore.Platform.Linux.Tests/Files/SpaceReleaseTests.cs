@@ -60,7 +60,7 @@ public sealed class SpaceReleaseTests : IDisposable
             File.Delete(file);
         release.Poll();
 
-        // Each waiting file takes two steps to release.
+        // Each deleted file that is queued for gradual truncation takes two steps to free.
         for (var i = 0; i < SpaceRelease.WaitingMax * 2; i++)
             release.Step().Should().BeTrue();
         release.Step().Should().BeFalse();
@@ -80,7 +80,9 @@ public sealed class SpaceReleaseTests : IDisposable
         release.Step().Should().BeFalse();
     }
 
-    /// <summary>A poll lists all directories, which an idle member should not do twice a second.</summary>
+    /// <summary>
+    /// A poll for large files lists all directories, which an idle member should not do twice a second.
+    /// </summary>
     [Fact]
     public void UnchangedDirectories_NeedNoPoll()
     {

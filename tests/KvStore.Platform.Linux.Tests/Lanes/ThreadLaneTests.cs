@@ -53,7 +53,8 @@ public sealed class ThreadLaneTests
     }
 
     /// <summary>
-    /// A callback that schedules itself again, as the Apply lane does while it is full, must not nest.
+    /// A timer callback that schedules itself again must not be called recursively. A member retries in this way while
+    /// the Apply thread's queue is full.
     /// </summary>
     [Theory]
     [InlineData(0)]
@@ -165,7 +166,8 @@ public sealed class ThreadLaneTests
         using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         var lane = factory.Create("test", capacity: 8, batchMax: 8, threads, LaneRunPolicy.AnyPoster);
         factory.Start();
-        // The lane's own thread handles messages until it parks. After that, the posting thread handles them.
+        // A lane is a message queue with its own thread. Once that thread sleeps, the posting thread handles the
+        // messages itself.
         PostUntil(lane, () => threads.Last == Environment.CurrentManagedThreadId);
         var handled = threads.Handled;
         lane.TryPost(0).Should().BeTrue();
@@ -207,7 +209,9 @@ public sealed class ThreadLaneTests
         }
     }
 
-    /// <summary>Each batch posts the next message, so the lane's queue is never empty after a batch.</summary>
+    /// <summary>
+    /// The handler posts the next message during each batch, so its queue is never empty after a batch.
+    /// </summary>
     [Theory]
     [InlineData(LaneRunPolicy.Callers, 1)]
     [InlineData(LaneRunPolicy.AnyPoster, 5)]
@@ -218,7 +222,8 @@ public sealed class ThreadLaneTests
         using var factory = new ThreadLaneFactory(NoFatal, _alwaysBrief);
         chain.Lane = factory.Create("test", capacity: 8, batchMax: 8, chain, policy);
         factory.Start();
-        // Retries until the lane's own thread has parked, because before that it handles the whole chain of messages.
+        // Retry until the test's thread has handled a message itself, which happens only if the queue's own thread is
+        // asleep.
         while (!chain.Threads.Contains(Environment.CurrentManagedThreadId))
         {
             chain.Threads.Clear();
@@ -243,7 +248,8 @@ public sealed class ThreadLaneTests
         var own = factory.Create("own", capacity: 64, batchMax: 64, relay, LaneRunPolicy.OwnThread);
         chain.OnBatch = () => own.TryPost(Chain);
         factory.Start();
-        // Retries until the other lane's thread has parked, because before that it handles the whole chain of messages.
+        // Retry until the relay's thread has handled a message of the other queue, which happens only if that queue's
+        // own thread is asleep.
         while (!chain.Threads.Contains(relay.Thread))
         {
             chain.Threads.Clear();
@@ -276,7 +282,8 @@ public sealed class ThreadLaneTests
                 {
                     while (!first.TryPost((poster, i)))
                         Thread.Yield();
-                    // Now and then the lanes park, so that senders run them.
+                    // Yield now and then, so that the queues' own threads fall asleep and the posting threads handle
+                    // messages.
                     if (i % 64 == 0)
                         Thread.Yield();
                 }
@@ -295,8 +302,8 @@ public sealed class ThreadLaneTests
     }
 
     /// <summary>
-    /// The Consensus thread must keep sending heartbeats while Apply deletes a million keys, so it must never run the
-    /// Apply lane.
+    /// The Consensus thread must keep sending heartbeats while a million keys are deleted, so it must never do the
+    /// Apply thread's work.
     /// </summary>
     [Theory]
     [InlineData(LaneRunPolicy.Callers)]
@@ -359,7 +366,10 @@ public sealed class ThreadLaneTests
         PostUntil(lane, () => threads.Last == Environment.CurrentManagedThreadId);
     }
 
-    /// <summary>A disk that hangs must not hold up the clock or the reading of a peer's heartbeats.</summary>
+    /// <summary>
+    /// Shared threads send timer ticks and read peers' heartbeats. They must never run a handler that may block on a
+    /// hanging disk.
+    /// </summary>
     [Theory]
     [InlineData(LaneRunPolicy.Callers)]
     [InlineData(LaneRunPolicy.LoneCallers)]
@@ -382,7 +392,8 @@ public sealed class ThreadLaneTests
     }
 
     /// <summary>
-    /// Apply posts to Watch and then to Consensus. If Watch hangs in the store, Consensus must not wait behind it.
+    /// The Apply handler posts a message to the Watch handler, and then one to the Consensus handler. If the Watch
+    /// handler hangs in the store, the Consensus handler must still run.
     /// </summary>
     [Fact]
     public void Post_ToALaneThatMayHangAndToAnother_TheOtherDoesNotWaitBehindIt()
@@ -412,7 +423,8 @@ public sealed class ThreadLaneTests
     }
 
     /// <summary>
-    /// If the thread of a long batch claimed the other lane, that lane would stall until the batch ends.
+    /// A handler posts to another queue during a long batch. If its thread took on that queue's work too, the message
+    /// would wait until the long batch ends.
     /// </summary>
     [Fact]
     public void Post_FromALongBatch_IsHandledBeforeItsEnd()
@@ -455,7 +467,7 @@ public sealed class ThreadLaneTests
         const int Capacity = 1 << 15;
         var lane = factory.Create("test", Capacity, batchMax: 64, new Ignore(), LaneRunPolicy.AnyPoster);
         factory.Start();
-        // Each slot is allocated once, for its first message.
+        // Warm up every slot of the queue, because a slot is allocated when it is first used.
         for (var posted = 0L; posted < Capacity; posted += lane.TryPost(posted) ? 1 : 0)
             Thread.SpinWait(1);
         var before = GC.GetAllocatedBytesForCurrentThread();
@@ -477,7 +489,7 @@ public sealed class ThreadLaneTests
 
         public int LargestBatch { get; private set; }
 
-        /// <summary>How often two threads were in the handler.</summary>
+        /// <summary>How many times two threads were in the handler at once.</summary>
         public int Overlaps { get; private set; }
 
         private int _inside;
