@@ -5,7 +5,10 @@ namespace KvStore.Proxy.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ProxyBalancerTests
 {
-    /// <summary>The healthy member is a separate cluster, so its revision counts the writes that reach it.</summary>
+    /// <summary>
+    /// The healthy member behind the load balancer is really a separate cluster, so its revision counts the writes that
+    /// reach it.
+    /// </summary>
     [Fact]
     public async Task Proxy_BehindOneAddress_LeavesAMemberWithoutALeader_AndRepeatsNoWrite()
     {

@@ -28,7 +28,7 @@ public sealed class ProxyFailoverTests
         );
         using TestWatches one = proxy.Client.Watches(),
             two = proxy.Client.Watches();
-        // Keeps the shared stream to the first member open.
+        // This client stream makes the proxy keep its shared keep-alive stream to the first member open.
         using var keepAlives = proxy.Client.KeepAlives();
         await one.CreateAsync("key");
         await two.CreateAsync("key");

@@ -97,7 +97,7 @@ public sealed class ProxyOrderingTests : IAsyncLifetime
         return response.Header.Revision;
     }
 
-    /// <summary>Answers every method with a header alone.</summary>
+    /// <summary>Answers every RPC with a message that has only its response header set.</summary>
     private async Task AnswerAsync(HttpContext http)
     {
         const int prefixBytes = 5;

@@ -13,7 +13,7 @@ public sealed class ProxyReasonTests(Members members)
         await using var proxy = await RunningProxy.GrpcAsync(endpoint);
         var limit = new LimitSetRequest { Prefix = Bytes("reason/"), BytesPerSecond = 1 };
         await member.CallAsync(GrpcPaths.LimitSet, limit);
-        // This write uses up the rate for more than an hour.
+        // At the limit of one byte per second, this write uses up the prefix's allowance for more than an hour.
         await member.PutAsync("reason/key", new string('v', 4000));
 
         foreach (var client in new[] { member, proxy.Client })

@@ -49,7 +49,8 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
         await EtcdctlAsync(proxy.Address, "--user=root:root", "user", "revoke-role", "reader", "reader");
         (await StatusOfAsync(reader.GetAsync("secret", serializable: true))).Message.Should().Be(Denied);
 
-        // The watcher must not resume with the token of the user whose watch it shared.
+        // Restart the member, so that the proxy must resume its watches. The user who has lost the permission must not
+        // resume with the token of another user who shared the watch.
         await member.KillAsync();
         member.Start();
         (await StatusOfAsync(ofReader.NextAsync())).Message.Should().StartWith("grpc-proxy: cannot resume a watch");

@@ -10,7 +10,9 @@ namespace KvStore.Proxy.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ProxySilenceTests(Members members)
 {
-    /// <summary>Two links to one member stand for two members. The proxy sends no pings.</summary>
+    /// <summary>
+    /// Two TCP relays to one member look like two members to the proxy. The proxy sends no keep-alive pings.
+    /// </summary>
     [Fact]
     public async Task GrpcProxy_WithAFrozenMember_ServesReadsWatchesAndRenewalsAtTheOther()
     {

@@ -173,8 +173,8 @@ public sealed class ProxyWatchTests(Members members)
         {
             written.Add(await proxy.Client.PutAsync("slow", new string('v', ValueBytes)));
             (await quick.ReadUpToAsync(written[^1])).Should().Equal(written[^1]);
-            // Two values fit into the client's window. A watcher that paused before they were sent would resume with
-            // one large batch.
+            // Wait until the proxy has sent the first two values, which fit into the slow client's flow-control window.
+            // If the watcher were paused earlier, it would resume with one large batch.
             if (written.Count <= 2)
                 await proxy.UntilMetricAsync("kvstore_proxy_watch_waiting_bytes", 0);
         }

@@ -13,8 +13,8 @@ public sealed class WatchHubTests
     };
 
     /// <summary>
-    /// P-2, P-3: every revision has an event, while upstream feeds lag or fail at random, and clients read at random
-    /// times.
+    /// P-2, P-3: every revision has an event, while the proxy's own watches on the members lag or fail at random, and
+    /// clients read at random times.
     /// </summary>
     [Fact]
     public void Watchers_InAnyOrderOfSteps_GetEachEventOnce()

@@ -6,7 +6,9 @@ using Serilog.Events;
 
 namespace KvStore.Proxy.Tests;
 
-/// <summary>A proxy that runs from its flags in the test's process. It must log no error.</summary>
+/// <summary>
+/// Runs a proxy in the test's process, configured by command-line flags. The proxy must log no error.
+/// </summary>
 internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
 {
     private readonly CancellationTokenSource _stop = new();
@@ -24,7 +26,7 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
     public static Task<RunningProxy> GrpcAsync(string endpoints, params string[] flags) =>
         GrpcAsync(endpoints, options => options, flags);
 
-    /// <summary>Time limits are generous, so that a busy machine changes no result.</summary>
+    /// <summary>Starts a gRPC proxy with long timeouts, so that a busy machine changes no result.</summary>
     public static Task<RunningProxy> GrpcAsync(
         string endpoints,
         Func<GrpcProxyOptions, GrpcProxyOptions> change,

@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace KvStore.Proxy.Tests;
 
-/// <summary>Small steps that all tests use.</summary>
+/// <summary>Small helper methods that the proxy tests share.</summary>
 internal static class Steps
 {
     public const string Ours = "kvstore";
