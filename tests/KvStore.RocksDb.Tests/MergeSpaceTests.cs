@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// A merge writes its new files before it removes the old files, while the log keeps growing. It must check the free
-/// space first, because a full disk would stop the member.
+/// A merge (a manual RocksDB compaction) writes its new files before it removes the old files, while the log keeps
+/// growing. It must check the free space first, because a full disk would stop the member.
 /// </summary>
 public sealed class MergeSpaceTests : IDisposable
 {
@@ -17,7 +17,8 @@ public sealed class MergeSpaceTests : IDisposable
     public void Dispose() => _scratch.Dispose();
 
     /// <summary>
-    /// The second fill overwrites the first, in a file that RocksDB's estimate of live data leaves out.
+    /// The test writes all keys twice. The second set of values is in a file that RocksDB's estimate of live data
+    /// leaves out.
     /// </summary>
     [Fact]
     public void Merge_NeedsTheSizeOfAllFilesAndTheReserveOfTheLog()

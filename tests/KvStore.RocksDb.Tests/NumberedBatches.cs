@@ -33,7 +33,9 @@ internal static class NumberedBatches
         }
     }
 
-    /// <summary>Asserts that the store is what it was after some batch, and returns that batch's number.</summary>
+    /// <summary>
+    /// Asserts that the store holds exactly the result of the first n batches, for some n, and returns n.
+    /// </summary>
     public static int AssertIsAPrefix(IOrderedStore store)
     {
         var last = Last(store);

@@ -3,12 +3,12 @@ using KvStore.Platform;
 
 namespace KvStore.RocksDb.Tests;
 
-/// <summary>The memory that reads hold, and what they leave in the block cache.</summary>
+/// <summary>Tests how much memory reads hold, and what they leave in RocksDB's block cache.</summary>
 public sealed class ReadMemoryTests : IDisposable
 {
     private const int Keys = 256;
 
-    /// <summary>Each value has a block of its own.</summary>
+    /// <summary>A value of this size gets a RocksDB data block of its own.</summary>
     private const int ValueBytes = 16 << 10;
 
     private const long AllBytes = Keys * ValueBytes;

@@ -39,7 +39,8 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
                 detected++;
         }
 
-        // Damage is harmless in properties and trailer bytes that reads do not use.
+        // A few of the 48 flips may go undetected, because reads do not use some property and trailer bytes of an SST
+        // file.
         detected.Should().BeInRange(40, 48);
     }
 

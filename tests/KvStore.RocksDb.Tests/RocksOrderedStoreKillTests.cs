@@ -40,7 +40,7 @@ public sealed class RocksOrderedStoreKillTests : IDisposable
         }
     }
 
-    /// <returns>The last number reported as flushed.</returns>
+    /// <returns>The number of the last batch that the child process reported as flushed.</returns>
     private static int RunAndKill(string directory, int flushEvery, int reports)
     {
         var start = new ProcessStartInfo(

@@ -4,7 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// Tests the merge behind Defragment, which shrinks the files to their live data while the store is in use.
+/// Tests the manual RocksDB compaction (merge) behind Defragment, which shrinks the files to their live data while the
+/// store is in use.
 /// </summary>
 public sealed class RocksOrderedStoreMergeTests : IDisposable
 {
@@ -94,7 +95,10 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
         Keys(reopened).Count.Should().Be(40);
     }
 
-    /// <summary>A merge that filled the disk would leave no space for the log, which would stop the member.</summary>
+    /// <summary>
+    /// A merge of RocksDB's files that filled the disk would leave no space for the write-ahead log, which would stop
+    /// the member.
+    /// </summary>
     [Fact]
     public void Merge_WithoutSpaceForACopy_IsRefusedAndChangesNothing()
     {

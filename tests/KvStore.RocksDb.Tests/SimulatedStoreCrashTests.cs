@@ -80,7 +80,9 @@ public sealed class SimulatedStoreCrashTests
         CountPrefix(provider.Open("copy")).Should().Be(5);
     }
 
-    /// <summary>Fail the first, second, … call until a run succeeds; a refused call has changed nothing.</summary>
+    /// <summary>
+    /// Fails the first store call, then the second, and so on, until a run succeeds. A failed call must change nothing.
+    /// </summary>
     [Fact]
     public void BeforeCall_Throws_TheCallChangesNothing()
     {
