@@ -85,7 +85,10 @@ public sealed class AppliedDigestTests : IDisposable
         _one.Applier.Digest.Select(static point => point.Index.Value).Should().Equal(32, 40, 44, 45);
     }
 
-    /// <summary>With another checksum, members of two releases would report each other.</summary>
+    /// <summary>
+    /// Members compare a checksum of what they have applied. If a release computed it differently, a mixed cluster
+    /// would wrongly report that its members' data differs.
+    /// </summary>
     [Fact]
     public void Checksum_IsTheSameInEveryRelease()
     {

@@ -11,8 +11,8 @@ public sealed class HotPathTests
     [Fact]
     public void Put_OfAnExistingKey_MakesLittleGarbage()
     {
-        // The count includes the allocations of Mvcc, whose events are kept for watchers (186 bytes a put were
-        // measured).
+        // The measured bytes include the events that the MVCC store allocates for watchers (measured: 186 bytes per
+        // put).
         using var store = new NullStore();
         var keys = MvccStore.Open(store, new MvccOptions(), NoTrace.Instance);
         var applier = new Applier(keys, store, new ApplierOptions(), NoTrace.Instance);

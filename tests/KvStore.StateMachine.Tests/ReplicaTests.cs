@@ -9,8 +9,8 @@ using KvStore.Simulation;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// The state must depend only on the log. The tests feed one log to replicas that differ in batching, sweeps, restarts,
-/// crashes and leadership.
+/// The state must depend only on the log. The tests feed one log to replicas that differ in batching, compaction
+/// progress, restarts, crashes and leadership.
 /// </summary>
 public sealed class ReplicaTests
 {
@@ -57,7 +57,8 @@ public sealed class ReplicaTests
         var applied = 0;
         while (place < log.Count)
         {
-            // A replay that never gets further is a failure, not a hang.
+            // Limit the number of applied entries, so that a replay without progress fails the test instead of hanging
+            // it.
             (++applied).Should().BeLessThan(50 * Entries, "every crash begins again from the start");
             crashing.Apply(log[place++]);
             if (prng.Chance(1, 3))
@@ -81,7 +82,8 @@ public sealed class ReplicaTests
     [Fact]
     public void Commit_AtEveryStoreFailure_LeavesIndexAndDataTogether()
     {
-        // M1: one write carries everything, so the nth failure leaves the state of a whole number of batches.
+        // M1: a batch and its consistent index are one store write. So whichever write fails, the store holds only
+        // whole batches.
         var log = RandomLog(7).Take(60).ToList();
         for (var failing = 1; ; failing++)
         {
@@ -173,7 +175,8 @@ public sealed class ReplicaTests
         }
     }
 
-    // Every third log has users and roles, and callers in its commands. Every second log has limits.
+    // Returns a random log. Every third seed adds users and roles, and names a user in the commands. Every second seed
+    // adds limits on key prefixes.
     private static List<LogEntry> RandomLog(ulong seed)
     {
         var prng = new Prng(seed);
@@ -302,7 +305,7 @@ public sealed class ReplicaTests
         return new LogEntry(new Term(1), new LogIndex(index), LogEntryKind.Membership, change.ToByteArray());
     }
 
-    // Finishes all sweeps, and returns every row of the store in hex.
+    // Finishes all pending compactions, and returns every row of the store in hex.
     private static List<string> Dump(Machine machine)
     {
         machine.SweepAll();

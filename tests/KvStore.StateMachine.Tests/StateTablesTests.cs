@@ -2,7 +2,7 @@ using KvStore.Platform;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>The checks of records that come from a snapshot.</summary>
+/// <summary>Tests the validation of state records, such as leases, that come from a snapshot.</summary>
 public sealed class StateTablesTests
 {
     [Theory]

@@ -115,7 +115,7 @@ public sealed class AuthApplierTests : IDisposable
         Expect(EtcdErrors.AuthNotEnabled, CommandKind.Authenticate, new TokenGrant { User = "a", TokenPrefix = "p" });
     }
 
-    [Theory] // #15619: an empty range must not be mistaken for the whole key space.
+    [Theory] // etcd #15619: an empty range must not be mistaken for the whole key space.
     [InlineData("", "")]
     [InlineData("", "\0")]
     [InlineData("b", "a")]

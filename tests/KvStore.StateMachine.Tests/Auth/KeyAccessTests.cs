@@ -6,7 +6,7 @@ using Type = KvStore.Protocol.Auth.Permission.Types.Type;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Tests a caller's key permissions at apply.</summary>
+/// <summary>Tests the check of a caller's key permissions when a command is applied.</summary>
 public sealed class KeyAccessTests : IDisposable
 {
     private readonly AuthMachine _state = new();
@@ -60,7 +60,7 @@ public sealed class KeyAccessTests : IDisposable
         _state.Refusal("alice", CommandKind.Put, put).Should().BeNull();
         _state.Machine.Apply(CommandKind.Put, put).Error.Should().Be(EtcdErrors.UserEmpty);
         _state.Refusal("nobody", CommandKind.Put, put).Should().Be(EtcdErrors.PermissionDenied);
-        // C13: an outdated revision is refused by every member alike.
+        // C13: every member refuses a request that carries an outdated auth revision.
         var outdated = new Caller("alice", new AuthRevision(1));
         _state.Machine.ApplyAs(outdated, CommandKind.Put, put).Error.Should().Be(EtcdErrors.AuthOldRevision);
         _state
@@ -258,7 +258,7 @@ public sealed class KeyAccessTests : IDisposable
         _state.Machine.Leases.Count.Should().Be(0);
     }
 
-    /// <summary>#22386: an alarm may refuse further requests, but never bypasses a permission check.</summary>
+    /// <summary>etcd #22386: an alarm may refuse further requests, but never bypasses a permission check.</summary>
     [Theory]
     [InlineData(AlarmType.Nospace)]
     [InlineData(AlarmType.Corrupt)]

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// Each part of the input is a log entry. Our protobuf readers must agree with Google.Protobuf. The entry must be
-/// applied or refused, and a restart must find the same state.
+/// Fuzzes the state machine with an input that is split into log entries. Our protobuf readers must agree with
+/// Google.Protobuf. The entry must be applied or refused, and a restart must find the same state.
 /// </summary>
 public sealed class RequestsTarget : FuzzTarget
 {

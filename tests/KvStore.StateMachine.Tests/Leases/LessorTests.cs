@@ -203,7 +203,7 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void CopyTtls_HasEachLeaseThatExists()
     {
-        // These 1,024 leases fill exactly one slab of the lease table.
+        // The lease table allocates memory in slabs, and these 1,024 leases fill exactly one slab.
         for (var lease = 1; lease <= 1024; lease++)
             Leases.Grant(new LeaseId(lease), 10 * lease, Now);
         _machine.Revoke(1);

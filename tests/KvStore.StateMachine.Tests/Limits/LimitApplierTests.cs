@@ -17,7 +17,8 @@ public sealed class LimitApplierTests
         machine.Put("a3", "value");
         Set(machine, "a", bytes: 3).Should().BeNull();
 
-        // The encoded pair grows when its revision passes 127, but the bytes that count against the limit must not.
+        // A revision above 127 takes one more byte in the encoded key-value pair. That byte must not count against the
+        // prefix's size limit.
         for (var i = 0; i < 130; i++)
             machine.Put("a3", "other");
         machine.Revoke(7).Error.Should().BeNull();
@@ -48,8 +49,8 @@ public sealed class LimitApplierTests
     }
 
     /// <summary>
-    /// A release without limits refuses a store that has an unknown record in the auth table, and accepts the store
-    /// once the record is removed.
+    /// A prefix's limit is stored in the auth table, where a release from before limits refuses unknown records. So
+    /// that release refuses the store until the limit is removed.
     /// </summary>
     [Fact]
     public void Record_IsInTheAuthTable_UntilItIsRemoved()
@@ -66,8 +67,8 @@ public sealed class LimitApplierTests
     }
 
     /// <summary>
-    /// A release without byte rates forwards the unknown field in a LimitSet command, but ignores it when applying.
-    /// This release must do the same.
+    /// An older release that does not know BytesPerSecond passes the field on in a LimitSet command, but ignores it
+    /// when it applies the command. This release must ignore it there too.
     /// </summary>
     [Fact]
     public void ByteRate_InTheCommandOfReleasesWithoutIt_IsIgnored()
@@ -80,7 +81,8 @@ public sealed class LimitApplierTests
     }
 
     /// <summary>
-    /// A release without byte rates parses the record as a plain Limit message, so that parse must fail.
+    /// An older release that does not know BytesPerSecond must refuse a stored limit that uses it. So the stored record
+    /// must fail to parse as a plain Limit message.
     /// </summary>
     [Fact]
     public void ByteRate_IsStored_InARecordThatReleasesWithoutItRefuse()

@@ -30,7 +30,7 @@ public sealed class RangeEvaluatorTests : IDisposable
         request.SortTarget = RangeRequest.Types.SortTarget.Value;
         request.Limit = 1;
         var response = Done(request);
-        // The first two keys were fetched (limit + 1), then sorted by value, then cut.
+        // The first two keys (limit + 1) are fetched and sorted by value, and the result is then cut to the limit.
         KeysOf(response).Should().Equal("b");
         response.More.Should().BeTrue();
         response.Count.Should().Be(3);
@@ -98,7 +98,8 @@ public sealed class RangeEvaluatorTests : IDisposable
     [InlineData(70, 60)]
     public void List_GetsABufferOfItsSize(long limit, long minModRevision)
     {
-        // The list stays below 128 KiB, because larger buffers come from the pool, in sizes that are powers of two.
+        // The range response stays below 128 KiB, because larger buffers come from the pool, in sizes that are powers
+        // of two.
         for (var i = 0; i < 100; i++)
             _machine.Put($"list/{i}", new string('v', 1000 + (2 * i)));
         var request = All();

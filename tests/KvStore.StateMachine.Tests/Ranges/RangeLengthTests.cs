@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// Compares what the index measures with the response that is built, for random ranges over keys of very different
-/// sizes.
+/// Compares the response size that the key index predicts with the size of the real response, for random ranges over
+/// keys of very different sizes.
 /// </summary>
 public sealed class RangeLengthTests : IDisposable
 {

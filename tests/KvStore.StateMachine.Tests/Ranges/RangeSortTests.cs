@@ -6,7 +6,7 @@ using static KvStore.Protocol.Etcd.RangeRequest.Types;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>The memory of a sort counts against the limit of its response.</summary>
+/// <summary>The memory for sorting a range's result counts against the size limit of the response.</summary>
 public sealed class RangeSortTests : IDisposable
 {
     private const int Keys = 1000;

@@ -7,7 +7,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// Random changes of a few users and roles, and random callers: some known, some not, some with an outdated revision.
+/// Generates random log entries that change a few users and roles, and random callers. A caller may be a known user, an
+/// unknown user, or have an outdated auth revision.
 /// </summary>
 internal sealed class AuthEntries(Prng prng)
 {

@@ -5,7 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// A-6, R16 and M5: a refusal means that nothing was written, and a member's memory never decides what is written.
+/// A-6, R16, M5: tests commands with very large responses. A refused command must have written nothing, and what a
+/// command writes must never depend on the member's available memory.
 /// </summary>
 public sealed class LargeResponseTests
 {

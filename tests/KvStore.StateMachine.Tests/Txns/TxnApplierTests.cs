@@ -140,7 +140,8 @@ public sealed class TxnApplierTests : IDisposable
     [Fact]
     public void DeleteThenRecreate_InSiblingTxns_StartsANewLife()
     {
-        // M13: put before delete in sibling nested transactions passes the overlap check.
+        // M13: the check for duplicate keys allows a put and then a delete of one key, if they are in sibling nested
+        // transactions.
         _machine.Put("a", "1");
         _machine.TxnDone(
             new TxnRequest

@@ -3,7 +3,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Which commands wait when there is no memory for large answers.</summary>
+/// <summary>
+/// Tests which commands may return key-value pairs. These commands wait while there is no memory for large responses.
+/// </summary>
 public sealed class AnswerSizeTests
 {
     private static readonly RequestOp _put = new() { RequestPut = new PutRequest { Key = Machine.Bytes("a") } };

@@ -110,7 +110,7 @@ public sealed class RequestValidatorTests
     [Fact]
     public void DeepNesting_IsBoundedWhateverTheBudget()
     {
-        // Unlike etcd, KvStore has a fixed limit on nesting, because the Apply lane's stack does not grow with
+        // Unlike etcd, KvStore has a fixed limit on nesting, because the Apply thread's stack does not grow with
         // --max-txn-ops.
         var txn = new TxnRequest();
         for (var i = 0; i < RequestValidator.NestedTxnsMax; i++)
