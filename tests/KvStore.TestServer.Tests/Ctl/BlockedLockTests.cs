@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.TestServer.Tests;
 
-/// <summary>`kvctl lock` and `kvctl elect` name a data key that blocks their queue.</summary>
+/// <summary>
+/// An ordinary key under a lock's prefix blocks all waiters. `kvctl lock` and `kvctl elect` must report that key.
+/// </summary>
 public sealed class BlockedLockTests : ServerFixture
 {
     [Theory]

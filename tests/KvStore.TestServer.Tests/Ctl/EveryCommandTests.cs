@@ -67,7 +67,9 @@ public sealed class EveryCommandTests : ServerFixture
         string.Join('\n', wrong).Should().BeEmpty();
     }
 
-    /// <summary>A refused command is repeated without the format, because later lines depend on it.</summary>
+    /// <summary>
+    /// A command that refuses the output format is run again without `-w`, because later commands depend on its effect.
+    /// </summary>
     [Theory]
     [InlineData("fields")]
     [InlineData("protobuf")]
