@@ -229,6 +229,7 @@ choose_survivor() {
     case $report in
       *$'\nunchanged: '*) survivor=$n; return ;;
       *'may be wrong'*) doubt="the data of $SET-$n may be wrong" ;;
+      *'writes that no other member has'*) doubt="$SET-$n may have writes that the others lack" ;;
       *'this data was refused'*) fenced+="$n " ;;
     esac
     [[ "$report" =~ $facts ]] && ranks+="$n ${BASH_REMATCH[*]:1}"$'\n' || doubt="it is unknown how new the data of $SET-$n is"

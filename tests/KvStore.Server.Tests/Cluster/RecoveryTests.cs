@@ -163,7 +163,9 @@ public sealed class RecoveryTests : IDisposable
         (await RecoverAsync(newest)).Output.Should().StartWith("unchanged: ");
 
         await old.Process.WaitForExitAsync(TimeSpan.FromMinutes(1));
-        (await RecoverAsync(old, "--dry-run")).Errors.Should().Contain("warning: this data was refused");
+        (await RecoverAsync(old, "--dry-run"))
+            .Errors.Should()
+            .ContainAll("warning: this data was refused", "can lose acknowledged writes");
         await StartAsync([_members[1]], "opened the member");
         await StartAsync(newest);
         var (value, revision) = await GetAsync(newest);

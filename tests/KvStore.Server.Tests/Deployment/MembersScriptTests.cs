@@ -31,6 +31,7 @@ public sealed class MembersScriptTests : IDisposable
         damaged() { echo 'Error: the log is damaged'; return 1; }
         corrupt() { has a 2 9 9; echo 'warning: the alarm CORRUPT names this member, so its data may be wrong'; }
         fenced() { has a 5 20 20; echo 'warning: this data was refused: it is an older copy'; }
+        branched() { has a 2 9 5; echo 'warning: this data was refused: it may have writes that no other member has'; }
         recovered() { has a 1 1 1000; echo 'unchanged: data is already a new cluster of one'; }
         recover_volume() { ${volumes[$1]}; }
 
@@ -50,6 +51,7 @@ public sealed class MembersScriptTests : IDisposable
     [InlineData("'has a 2 8 8' corrupt empty", "members.sh recover POD")]
     [InlineData("fenced fenced 'has a 4 10 10'", "kvstore-2 may have writes that it lacks")]
     [InlineData("fenced 'has a 5 30 30' empty", "chose 1")]
+    [InlineData("branched 'has a 5 30 30' empty", "kvstore-0 may have writes that the others lack")]
     [InlineData("fenced empty empty", "chose 0")]
     [InlineData("empty empty empty", "restore a snapshot")]
     public async Task Recover_ChoosesTheNewestData_OrLeavesTheChoiceToTheOperator(string volumes, string expected)

@@ -79,7 +79,9 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         var named = Members.Find(member => member.Name == address.Name);
         var there = Members.Find(member => member.IsAt([address.PeerUrl]) && !member.IsNameless);
         if (there is not null && there != named)
-            throw Outcome.Refusal($"{there.Name} has the address {address.PeerUrl}; remove that member first");
+            throw Outcome.Refusal(
+                $"{there.Name} has the address {address.PeerUrl}; remove that member first, or give it another address with \"kvctl member update\""
+            );
         return named == there
             ? named is not null
             : throw Outcome.Refusal(

@@ -195,7 +195,9 @@ public sealed class Acquaintances
     {
         LearnHistory(status.History);
         if (status.Quarantine is { } why)
-            Raise(new Fence { Reason = FenceReasons.LogDiffers(why), LogEnd = status.LastIndex.Next.Value });
+            Raise(
+                new Fence { Reason = FenceReasons.LogDiffers(_opened.Self, why), LogEnd = status.LastIndex.Next.Value }
+            );
     }
 
     /// <summary>

@@ -40,9 +40,9 @@ internal static class FenceReasons
         $"the data directory of member {self} is an older copy that lacks acknowledged entries: "
         + $"put the newest one back, or {Remedies.Rejoin}";
 
-    public static string LogDiffers(string why) =>
-        $"this member's log does not match the cluster's ({why}). Keep its data directory, which may have writes that "
-        + "no other member has. To continue with the cluster's data, replace this member. To continue with this "
+    public static string LogDiffers(MemberId self, string why) =>
+        $"the log of member {self} does not match the cluster's ({why}). Keep its data directory, which may have writes "
+        + "that no other member has. To continue with the cluster's data, replace that member. To continue with that "
         + "member's data, stop all, and run \"kvctl member recover\" for it (--dry-run shows what each has)";
 
     public static string Swapped(Member owner, MemberId described, string name) =>

@@ -79,7 +79,7 @@ internal static class MemberRecoverCommand
                 );
             var identity = TryReadIdentity(files, given);
             if (identity?.Fence is { } fence)
-                call.Errors.Write(GoText.Of($"warning: this data was refused: {TopText.Escaped(fence.Reason)}\n"));
+                call.Errors.Write(GoText.Of(Describe(fence)));
             if (data.IsUnusedRestore)
                 return Outcome.Unchanged($"{given.DataDirectory} is already a new cluster of one; start the member");
             var revision = NewRevision(data.Revision, bump, call.Environment.Time);
@@ -227,6 +227,10 @@ internal static class MemberRecoverCommand
                 $"warning: {NameOf(member)} may still serve, but TLS prevents asking it ({TopText.Escaped(reason.Text)}); make sure that it is stopped\n",
             _ => $"not serving:   {NameOf(member)} ({TopText.Escaped(reason.Text)})\n",
         };
+
+    private static string Describe(Fence fence) =>
+        $"warning: this data was refused: {TopText.Escaped(fence.Reason)}\n"
+        + "warning: a recovery from refused data can lose acknowledged writes that another member has, even one with a lower term\n";
 
     private static string Describe(RecoveredData data)
     {
