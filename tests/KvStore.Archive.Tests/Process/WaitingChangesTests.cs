@@ -4,7 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Uses the real programs to replace a member's data while changes are still queued for an unavailable archive store.
+/// A member uploads its changes to a backup archive, and queues them on disk while the archive is unavailable. Tests
+/// what happens to that queue when `kvctl member recover` or `kvctl snapshot restore` replaces the member's data.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class WaitingChangesTests : IAsyncDisposable

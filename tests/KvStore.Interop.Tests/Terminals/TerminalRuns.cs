@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The output of each row of testdata/rows.sh, for kvctl against KvStore and for etcdctl against etcd. etcdctl's output
-/// is recorded (<see cref="RecordedAnswers"/>).
+/// The output of each test case in testdata/rows.sh, where the command `row` starts a case. kvctl runs against KvStore.
+/// The output of etcdctl against etcd comes from a recording (<see cref="RecordedAnswers"/>).
 /// </summary>
 public sealed class TerminalRuns : IAsyncLifetime
 {

@@ -77,8 +77,9 @@ internal sealed class KeyModel
             : null;
 
     /// <summary>
-    /// Returns the versions that a finished compaction leaves: all later versions, the versions that are live at its
-    /// revision, and the deletes at that revision with the changes that follow them.
+    /// Returns the versions that remain after a compaction at revision <paramref name="compacted"/>: those that are
+    /// live at that revision, and all later ones. If that revision deleted a key, the tombstone remains too, as do
+    /// further changes to that key within the same revision.
     /// </summary>
     public List<Version> Survivors(long compacted)
     {

@@ -87,8 +87,8 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
     }
 
     /// <summary>
-    /// The founding members that may get a wrong data directory next. They run on their correct directories, and know
-    /// their history ID, the random ID of this incarnation of the cluster.
+    /// The members eligible for the next injected fault, such as a wiped, outdated or swapped data directory. They are
+    /// initial members that run on their own directories and know the random ID of the cluster's history.
     /// </summary>
     private List<InstalledMember> Candidates() =>
         [
