@@ -42,6 +42,10 @@ public sealed class ProcedureRunTests
             ]);
 
     [Fact]
+    public void WipedVoter_BesideAFounderThatHasNeverRun_GetsItsDataBack() =>
+        ProcedureRun.RunWithWrongDirectories(3120).Failure.Should().BeNull();
+
+    [Fact]
     public void MemberLeftOutOfARestore_AdmitsNoMemberThatTheRestoredClusterAdds() =>
         ProcedureRun.Run(3997).Failure.Should().BeNull();
 

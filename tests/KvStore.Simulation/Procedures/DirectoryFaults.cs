@@ -72,11 +72,11 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
 
     /// <summary>
     /// Discards a wiped member's original data, and adds its machine to the cluster as a new member. This happens at
-    /// most once in a run, so that a majority remains.
+    /// most once in a run, and only after all founders have opened a log, so that a majority remains.
     /// </summary>
     public bool TryAddAgain(InstalledMember wiped)
     {
-        if (_hasAddedAgain)
+        if (_hasAddedAgain || run.Members.Any(static member => member is { IsFounder: true, Node: null }))
             return false;
         _hasAddedAgain = true;
         World.Sometimes("a member was added again in its fenced directory");
