@@ -139,8 +139,9 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         var half = await generator.OfferAndDrainAsync(new StepPlan("half", halfSeconds) { PerSecond = rate / 2 });
 
         beforeOverload();
-        StartQuietClients(cluster, "four times", Seconds);
-        var overload = await generator.OfferAsync(new StepPlan("four times", Seconds) { PerSecond = 4 * rate });
+        var flood = new StepPlan("four times", Seconds) { PerSecond = 4 * rate };
+        StartQuietClients(cluster, flood.Name, Seconds + DrainSeconds);
+        var overload = await generator.OfferAndDrainAsync(flood);
 
         StartQuietClients(cluster, "half again", ReturnSeconds);
         return [limit, half, overload, await generator.ReturnToAsync(half, ReturnSeconds)];
