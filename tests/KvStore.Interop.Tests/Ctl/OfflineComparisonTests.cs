@@ -28,8 +28,8 @@ public sealed class OfflineComparisonTests
         await SaveAsync(Checkout.Etcd, folder.Combine("good.db"), folder.Combine("etcd"));
         await SaveAsync(Checkout.Server, folder.Combine("ours.db"), folder.Combine("server"));
         var runs = await Task.WhenAll(
-            Kvctl.Plain.RunAsync(script, Etcdutl, folder, "theirs"),
-            Kvctl.Plain.RunAsync(script, Checkout.Ctl, folder, "ours")
+            RunAsync(script, Etcdutl, folder, "theirs"),
+            RunAsync(script, Checkout.Ctl, folder, "ours")
         );
 
         var known = KnownDifference.ReadAll("offline-differences.txt");
@@ -187,7 +187,7 @@ public sealed class OfflineComparisonTests
         (await AskAsync(server, "", "snapshot", "save", file)).ExitCode.Should().Be(0);
     }
 
-    private static async Task<IReadOnlyList<ScriptStep>> Kvctl.Plain.RunAsync(
+    private static async Task<IReadOnlyList<ScriptStep>> RunAsync(
         IReadOnlyList<ScriptLine> script,
         string tool,
         TestFolder files,

@@ -21,11 +21,11 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     private const int StepSecondsMax = 10;
     private const int ListedKeys = 500;
 
-    /// <summary>
-    /// The flooding client has up to 7 s of work queued, which takes 14 s to drain at half load. The members get 5 s of
-    /// slack.
-    /// </summary>
-    private const int SecondsToNormalMax = 19;
+    /// <summary>Counted from the answer to the flood's last put, which waits for up to a request timeout.</summary>
+    private const int SecondsToNormalMax = 5;
+
+    /// <summary>The quiet clients continue for this long after the flood, while its last puts are answered.</summary>
+    private const int DrainSeconds = 12;
 
     /// <summary>
     /// The length of the phase after the overload: time to recover, plus three seconds of normal service.
