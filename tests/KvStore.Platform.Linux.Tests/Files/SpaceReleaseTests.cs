@@ -49,19 +49,21 @@ public sealed class SpaceReleaseTests : IDisposable
         release.Step().Should().BeTrue();
     }
 
-    [Fact]
-    public void FilesBeyondTheWaitingLimit_AreReleasedAtOnce()
+    [Theory]
+    [InlineData(35, 64, 256)]
+    [InlineData(90, 4, 90)]
+    [InlineData(90, 1, 0)]
+    public void RemovedFiles_WaitUpToTwoGibibytes_UnlessTheyAreSmall(int files, int megabytes, int steps)
     {
         using var release = new SpaceRelease([_folder.Path], filesMax: 100);
-        for (var i = 0; i < SpaceRelease.WaitingMax + 3; i++)
-            Make($"{i}.wal", 9 * Megabyte).Dispose();
+        for (var i = 0; i < files; i++)
+            Make($"{i}.wal", megabytes * Megabyte).Dispose();
         release.Poll();
         foreach (var file in Directory.GetFiles(_folder.Path))
             File.Delete(file);
         release.Poll();
 
-        // Each deleted file that is queued for gradual truncation takes two steps to free.
-        for (var i = 0; i < SpaceRelease.WaitingMax * 2; i++)
+        for (var i = 0; i < steps; i++)
             release.Step().Should().BeTrue();
         release.Step().Should().BeFalse();
     }

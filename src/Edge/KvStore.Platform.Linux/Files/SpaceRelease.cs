@@ -14,29 +14,26 @@ namespace KvStore.Platform.Linux;
 /// </remarks>
 public sealed class SpaceRelease : IDisposable
 {
-    /// <summary>
-    /// The bytes that one truncation frees; it delays a sync by less than a few milliseconds. Only files larger than
-    /// this are kept open to be truncated in steps.
-    /// </summary>
+    /// <summary>The bytes that one truncation frees; it delays a sync by less than a few milliseconds.</summary>
     private const long StepBytes = 8L << 20;
 
+    /// <summary>Smaller files are freed as usual. Full table files are larger, and a merge removes many.</summary>
+    private const long HeldBytesMin = 2L << 20;
+
     /// <summary>
-    /// The pause between two truncations, so that 400 MB are freed per second. For comparison, freeing six table files
+    /// The pause between two truncations, so that up to 400 MB are freed per second. For comparison, freeing as much
     /// within 150 ms delays every read by 120 ms.
     /// </summary>
     private static readonly TimeSpan _stepPause = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// If more removed files than this wait, the pauses get shorter, because loading a store can remove files faster
+    /// If more removed bytes than this wait, the pauses get shorter, because loading a store can remove files faster
     /// than their space is freed.
     /// </summary>
-    private const int UnhurriedMax = 16;
+    private const long UnhurriedBytesMax = 1L << 30;
 
-    /// <summary>
-    /// Maximum number of removed files that wait, about two gigabytes. The space of further files is freed at once, so
-    /// that they cannot fill the disk.
-    /// </summary>
-    internal const int WaitingMax = 32;
+    /// <summary>The space of further removed files is freed at once, so that they cannot fill the disk.</summary>
+    private const long WaitingBytesMax = 2L << 30;
 
     /// <summary>
     /// Time between two checks of the directories. Shorter than the life of a RocksDB table file, so none is missed.
@@ -104,8 +101,13 @@ public sealed class SpaceRelease : IDisposable
                 file.Dispose();
         }
 
-        while (_removed.Count > WaitingMax)
-            _removed.Dequeue().Dispose();
+        var excessBytes = WaitingBytes() - WaitingBytesMax;
+        while (excessBytes > 0 && _removed.TryDequeue(out var oldest))
+        {
+            excessBytes -= RandomAccess.GetLength(oldest);
+            oldest.Dispose();
+        }
+
         foreach (var directory in _directories)
             Hold(directory);
     }
@@ -139,6 +141,8 @@ public sealed class SpaceRelease : IDisposable
         }
     }
 
+    private long WaitingBytes() => _removed.Sum(RandomAccess.GetLength);
+
     private void Run()
     {
         long? polled = null;
@@ -154,7 +158,7 @@ public sealed class SpaceRelease : IDisposable
                     polled = Stopwatch.GetTimestamp();
                 }
 
-                pause = Step() ? _stepPause * UnhurriedMax / Math.Max(UnhurriedMax, _removed.Count) : _pollInterval;
+                pause = Step() ? _stepPause / Math.Max(1, (double)WaitingBytes() / UnhurriedBytesMax) : _pollInterval;
             }
             catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
             {
@@ -194,7 +198,7 @@ public sealed class SpaceRelease : IDisposable
         {
             if (_held.Count + _removed.Count >= _filesMax)
                 return;
-            if (_held.ContainsKey(file.FullName) || !file.Exists || file.Length <= StepBytes)
+            if (_held.ContainsKey(file.FullName) || !file.Exists || file.Length < HeldBytesMin)
                 continue;
             var descriptor = Libc.Open(file.FullName, Libc.OpenReadWrite | Libc.OpenCloseOnExec, 0);
             if (descriptor >= 0)
