@@ -13,9 +13,10 @@ public sealed class GrowingStoreTests : IDisposable
     [Theory]
     [InlineData(0, 4, 4, 32)]
     [InlineData(63, 4, 4, 32)]
-    [InlineData(64, 8, 8, 32)]
-    [InlineData(300, 32, 32, 32)]
-    [InlineData(1100, 32, 64, 128)]
+    [InlineData(64, 8, 4, 32)]
+    [InlineData(300, 32, 4, 32)]
+    [InlineData(1100, 32, 4, 128)]
+    [InlineData(4200, 32, 16, 256)]
     [InlineData(50_000, 32, 64, 256)]
     public void Tables_FollowTheStore(long storeMebibytes, long table, long file, long level) =>
         TableSizes
@@ -24,6 +25,7 @@ public sealed class GrowingStoreTests : IDisposable
             .Be(new TableSizes(table << 20, file << 20, level << 20));
 
     [Theory]
+    [InlineData(30, 70, true)]
     [InlineData(300, 600, true)]
     [InlineData(600, 1100, true)]
     [InlineData(1100, 600, false)]
@@ -41,8 +43,8 @@ public sealed class GrowingStoreTests : IDisposable
     [Theory]
     [InlineData(4, int.MaxValue, 64, 12, 28, 44)]
     [InlineData(16, int.MaxValue, 0, 12, 28, 44)]
-    [InlineData(32, int.MaxValue, 0, 8, 24, 40)]
-    [InlineData(64, int.MaxValue, 0, 4, 20, 36)]
+    [InlineData(32, int.MaxValue, 0, 8, 16, 40)]
+    [InlineData(64, int.MaxValue, 0, 4, 8, 36)]
     [InlineData(4, 32, 16, 12, 28, 32)]
     [InlineData(4, 6, 3, 3, 5, 6)]
     [InlineData(4, 6, 2, 3, 19, 35)]

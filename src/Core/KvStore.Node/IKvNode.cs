@@ -46,6 +46,8 @@ public interface IKvNode
     /// <summary>The estimated size of the store's files.</summary>
     StoreSizes Sizes { get; }
 
+    StoreBacklog StoreBacklog { get; }
+
     /// <summary>
     /// Opens a view of the data that this member has applied, to read on the caller's own thread. For a linearizable
     /// read, first ask for <see cref="NodeRequest.ReadIndex"/>, unless <see cref="NodeStatus.AnswersAlone"/> is true.

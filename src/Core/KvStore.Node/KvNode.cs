@@ -179,6 +179,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public StoreSizes Sizes => _stores.Current.Store.Sizes;
 
+    public StoreBacklog StoreBacklog => _stores.Current.Store.Backlog;
+
     internal Vitals Vitals { get; }
 
     /// <summary>

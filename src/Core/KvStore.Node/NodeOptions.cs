@@ -234,8 +234,8 @@ public sealed record NodeOptions
 
     /// <summary>
     /// The store is flushed early after this many bytes of applied entries, because a restart replays them: with only
-    /// <see cref="FlushAfterEntries"/>, 100,000 puts of 10 KB would be a gigabyte. The default is twice what the store
-    /// buffers before it flushes by itself, so it causes no extra flushes under ordinary load.
+    /// <see cref="FlushAfterEntries"/>, 100,000 puts of 10 KB would be a gigabyte. The default is over twice what the
+    /// store buffers before it flushes by itself, so it causes few extra flushes.
     /// </summary>
     public long FlushAfterBytes { get; init; } = 128L << 20;
 

@@ -82,6 +82,9 @@ public interface IOrderedStore : IDisposable
 
     /// <summary>An estimate of the bytes on disk and in memory tables.</summary>
     StoreSizes Sizes { get; }
+
+    /// <summary>The default suits stores that do no work in the background.</summary>
+    StoreBacklog Backlog => default;
 }
 
 /// <summary>
@@ -116,3 +119,15 @@ public readonly record struct ValuePlace(int Start, int Length);
 /// An estimate in bytes: all files of the store, including overwritten and deleted data that is not merged yet.
 /// </summary>
 public readonly record struct StoreSizes(long TotalBytes);
+
+/// <summary>The work that a store has yet to do in the background.</summary>
+/// <param name="TablesToFlush">Full memory tables that are not on disk yet.</param>
+/// <param name="TablesToMerge">Flushed tables that are not merged yet.</param>
+/// <param name="BytesToMerge">An estimate of what the merges that are due will write.</param>
+/// <param name="WriteDelay">How long writes have waited for such work since the store was opened.</param>
+public readonly record struct StoreBacklog(
+    long TablesToFlush,
+    long TablesToMerge,
+    long BytesToMerge,
+    TimeSpan WriteDelay
+);

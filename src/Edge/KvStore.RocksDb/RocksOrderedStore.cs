@@ -73,6 +73,8 @@ public sealed class RocksOrderedStore : IOrderedStore
                 + _database.Property("rocksdb.cur-size-all-mem-tables\0"u8)
         );
 
+    public StoreBacklog Backlog => BacklogProperties.Read(_database);
+
     /// <summary>Opens the store, creating its directory and parents if needed.</summary>
     public static RocksOrderedStore Open(string directory, RocksStoreOptions options)
     {

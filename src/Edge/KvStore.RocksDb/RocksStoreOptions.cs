@@ -20,8 +20,8 @@ public sealed record RocksStoreOptions
     public long? FirstTableBytes { get; init; }
 
     /// <summary>
-    /// Maximum number of memory tables, including the current one. With three, writes wait only if a flush takes longer
-    /// than filling two tables.
+    /// Maximum number of memory tables, including the current one. Writes stop when all are full. With more than
+    /// three, RocksDB first slows the writes to the last table, to 16 MB/s or less (db/column_family.cc).
     /// </summary>
     public int WriteBuffersMax { get; init; } = 3;
 
@@ -63,6 +63,12 @@ public sealed record RocksStoreOptions
     /// with two cores still has time for requests.
     /// </summary>
     public int BackgroundJobsMax { get; init; } = 2;
+
+    /// <summary>
+    /// A flush or merge reads and writes its files in pieces of this size, one at a time. So other users of the disk
+    /// wait for only one piece of each, and the pace follows the disk's speed.
+    /// </summary>
+    public int DiskPieceBytes { get; init; } = 2 << 20;
 
     /// <summary>
     /// Maximum number of open table files, each with a descriptor. 1024 files of 64 MiB are 64 GiB; beyond that, the
@@ -129,6 +135,7 @@ public sealed record RocksStoreOptions
         ArgumentOutOfRangeException.ThrowIfLessThan(BlockBytes, 512);
         ArgumentOutOfRangeException.ThrowIfNegative(BloomBitsPerKey);
         ArgumentOutOfRangeException.ThrowIfLessThan(BackgroundJobsMax, 1);
+        ArgumentOutOfRangeException.ThrowIfLessThan(DiskPieceBytes, 64 << 10);
         ArgumentOutOfRangeException.ThrowIfLessThan(OpenFilesMax, 16);
         ArgumentOutOfRangeException.ThrowIfLessThan(TableFileBytes, 64L << 10);
         ArgumentOutOfRangeException.ThrowIfLessThan(LevelBaseBytes, TableFileBytes);

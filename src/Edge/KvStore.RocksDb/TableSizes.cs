@@ -11,9 +11,15 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
 {
     /// <summary>
     /// The store's size is divided by this to size a memory table; after rounding, a table is between a sixteenth and
-    /// an eighth of the store. Tables are merged into files of the same size.
+    /// an eighth of the store.
     /// </summary>
     private const int StoreShare = 8;
+
+    /// <summary>
+    /// The store's size is divided by this to size a file. A merge rewrites each file that it touches at all, so files
+    /// should be far smaller than a merge (ADR 0079). Up to twice this many files result, and all can stay open.
+    /// </summary>
+    private const int FilesMin = 256;
 
     /// <summary>
     /// The first sorted level holds at least this many of the smallest tables. Otherwise each table would start a
@@ -25,11 +31,13 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
     {
         if (options.FirstTableBytes is not { } first)
             return new TableSizes(options.WriteBufferBytes, options.TableFileBytes, options.LevelBaseBytes);
-        var step = Math.Max(first, 1L << BitOperations.Log2((ulong)(fileBytes / StoreShare)));
+        long PartOfStore(int parts) => Math.Max(first, 1L << BitOperations.Log2((ulong)(fileBytes / parts)));
+        var step = PartOfStore(StoreShare);
+        var file = Math.Min(PartOfStore(FilesMin), options.TableFileBytes);
         // Keep the first level a small part of the store: tombstones wait there until it is full, and the data that
         // they delete stays on disk meanwhile.
         var level = Math.Min(Math.Max(step, LevelTablesMin * first), options.LevelBaseBytes);
-        return new TableSizes(Math.Min(step, options.WriteBufferBytes), Math.Min(step, options.TableFileBytes), level);
+        return new TableSizes(Math.Min(step, options.WriteBufferBytes), file, level);
     }
 
     /// <summary>
@@ -37,7 +45,9 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
     /// must not happen after every regular compaction of the store.
     /// </summary>
     public bool ShouldBecome(TableSizes wanted) =>
-        IsFar(TableFileBytes, wanted.TableFileBytes) || IsFar(LevelBaseBytes, wanted.LevelBaseBytes);
+        IsFar(WriteBufferBytes, wanted.WriteBufferBytes)
+        || IsFar(TableFileBytes, wanted.TableFileBytes)
+        || IsFar(LevelBaseBytes, wanted.LevelBaseBytes);
 
     /// <summary>
     /// Sets all options in one call, because RocksDB writes and syncs its options file for each call.

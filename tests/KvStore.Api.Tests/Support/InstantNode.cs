@@ -66,6 +66,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public StoreSizes Sizes => _store.Sizes;
 
+    public StoreBacklog StoreBacklog => default;
+
     public long RetainedBytes { get; set; }
 
     public AppliedStatus Applied =>

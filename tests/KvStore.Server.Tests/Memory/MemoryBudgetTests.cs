@@ -7,22 +7,33 @@ namespace KvStore.Server.Tests;
 public sealed class MemoryBudgetTests
 {
     /// <summary>
-    /// Each row has, in MiB: the memory budget, and its shares for the block cache, the write buffer, the heap and the
+    /// Each row has, in MiB: the memory budget, and its shares for the block cache, the memtables, the heap and the
     /// keys. For budgets of 1 GiB or more, the first three shares must stay as in earlier releases.
     /// </summary>
     [Theory]
-    [InlineData(64, 4, 2, 38, 12)]
-    [InlineData(128, 8, 4, 76, 25)]
-    [InlineData(1024, 128, 32, 608, 320)]
-    [InlineData(2048, 256, 64, 1408, 853)]
-    [InlineData(65536, 1024, 64, 64128, 42666)]
+    [InlineData(64, 4, 6, 38, 12)]
+    [InlineData(128, 8, 12, 76, 25)]
+    [InlineData(1024, 128, 96, 608, 320)]
+    [InlineData(2048, 256, 192, 1408, 853)]
+    [InlineData(65536, 1024, 192, 64128, 42666)]
     public void Budget_IsDivided(long all, long cache, long buffer, long heap, long keys)
     {
         var budget = MemoryBudget.Of(all << 20, containerBytes: null, machineBytes: 1L << 30);
-        (budget.BlockCacheBytes, budget.WriteBufferBytes, budget.HeapBytes)
+        (budget.BlockCacheBytes, budget.WriteBuffers * budget.WriteBufferBytes, budget.HeapBytes)
             .Should()
             .Be((cache << 20, buffer << 20, heap << 20));
         (budget.KeyBytes >> 20).Should().Be(keys);
+    }
+
+    [Theory]
+    [InlineData(65536, 1, 2)]
+    [InlineData(65536, 6, 3)]
+    [InlineData(65536, 64, 4)]
+    [InlineData(1024, 64, 2)]
+    public void StoreThreads_FollowTheCoresAndTheBudget(long mebibytes, int cores, int threads)
+    {
+        var budget = MemoryBudget.Of(mebibytes << 20, containerBytes: null, machineBytes: 1L << 30);
+        budget.StoreThreads(cores).Should().Be(threads);
     }
 
     /// <summary>

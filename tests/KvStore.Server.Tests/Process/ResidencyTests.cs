@@ -46,7 +46,7 @@ public sealed class ResidencyTests
         member
             .Process.Errors.Should()
             .Contain(
-                "\"msg\":\"set the memory limits\",\"heap-bytes-max\":1501560832,\"block-cache-bytes\":268435456,\"write-buffer-bytes\":67108864"
+                "\"msg\":\"set the memory limits\",\"heap-bytes-max\":1501560832,\"block-cache-bytes\":268435456,\"write-buffer-bytes\":50331648"
             );
     }
 

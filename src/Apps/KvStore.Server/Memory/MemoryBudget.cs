@@ -1,5 +1,3 @@
-using KvStore.RocksDb;
-
 namespace KvStore.Server;
 
 /// <summary>
@@ -30,7 +28,8 @@ internal sealed record MemoryBudget
     /// <summary>The heap of a member without keys and clients.</summary>
     private const long IdleHeapBytes = 8 * Mebi;
 
-    private static readonly RocksStoreOptions _storeDefaults = new();
+    /// <summary>More memory for new writes would only prolong the replay of the log after a crash.</summary>
+    private const long WriteShareBytesMax = 192 * Mebi;
 
     public required long Bytes { get; init; }
 
@@ -53,14 +52,16 @@ internal sealed record MemoryBudget
     /// </summary>
     public long BlockCacheBytes => IsSmall ? CacheShareBytes / 2 : CacheShareBytes;
 
-    /// <summary>The size of each RocksDB memtable.</summary>
-    public long WriteBufferBytes => Math.Min(Bytes / 32, _storeDefaults.WriteBufferBytes);
+    /// <summary>
+    /// The number of RocksDB's memtables. With four, writes slow down before they stop (ADR 0079). A small budget has
+    /// three, because one value can overfill each by half, and because the flush of a small table ends a stop soon.
+    /// </summary>
+    public int WriteBuffers => IsSmall ? 3 : 4;
 
-    public long HeapBytes =>
-        Bytes
-        - CacheShareBytes
-        - (WriteBufferBytes * _storeDefaults.WriteBuffersMax)
-        - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
+    /// <summary>The size of each RocksDB memtable.</summary>
+    public long WriteBufferBytes => WriteShareBytes / WriteBuffers;
+
+    public long HeapBytes => Bytes - CacheShareBytes - WriteShareBytes - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
 
     /// <summary>
     /// The hard limit of the .NET heap. The heap may briefly borrow from the budget's other shares, because closed
@@ -82,6 +83,8 @@ internal sealed record MemoryBudget
     public long WorkBytes => HeapBytes - KeyBytes - IdleHeapBytes - ArchiveBytes;
 
     private long CacheShareBytes => Math.Min(Bytes / 8, BlockCacheBytesMax);
+
+    private long WriteShareBytes => Math.Min(Bytes / 32 * 3, WriteShareBytesMax);
 
     /// <summary>The memory for the archive's queue and its other buffers.</summary>
     private long ArchiveBytes => HasArchive ? this.ArchiveRingBytes() * 3L / 2 : 0;

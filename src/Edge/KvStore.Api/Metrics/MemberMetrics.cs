@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Node;
@@ -9,13 +8,7 @@ namespace KvStore.Api;
 /// <summary>The metrics of the member and its calls. The server adds its own metrics.</summary>
 public sealed class MemberMetrics
 {
-    /// <summary>
-    /// How long a scrape waits for RocksDB's size before it uses the last value. RocksDB needs a lock that a thread
-    /// blocked on the disk may hold.
-    /// </summary>
-    private static readonly TimeSpan _sizeTimeout = TimeSpan.FromSeconds(1);
-
-    private readonly BackgroundRead<StrongBox<long>> _fileBytes;
+    private readonly StoreFileMetrics _files;
     private readonly IKvNode _node;
     private readonly PendingCalls _calls;
     private readonly CallQueues _queues;
@@ -38,7 +31,7 @@ public sealed class MemberMetrics
         Func<long> renewals
     )
     {
-        _fileBytes = new(_ => new(node.Sizes.TotalBytes), _sizeTimeout) { Last = new(0) };
+        _files = new StoreFileMetrics(node);
         _node = node;
         _calls = calls;
         _queues = queues;
@@ -51,7 +44,7 @@ public sealed class MemberMetrics
     }
 
     /// <summary>Reads the values that may block on the disk. Call it before <see cref="WriteTo"/>.</summary>
-    public Task RefreshAsync() => _fileBytes.RefreshAsync(CancellationToken.None).AsTask();
+    public Task RefreshAsync() => _files.RefreshAsync();
 
     public void WriteTo(PrometheusText text)
     {
@@ -142,7 +135,7 @@ public sealed class MemberMetrics
         text.Only("etcd_debugging_mvcc_total_put_size_in_bytes", writes.PutBytes);
         text.Only("etcd_mvcc_db_total_size_in_bytes", _node.Applied.DatabaseBytes);
         text.Only("etcd_mvcc_db_total_size_in_use_in_bytes", _node.Applied.DatabaseBytes);
-        text.Only("kvstore_store_files_size_in_bytes", _fileBytes.Last!.Value);
+        _files.WriteTo(text);
         using var view = _node.OpenView();
         text.Only("etcd_mvcc_db_open_read_transactions", view.OpenViews);
         text.Only("etcd_debugging_mvcc_current_revision", view.Current.Value);

@@ -195,6 +195,9 @@ public static class MetricTable
         new("kvstore_catch_up_blocked", Gauge, "Is 1 while a member cannot catch up. Labels: `member`, `reason`."),
         new("kvstore_auth_tokens", Gauge, "Valid authentication tokens."),
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
+        new("kvstore_store_waiting_tables", Gauge, "Tables of new writes that wait for the disk, by `work`: full ones in memory for a `flush`, and flushed ones for a `merge`. Up to twelve of the latter are normal."),
+        new("kvstore_store_pending_merge_bytes", Gauge, "An estimate of what the merges that are due will write."),
+        new("kvstore_store_write_stall_seconds_total", Counter, "Time for which the store has delayed writes, because too many tables waited."),
     ];
 
     private static readonly Dictionary<string, Metric> _byName = All.ToDictionary(

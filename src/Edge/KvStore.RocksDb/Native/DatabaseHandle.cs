@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
 using System.Text;
 using KvStore.Platform;
 
@@ -213,6 +214,16 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
     {
         fixed (byte* name = nameZeroTerminated)
             return RocksDbNative.rocksdb_property_int(this, name, out var value) == 0 ? checked((long)value) : 0;
+    }
+
+    public string TextProperty(ReadOnlySpan<byte> nameZeroTerminated)
+    {
+        nint value;
+        fixed (byte* name = nameZeroTerminated)
+            value = RocksDbNative.rocksdb_property_value(this, name);
+        var text = Marshal.PtrToStringUTF8(value) ?? "";
+        RocksDbNative.rocksdb_free(value);
+        return text;
     }
 
     protected override void Destroy(nint pointer)

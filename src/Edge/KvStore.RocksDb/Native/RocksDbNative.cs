@@ -90,6 +90,9 @@ internal static unsafe partial class RocksDbNative
     internal static partial int rocksdb_property_int(DatabaseHandle db, byte* propname, out ulong out_val);
 
     [LibraryImport(Library)]
+    internal static partial nint rocksdb_property_value(DatabaseHandle db, byte* propname);
+
+    [LibraryImport(Library)]
     internal static partial void rocksdb_flush(DatabaseHandle db, FlushOptionsHandle options, ref nint errptr);
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
@@ -285,9 +288,6 @@ internal static unsafe partial class RocksDbNative
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_stats_persist_period_sec(OptionsHandle options, uint value);
-
-    [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_bytes_per_sync(OptionsHandle options, ulong value);
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_allow_concurrent_memtable_write(OptionsHandle options, byte value);

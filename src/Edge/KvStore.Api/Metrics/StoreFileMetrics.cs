@@ -1,0 +1,35 @@
+using KvStore.Grpc;
+using KvStore.Node;
+using KvStore.Platform;
+
+namespace KvStore.Api;
+
+/// <summary>The size of the store's files, and the work that the store has yet to do on them.</summary>
+internal sealed class StoreFileMetrics(IKvNode node)
+{
+    /// <summary>
+    /// How long a scrape waits for RocksDB before it uses the last values. RocksDB needs a lock that a thread blocked
+    /// on the disk may hold.
+    /// </summary>
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
+
+    private readonly BackgroundRead<Reading> _read = new(_ => new(node.Sizes, node.StoreBacklog), _timeout)
+    {
+        Last = new(default, default),
+    };
+
+    public Task RefreshAsync() => _read.RefreshAsync(CancellationToken.None).AsTask();
+
+    public void WriteTo(PrometheusText text)
+    {
+        var (sizes, backlog) = _read.Last!;
+        text.Only("kvstore_store_files_size_in_bytes", sizes.TotalBytes);
+        text.Family("kvstore_store_waiting_tables");
+        text.Sample("kvstore_store_waiting_tables", "work=\"flush\"", backlog.TablesToFlush);
+        text.Sample("kvstore_store_waiting_tables", "work=\"merge\"", backlog.TablesToMerge);
+        text.Only("kvstore_store_pending_merge_bytes", backlog.BytesToMerge);
+        text.Only("kvstore_store_write_stall_seconds_total", backlog.WriteDelay.TotalSeconds);
+    }
+
+    private sealed record Reading(StoreSizes Sizes, StoreBacklog Backlog);
+}

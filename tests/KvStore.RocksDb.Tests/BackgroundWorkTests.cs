@@ -1,0 +1,86 @@
+using System.Globalization;
+using System.Text;
+using System.Text.RegularExpressions;
+using KvStore.Platform;
+using KvStore.Testing;
+
+namespace KvStore.RocksDb.Tests;
+
+public sealed class BackgroundWorkTests : IDisposable
+{
+    private const int TableBytes = 512 << 10;
+    private const int ValueBytes = 8 << 10;
+
+    private readonly ScratchDirectory _scratch = new();
+    private readonly Random _chance = new(1);
+    private long _revision;
+
+    public void Dispose() => _scratch.Dispose();
+
+    /// <summary>
+    /// Each merge also rewrites the file that has both the last revisions and the first rows of the key table. All
+    /// sizes are a sixty-fourth of a member's.
+    /// </summary>
+    [Fact]
+    public async Task Merges_OfAGrowingStore_WriteEachValueAboutOnce()
+    {
+        const int Tables = 32;
+        var directory = _scratch.NewPath();
+        var options = new RocksStoreOptions
+        {
+            FirstTableBytes = 64 << 10,
+            WriteBufferBytes = 1 << 20,
+            TableFileBytes = 1 << 20,
+            LevelBaseBytes = 4 << 20,
+        };
+        using (var store = RocksOrderedStore.Open(directory, options))
+        {
+            for (var i = 0; i < Tables; i++)
+            {
+                FlushTable(store);
+                await Until.TrueAsync(() => store.Backlog.BytesToMerge == 0);
+            }
+        }
+
+        var log = await File.ReadAllTextAsync(Path.Combine(directory, "LOG"));
+        var merges = Regex.Matches(log, "\"total_output_size\": (\\d+)");
+        var merged = merges.Sum(static merge => double.Parse(merge.Groups[1].Value, CultureInfo.InvariantCulture));
+        (merged / (Tables * TableBytes)).Should().BeInRange(0.8, 1.6, "files as large as the memory tables give 2.0");
+    }
+
+    [Fact]
+    public void Backlog_CountsTheFlushedTables_UntilTheyAreMerged()
+    {
+        using var store = RocksOrderedStore.Open(_scratch.NewPath(), new RocksStoreOptions());
+        FlushTable(store);
+        FlushTable(store);
+        store.Backlog.TablesToMerge.Should().Be(2);
+
+        store.Merge();
+        store.Backlog.Should().Be(default(StoreBacklog));
+    }
+
+    [Theory]
+    [InlineData("MB/s\nCumulative stall: 00:00:0.000 H:M:S, 0.0 percent\n", 0)]
+    [InlineData("MB/s\nCumulative stall: 100:01:2.500 H:M:S, 9.0 percent\nInterval stall: 00:00:1.000", 360_062.5)]
+    [InlineData("Cumulative stall: long", 0)]
+    [InlineData("", 0)]
+    public void StallTime_IsReadFromTheStatistics(string statistics, double seconds) =>
+        BacklogProperties.StallOf(statistics).Should().Be(TimeSpan.FromSeconds(seconds));
+
+    private void FlushTable(RocksOrderedStore store)
+    {
+        var batch = new StoreBatch();
+        var value = new byte[ValueBytes];
+        while (batch.Length < TableBytes)
+        {
+            _revision++;
+            _chance.NextBytes(value);
+            batch.Put(Encoding.ASCII.GetBytes($"R{_revision:D8}"), value);
+            batch.Put(Encoding.ASCII.GetBytes($"k{_chance.Next():D10}"), []);
+        }
+
+        store.Write(batch);
+        store.Flush();
+    }
+}

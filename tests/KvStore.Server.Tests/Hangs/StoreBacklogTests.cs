@@ -1,0 +1,55 @@
+using KvStore.Grpc.Client;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+[Trait("Tier", "e2e")]
+public sealed class StoreBacklogTests
+{
+    private const string Stalls = "kvstore_store_write_stall_seconds_total";
+    private const string TablesToFlush = "kvstore_store_waiting_tables{work=\"flush\"}";
+
+    /// <summary>Each put is awaited while no flush can end, so a store that stops at once fails the test.</summary>
+    [Fact]
+    public async Task FlushesThatAreBehind_SlowTheWrites_BeforeTheyStopThem()
+    {
+        using var folder = new TestFolder();
+        using var disk = await HangingDisk.CreateAsync();
+        using var member = ServerProcess
+            .OneMember(Checkout.Server, folder.Combine("data"), "--unsafe-no-fsync")
+            .In(disk.Environment);
+        member.Start();
+        await member.UntilReadyAsync();
+        using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions { RepeatsMax = 0 });
+        using var http = new HttpClient { Timeout = Timeouts.Shortest };
+        async Task<double> MetricAsync(string name) => (await MetricsPage.ReadAsync(http, member))[name];
+        var value = new string('v', 200_000);
+
+        disk.Hang(DiskCall.Sync, ".sst");
+        while (await MetricAsync(Stalls) == 0)
+            await channel.PutAsync("key", value, Timeouts.Shortest);
+        (await MetricAsync(TablesToFlush)).Should().Be(3);
+
+        disk.Release();
+        await Until.TrueAsync(async () => await MetricAsync(TablesToFlush) == 0);
+        var stalled = await MetricAsync(Stalls);
+        await channel.PutAsync("key", value, Timeouts.Shortest);
+        (await MetricAsync(Stalls)).Should().Be(stalled);
+    }
+
+    [Fact]
+    public async Task Member_AwaitsEachPieceOfATable_BeforeItWritesTheNext()
+    {
+        using var folder = new TestFolder();
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
+        member.Start();
+        await member.UntilReadyAsync();
+        await member.TerminateAsync();
+
+        var file = Directory.GetFiles(folder.Path, "OPTIONS-*", SearchOption.AllDirectories)[0];
+        var options = File.ReadLines(file).Select(static line => line.Trim());
+        options
+            .Should()
+            .Contain(["strict_bytes_per_sync=true", "bytes_per_sync=196608", "writable_file_max_buffer_size=196608"]);
+    }
+}
