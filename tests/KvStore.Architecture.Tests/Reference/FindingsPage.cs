@@ -103,6 +103,11 @@ internal static class FindingsPage
         [Ailment.LogSyncSlow] = (Warning, $"Of the log's syncs, {Slow("_logSyncs")}."),
         [Ailment.StoreWriteSlow] = (Warning, $"Of the writes to the store, {Slow("_storeWrites")}."),
         [Ailment.PeersSlow] = (Warning, $"Of the round trips to a member, {Slow("_links")}."),
+        [Ailment.DiskBusy] = (
+            "notice",
+            $"The store delays writes more than {Percent(Of("DiskLoadChecks.StalledRatioMax"))} of the time, "
+                + $"or writes wait while the log syncs more than {Percent(Of("DiskLoadChecks.SyncingRatioMax"))} of the time."
+        ),
         [Ailment.CallsWait] = ("notice", $"A call has waited for its turn for {Time(Of("QueueChecks._waitMax"))}."),
         [Ailment.NoCompaction] = (
             "notice",

@@ -13,7 +13,7 @@ internal sealed record Consultation(int ExitCode, string Output)
     /// members run without TLS or users. The tests of these findings do not ignore them.
     /// </summary>
     public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow," + Machine,
-        Machine = "LeaderChangesOften,DiskLow",
+        Machine = "LeaderChangesOften,DiskLow,DiskBusy",
         Open = "NoTls,NoAuthentication";
 
     private JsonElement Json => JsonElement.Parse(Output);

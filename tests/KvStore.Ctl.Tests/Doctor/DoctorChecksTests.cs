@@ -400,6 +400,36 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             .Be(expected);
     }
 
+    [Theory]
+    [InlineData(0.9, 0, 0, "")]
+    [InlineData(1.1, 0, 0, "DiskBusy")]
+    [InlineData(0, 9.9, 0, "")]
+    [InlineData(0, 7.4, 50, "")]
+    [InlineData(0, 7.6, 50, "DiskBusy")]
+    public void Disk_ThatLimitsTheWrites_IsAFinding(
+        double stalledSeconds,
+        double syncSeconds,
+        int waiting,
+        string expected
+    )
+    {
+        MemberReading With(double stalled, double syncing) =>
+            Sound(1) with
+            {
+                Metrics = Page(
+                    ("kvstore_store_write_stall_seconds_total", 100 + stalled),
+                    ("etcd_disk_wal_fsync_duration_seconds_sum", 100 + syncing),
+                    ("kvstore_queue_calls{queue=\"writes\"}", waiting)
+                ),
+            };
+        var reading = With(stalledSeconds, syncSeconds) with
+        {
+            Earlier = With(0, 0),
+            Watched = TimeSpan.FromSeconds(10),
+        };
+        Found(reading).Should().Be(expected);
+    }
+
     /// <summary>
     /// If member m1 is seen at a lower revision than m3 only, m3 may be the faulty member: new writes may have raised
     /// m2's revision before doctor read it. So doctor blames m1 only if it is below both m2 and m3.
@@ -602,7 +632,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             .Should()
             .ContainAll(
                 changes.Select(static change =>
-                    $"# TYPE {change.Name.Split('{')[0].Replace("_count", "", StringComparison.Ordinal)} "
+                    $"# TYPE {Regex.Replace(change.Name.Split('{')[0], "_(count|sum)$", "")} "
                 )
             );
         // MetricsPage uses the first sample of each name, so the prepended samples override the real samples.

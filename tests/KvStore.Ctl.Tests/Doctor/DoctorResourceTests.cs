@@ -108,6 +108,45 @@ public sealed class DoctorResourceTests : IDisposable
         await UntilAsync([], member.Endpoint, Usual);
     }
 
+    [Fact]
+    public async Task Disk_WhoseFlushesAreBehind_IsBusy_UntilTheWritesEnd()
+    {
+        using var disk = await HangingDisk.CreateAsync();
+        var (member, client) = await StartAsync(NewMember().In(disk.Environment));
+        using var stop = new CancellationTokenSource();
+        async Task StallAgainAndAgainAsync()
+        {
+            while (!stop.IsCancellationRequested)
+            {
+                disk.Hang(DiskCall.Sync, ".sst");
+                var put = Task.CompletedTask;
+                while (await Task.WhenAny(put, Task.Delay(TimeSpan.FromMilliseconds(500))) == put)
+                {
+                    await put;
+                    put = PutAsync(client, bytes: 1_000_000);
+                }
+
+                disk.Release();
+                await put;
+            }
+        }
+
+        var stalling = StallAgainAndAgainAsync();
+        var found = await Until.ResultAsync(
+            () => AtAsync(member.Endpoint, Open, "--interval=1s"),
+            static found => found.Names.Contains("DiskBusy"),
+            Timeouts.Longer
+        );
+        await stop.CancelAsync();
+        await stalling;
+
+        found.TextOf("DiskBusy").Should().StartWith("single: the disk limits the writes: the store delays them ");
+        await Until.ResultAsync(
+            () => AtAsync(member.Endpoint, Open),
+            static later => !later.Names.Contains("DiskBusy")
+        );
+    }
+
     /// <summary>
     /// RocksDB buffers writes in memory. A write stalls only when the buffers are full and their flush hangs.
     /// </summary>

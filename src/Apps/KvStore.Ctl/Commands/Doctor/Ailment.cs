@@ -42,6 +42,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment LogSyncSlow = new(nameof(LogSyncSlow));
     public static readonly Ailment StoreWriteSlow = new(nameof(StoreWriteSlow));
     public static readonly Ailment PeersSlow = new(nameof(PeersSlow));
+    public static readonly Ailment DiskBusy = new(nameof(DiskBusy));
     public static readonly Ailment CallsWait = new(nameof(CallsWait));
     public static readonly Ailment NoCompaction = new(nameof(NoCompaction));
     public static readonly Ailment FoundingAllowed = new(nameof(FoundingAllowed));
@@ -87,6 +88,7 @@ internal sealed record Ailment(string Name)
         LogSyncSlow,
         StoreWriteSlow,
         PeersSlow,
+        DiskBusy,
         CallsWait,
         NoCompaction,
         FoundingAllowed,

@@ -26,6 +26,7 @@ internal static class Doctor
             .. DiskChecks.Of(cluster),
             .. SpaceChecks.Of(cluster),
             .. SpeedChecks.Of(cluster),
+            .. DiskLoadChecks.Of(cluster),
             .. QueueChecks.Of(cluster),
             .. SecurityChecks.Of(cluster),
         ];
