@@ -62,10 +62,20 @@ Search for faults
 
 Measure
   bench [args]               run the benchmarks beside etcd, and write docs/reference/benchmarks.md
-    --etcd PATH              compare with this etcd; also for large, kubernetes and overload
+    --etcd PATH              compare with this etcd; also for large, disk, kubernetes and overload
+    --volume ext4|xfs        in any benchmark of members, give each a modelled cloud volume, and print the bytes
+                             written; needs root, and installs gcc, libfuse3-dev and xfsprogs
+    --volume-mbps N, --volume-iops N, --volume-gigabytes N
+                             a volume has N (125) MB/s, N (3000) IOPS, and N (4) GiB, which it keeps in memory
   bench release --earlier PATH
                              compare with an earlier kvstore
   bench large                a store of 50 GB; writes .cache/benchmarks-large.md
+  bench disk                 puts of 10 kB on such volumes: the best rate, the bytes written, and the latency at half
+                             of that rate; takes a minute for each server
+    --members N, --seconds S, --rounds N, --rate N
+                             N (1) members, S (24) seconds for each step, N (1) rounds, N puts a second in place of half
+    --store-megabytes N      overwrite a store of N (100) MB; the volumes grow by twice as much
+    --earlier PATH, --alone  compare with an earlier kvstore, beside any --etcd, or with nothing
   bench kubernetes           the most nodes that KvStore and etcd carry; takes an hour and a half, or forty
                              minutes with `--period 20 --warm-up 35 --steps 1`
   bench overload             what KvStore and etcd do at up to four times their limit; takes about three minutes
@@ -305,6 +315,7 @@ kubernetes_table() {
 bench() {
   local project=tools/KvStore.Benchmarks
   if [ "${1:-}" = inner ] || [ "${1:-}" = index ]; then build "$project"; exec "$BENCHMARKS" "$@"; fi
+  case " $* " in " disk "* | *" --volume"*) need_volume_tools ;; esac
   local fetching
   fetch_peers
   fresh_server "$project"

@@ -153,6 +153,15 @@ need_fault_tools() {
   go_tool go build -o "$CACHE/go/go-client" . || die "the program with etcd's Go client could not be built"
 }
 
+# The benchmarks' modelled volumes are loop devices over a file of FUSE.
+need_volume_tools() {
+  local packages=(gcc libc6-dev libfuse3-dev e2fsprogs xfsprogs)
+  [ "$(id -u)" = 0 ] || die "modelled volumes are mounted, so run this command as root"
+  PATH=$PATH:/usr/sbin
+  hash gcc mkfs.ext4 mkfs.xfs 2>/dev/null && [ -e /usr/include/fuse3/fuse.h ] && return
+  install_packages "to model cloud volumes" "${packages[@]}" || die "install ${packages[*]}, then run this command again"
+}
+
 # The distribution's own, older etcdctl is one more client that must work; h2load is the cheap load generator.
 need_clients() {
   command -v apt-get >/dev/null 2>&1 || return 0

@@ -134,8 +134,9 @@ internal sealed record BenchmarkOptions
             options = options with { Rounds = 1 };
         if (options.Page == Page.Release && options.OtherEtcd is null)
             throw new ArgumentException("release needs --earlier PATH: the program kvstore of an earlier release");
-        // Some rows are no page to keep.
-        var page = Path.Combine(Checkout.Root, options.Only.Length > 0 ? ".cache/benchmarks.md" : options.PagePath);
+        // Some rows, or figures from modelled volumes, are no page to keep.
+        var isKept = options.Only.Length == 0 && VolumeModel.OfMembers is null;
+        var page = Path.Combine(Checkout.Root, isKept ? options.PagePath : ".cache/benchmarks.md");
         return options.OutputPath.Length > 0 ? options : options with { OutputPath = page };
     }
 

@@ -3,8 +3,12 @@ using KvStore.Benchmarks;
 
 try
 {
+    (VolumeModel.OfMembers, var words) = VolumeModel.Parse(args);
+    if (VolumeModel.OfMembers is not null && words is ["inner" or "index", ..] or [_, _, "client"])
+        throw new ArgumentException("this benchmark measures no disk, so it takes no volume");
+
     // build.sh says which server before the command.
-    return args switch
+    return words switch
     {
         ["inner", .. var rest] => InnerRun.Run(rest),
         ["index"] => new MvccFigures(Console.Out).Run(),
@@ -31,14 +35,21 @@ try
         ["--server", var server, "overload", .. var rest] => await new OverloadComparison(
             OverloadOptions.Parse(server, rest)
         ).RunAsync(),
+        ["--server", var server, "disk", .. var rest] => await CompareOnVolumesAsync(DiskOptions.Parse(server, rest)),
         ["breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.ParseWithoutOther(rest)).RunAsync(),
-        _ => await CompareAsync(BenchmarkOptions.Parse(args)),
+        _ => await CompareAsync(BenchmarkOptions.Parse(words)),
     };
 }
 catch (Exception wrong) when (wrong is ArgumentException or InvalidOperationException or FileNotFoundException)
 {
     await Console.Error.WriteLineAsync(wrong.Message);
     return 2;
+}
+
+static Task<int> CompareOnVolumesAsync(DiskOptions options)
+{
+    VolumeModel.OfMembers = options.Enlarged(VolumeModel.OfMembers ?? new VolumeModel());
+    return new DiskComparison(options, VolumeModel.OfMembers).RunAsync();
 }
 
 static Task<int> CompareAsync(BenchmarkOptions options) =>

@@ -88,11 +88,16 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         );
         using var channels = new Channels(cluster, connections: Members, Members);
         using var bulkChannels = new Channels(cluster, connections: Members, Members);
-        using var generator = new OverloadGenerator(cluster, _keys, connections: Members, _ledger.OnEnded);
+        using var generator = new OverloadGenerator(
+            cluster,
+            new PutBodies(_keys),
+            connections: Members,
+            _ledger.OnEnded
+        );
         var before = await HeaderAsync(channels.All[0]);
         await using var leases = await RenewedLeases.StartAsync(channels.All, generator.Senders);
         await using var watch = new TimedWatch(bulkChannels.All[^1], before.Revision, _ledger, generator);
-        await using var compactions = Compactions.Start(channels.All[1], generator);
+        await using var compactions = Compactions.Start(channels.All[1], generator, Compactions.Interval);
         await using var lists = StartLists(bulkChannels.All);
         await using var health = new RepeatedCall("health checks", _probeInterval, () =>
             Task.WhenAll(channels.All.Select(static channel => channel.GetTextAsync("/health", _inTime)))
@@ -112,7 +117,7 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         CheckSteps(steps);
         foreach (var quiet in quietResults)
             Check(quiet.AllSucceeded, $"not all got through: {quiet}");
-        Check(compactions is { Done: > 0, Failures.Count: 0 }, $"not all got through: {compactions}");
+        Check(compactions is { Done: > 1, Failures.Count: 0 }, $"not all got through: {compactions}");
         Check(health is { Done: > 0, Failures.Count: 0 }, $"not all got through: {health}");
         Check(lists.LongestGap < _delayMax, $"starved: {lists}");
         Check(watch.Failure is null && watch.LongestLag < _delayMax, $"did not keep up: {watch}");

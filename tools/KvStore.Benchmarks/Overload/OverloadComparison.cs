@@ -55,9 +55,14 @@ internal sealed class OverloadComparison(OverloadOptions options)
             further: ServerProgram.Of(program).KubeadmFlags,
             usesTls: options.UsesTls
         );
-        using var generator = new OverloadGenerator(cluster, keys, options.Connections, onEnded: static _ => { });
+        using var generator = new OverloadGenerator(
+            cluster,
+            new PutBodies(keys),
+            options.Connections,
+            onEnded: static _ => { }
+        );
         using var channels = new Channels(cluster, connections: 1, members: 1);
-        var compactions = Compactions.Start(channels.All[0], generator);
+        var compactions = Compactions.Start(channels.All[0], generator, Compactions.Interval);
         StepResult[] steps;
         await using (compactions)
             steps = await StepsAsync(generator);

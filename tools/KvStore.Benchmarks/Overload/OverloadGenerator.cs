@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvStore.Load;
 using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
@@ -25,14 +24,13 @@ internal sealed class OverloadGenerator : IDisposable
     private long _term;
 
     /// <param name="cluster">The members.</param>
-    /// <param name="keys">The keys to write, and the size of their values.</param>
+    /// <param name="bodies">The puts to send.</param>
     /// <param name="connections">The number of connections.</param>
     /// <param name="onEnded">See <see cref="SenderPlan.OnEnded"/>.</param>
-    public OverloadGenerator(MeasuredCluster cluster, KeySpace keys, int connections, Action<SentPut> onEnded)
+    public OverloadGenerator(MeasuredCluster cluster, PutBodies bodies, int connections, Action<SentPut> onEnded)
     {
         _cluster = cluster;
         _onEnded = onEnded;
-        var bodies = new PutBodies(keys);
         SenderPlan PlanOf(int index) =>
             new(
                 new Uri(cluster.Urls[index % cluster.Urls.Count]),
@@ -66,9 +64,17 @@ internal sealed class OverloadGenerator : IDisposable
     {
         var result = await OfferAsync(plan);
         var termAtEnd = Volatile.Read(ref _term);
-        var draining = Stopwatch.StartNew();
-        await Until.TrueAsync(() => Senders.All(static sender => sender.OpenPuts == 0) || draining.Elapsed > _drainMax);
+        await DrainAsync();
         return result with { Elections = result.Elections + Volatile.Read(ref _term) - termAtEnd };
+    }
+
+    /// <summary>Waits for the answers to all puts.</summary>
+    public Task DrainAsync()
+    {
+        var draining = Stopwatch.StartNew();
+        return Until.TrueAsync(() =>
+            Senders.All(static sender => sender.OpenPuts == 0) || draining.Elapsed > _drainMax
+        );
     }
 
     /// <summary>Runs a step. The answers that are missing at its end are added to the result when they come.</summary>

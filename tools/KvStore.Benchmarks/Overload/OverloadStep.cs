@@ -53,6 +53,8 @@ internal sealed class OverloadStep
 
     public double DonePerSecond => PerSecond(ref _acknowledged);
 
+    public long Refused => Interlocked.Read(ref _refused);
+
     public double RefusedPerSecond => PerSecond(ref _refused);
 
     /// <summary>Puts that have failed without a refusal, or have no answer yet.</summary>

@@ -15,10 +15,20 @@ internal static class Machine
             $"machine: {Environment.ProcessorCount} cores, {Processor()}, {GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 30} GiB"
         );
         yield return $"system: {RuntimeInformation.OSDescription}, {RuntimeInformation.FrameworkDescription}";
-        yield return string.Create(
-            CultureInfo.InvariantCulture,
-            $"disk: {disk.DriveFormat}, {disk.AvailableFreeSpace >> 30} GiB free"
-        );
+        yield return VolumeModel.OfMembers is { } volume
+            ? $"disk: a modelled volume for each member: {volume}"
+            : string.Create(
+                CultureInfo.InvariantCulture,
+                $"disk: {disk.DriveFormat}, {disk.AvailableFreeSpace >> 30} GiB free"
+            );
+    }
+
+    /// <summary>The memory that programs can still take, with the cache that the system would give up.</summary>
+    public static long AvailableMemoryBytes()
+    {
+        const string Field = "MemAvailable:";
+        var line = File.ReadLines("/proc/meminfo").First(text => text.StartsWith(Field, StringComparison.Ordinal));
+        return 1024 * long.Parse(line[Field.Length..^"kB".Length], CultureInfo.InvariantCulture);
     }
 
     private static string Processor()

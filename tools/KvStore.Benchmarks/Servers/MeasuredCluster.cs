@@ -8,6 +8,9 @@ namespace KvStore.Benchmarks;
 /// <summary>A fresh cluster of one side on loopback, whose processor time and memory are read from /proc.</summary>
 internal sealed class MeasuredCluster : IDisposable
 {
+    /// <summary>In a second of rest, the volumes write no more than this: a little for their journals.</summary>
+    private const long RestingBytesMax = 1 << 20;
+
     // Errors only: neither side is to be measured by what it logs. The quota is above what any row writes.
     private static readonly string[] Flags = ["--log-level", "error", "--quota-backend-bytes", "137438953472"];
 
@@ -36,6 +39,7 @@ internal sealed class MeasuredCluster : IDisposable
 
     private readonly TestFolder _folder;
     private readonly HttpClient _http;
+    private readonly List<Volume> _volumes = [];
     private ServerProcess[] _members;
 
     private MeasuredCluster(
@@ -123,6 +127,8 @@ internal sealed class MeasuredCluster : IDisposable
         );
         try
         {
+            if (VolumeModel.OfMembers is { } volume)
+                await cluster.MountVolumesAsync(volume);
             if (links is not null)
                 cluster._members = links.Connect(cluster._members, cluster.Scheme);
             foreach (var member in cluster._members)
@@ -163,15 +169,22 @@ internal sealed class MeasuredCluster : IDisposable
     /// <summary>Waits until the members have done what a load left them to do, merging above all.</summary>
     public async Task SettleAsync()
     {
-        using var looks = new PeriodicTimer(TimeSpan.FromSeconds(1));
         using var limit = new CancellationTokenSource(SettleLimit);
-        TimeSpan before;
+        bool isBusy;
         do
         {
-            before = CpuTime();
-            await looks.WaitForNextTickAsync(limit.Token);
-        } while (CpuTime() - before > looks.Period / 10);
+            // Each look has a new timer, because a tick that passed during a slow sync would cut the look short.
+            using var look = new PeriodicTimer(TimeSpan.FromSeconds(1));
+            var time = CpuTime();
+            var bytes = WrittenBytes();
+            await look.WaitForNextTickAsync(limit.Token);
+            await Task.WhenAll(_volumes.Select(static volume => volume.Device.SyncAsync()));
+            isBusy = CpuTime() - time > look.Period / 10 || WrittenBytes() - bytes > RestingBytesMax;
+        } while (isBusy);
     }
+
+    /// <summary>The bytes that all members' volumes have written so far; 0 without volumes.</summary>
+    public long WrittenBytes() => _volumes.Sum(static volume => volume.WrittenBytes);
 
     /// <summary>Ends the only member in order and starts it on its data; the time until it answered.</summary>
     /// <param name="isCold">Whether the system forgets what it cached of the data in between.</param>
@@ -241,7 +254,31 @@ internal sealed class MeasuredCluster : IDisposable
         _http.Dispose();
         foreach (var member in _members)
             member.Dispose();
+        UnmountVolumes();
         _folder.Dispose();
+    }
+
+    private async Task MountVolumesAsync(VolumeModel model)
+    {
+        var needed = _members.Length * model.Gigabytes;
+        var available = Machine.AvailableMemoryBytes() >> 30;
+        if (needed >= available)
+            throw new InvalidOperationException(
+                $"the volumes may take {needed} GiB of memory, and {available} are available; lower --volume-gigabytes"
+            );
+        foreach (var member in _members)
+            _volumes.Add(await Volume.MountAsync(model, _folder.Combine(member.Name)));
+        _members = [.. _members.Select(member => member.With("--data-dir", _folder.Combine($"{member.Name}/data")))];
+    }
+
+    private void UnmountVolumes()
+    {
+        if (_volumes.Count == 0)
+            return;
+        var megabytes = string.Join(" + ", _volumes.Select(static volume => volume.WrittenBytes / 1_000_000));
+        Console.Error.WriteLine($"{Program.VersionLine} wrote {megabytes} MB to its volumes");
+        _volumes.ForEach(static volume => volume.Dispose());
+        _volumes.Clear();
     }
 
     /// <summary>

@@ -8,8 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// The request bodies of numbered puts. The puts go round the keys. A value begins with the number of its put, and the
-/// rest is random, so that it does not compress. Thread-safe.
+/// The request bodies of numbered puts. A value begins with the number of its put, and the rest is random, so that it
+/// does not compress. Thread-safe.
 /// </summary>
 internal sealed class PutBodies
 {
@@ -38,6 +38,12 @@ internal sealed class PutBodies
 
     public KeySpace Keys { get; }
 
+    /// <summary>
+    /// True: each put has a random key. False: the puts go round the keys, so a compaction deletes only the oldest
+    /// values, which is the easiest case for a store.
+    /// </summary>
+    public bool IsScattered { get; init; }
+
     public static long NumberOf(ReadOnlySpan<byte> value) => BinaryPrimitives.ReadInt64LittleEndian(value);
 
     /// <summary>A buffer for <see cref="Write"/>.</summary>
@@ -48,7 +54,8 @@ internal sealed class PutBodies
     /// <summary>Turns a body into that of the put with this number.</summary>
     public void Write(long number, Span<byte> body)
     {
-        KeySpace.Write(number % Keys.Count, body.Slice(_digitsAt, _digits));
+        var key = IsScattered ? (long)new Prng((ulong)number).Below((ulong)Keys.Count) : number % Keys.Count;
+        KeySpace.Write(key, body.Slice(_digitsAt, _digits));
         var value = body[^Keys.ValueBytes..];
         _random.AsSpan((int)(number * value.Length % RandomBytes), value.Length).CopyTo(value);
         BinaryPrimitives.WriteInt64LittleEndian(value, number);

@@ -1,0 +1,109 @@
+using System.Diagnostics;
+using KvStore.Grpc;
+using KvStore.Load;
+using static System.FormattableString;
+
+namespace KvStore.Benchmarks;
+
+/// <summary>
+/// Measures puts where a modelled volume is the limit: the best rate and the bytes that it writes, and then the latency
+/// at half of that rate. The sides take turns, each on fresh volumes.
+/// </summary>
+internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
+{
+    /// <summary>A cluster of Kubernetes usually has three API servers.</summary>
+    private const int Connections = 3;
+
+    /// <summary>The exit code: 1 if a trial broke off.</summary>
+    public async Task<int> RunAsync()
+    {
+        Console.WriteLine(options.Servers.Describe());
+        Console.WriteLine(DiskReport.Legend(options));
+        List<DiskTrial> trials = [];
+        for (var round = 0; round < options.Rounds; round++)
+        {
+            foreach (var side in options.Servers.Turns(round))
+            {
+                Console.WriteLine(Invariant($"\n{Lineup.NameOf(side)}, round {round + 1}:\n"));
+                try
+                {
+                    trials.Add(await MeasureAsync(side));
+                }
+                catch (Exception failed) when (failed is GrpcException or IOException or OperationCanceledException)
+                {
+                    Console.WriteLine($"- broke off: {failed.Message}");
+                }
+            }
+        }
+
+        Console.WriteLine($"\n{DiskReport.Tables(trials)}");
+        return trials.Count == options.Rounds * options.Servers.Sides.Count ? 0 : 1;
+    }
+
+    private async Task<DiskTrial> MeasureAsync(Side side)
+    {
+        var keys = new KeySpace
+        {
+            Prefix = "disk/",
+            Count = options.StoreMegabytes * 1_000_000L / DiskOptions.ValueBytes,
+            ValueBytes = DiskOptions.ValueBytes,
+        };
+        var program = options.Servers.ProgramOf(side);
+        var flags = ServerProgram.Of(program).KubeadmFlags;
+        using var cluster = await MeasuredCluster.StartAsync(program, options.Members, further: flags);
+        await cluster.FillInBatchesAsync(keys);
+        await cluster.SettleAsync();
+
+        var bodies = new PutBodies(keys) { IsScattered = true };
+        using var generator = new OverloadGenerator(cluster, bodies, Connections, onEnded: static _ => { });
+        var closedLoop = new StepPlan("best rate", options.Seconds) { Callers = options.Callers };
+        var best = await StepAsync(cluster, generator, closedLoop);
+        var rate = options.PerSecond ?? Math.Max(1, best.Puts.DonePerSecond / 2);
+        var schedule = new StepPlan("fixed schedule", options.Seconds) { PerSecond = rate };
+        return new DiskTrial(side, best, await StepAsync(cluster, generator, schedule));
+    }
+
+    /// <summary>A step begins and ends with a compacted store at rest, so it pays for all of its work.</summary>
+    private async Task<DiskStep> StepAsync(MeasuredCluster cluster, OverloadGenerator generator, StepPlan plan)
+    {
+        using var channels = new Channels(cluster, connections: 1, members: 1);
+        var atStart = cluster.WrittenBytes();
+        var compactions = Compactions.Start(channels.All[0], generator, options.CompactionInterval);
+        StepResult result;
+        long atEnd;
+        await using (compactions)
+        {
+            result = await generator.OfferAsync(plan);
+            atEnd = cluster.WrittenBytes();
+        }
+
+        var resting = Stopwatch.StartNew();
+        await generator.DrainAsync();
+        await Compactions.FinishAsync(channels.All[0], generator);
+        await cluster.SettleAsync();
+        var writes = new DiskWrites(
+            Puts: result.Step.SinceDue.Count,
+            plan.Seconds,
+            LoadBytes: (atEnd - atStart) / options.Members,
+            BacklogBytes: (cluster.WrittenBytes() - atEnd) / options.Members,
+            volume
+        );
+        var step = new DiskStep(result, writes, Math.Max(0, compactions.Done - 1), resting.Elapsed);
+        foreach (var note in DiskReport.Notes(step))
+            Console.WriteLine($"- {note}");
+        foreach (var failure in compactions.Failures)
+            Console.WriteLine($"- {plan.Name}: a compaction failed: {failure}");
+        return step;
+    }
+}
+
+internal sealed record DiskTrial(Side Side, DiskStep Best, DiskStep Scheduled);
+
+/// <param name="Result">What became of the puts.</param>
+/// <param name="Writes">What the puts cost the volumes.</param>
+/// <param name="Compactions">The compactions that began under the load, and succeeded.</param>
+/// <param name="UntilRest">The time from the end of the load until the members had rested for a second.</param>
+internal sealed record DiskStep(StepResult Result, DiskWrites Writes, int Compactions, TimeSpan UntilRest)
+{
+    public OverloadStep Puts => Result.Step;
+}
