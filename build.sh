@@ -78,10 +78,13 @@ Measure
     --earlier PATH, --alone  compare with an earlier kvstore, beside any --etcd, or with nothing
   bench kubernetes           the most nodes that KvStore and etcd carry; takes an hour and a half, or forty
                              minutes with `--period 20 --warm-up 35 --steps 1`
-  bench overload             what KvStore and etcd do at up to four times their limit; takes about three minutes
+  bench overload             what KvStore and etcd do at up to four times their limit, and what a quiet client sees
+                             meanwhile; takes about three minutes
     --members N, --seconds S, --value-bytes N, --tls
                              N (3) members, S (10) seconds for each step, values of N (10000) bytes, mutual TLS
-    --earlier PATH, --alone  compare with an earlier kvstore, or with nothing
+    --crowd N, --crowd-only  N (4000) callers that await their answers; leave out the steps on a fixed schedule
+    --rounds N, --earlier PATH, --alone
+                             as for disk
   bench tails                the slowest calls in ten minutes
   bench breakdown            where the time of a put and of a range goes
   bench inner                pieces alone

@@ -1,5 +1,6 @@
+using KvStore.Benchmarks;
 using KvStore.Testing;
-using static KvStore.Load.Tests.CallerGroup;
+using static KvStore.Benchmarks.CallerGroup;
 
 namespace KvStore.Load.Tests;
 

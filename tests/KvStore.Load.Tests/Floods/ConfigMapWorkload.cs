@@ -1,4 +1,5 @@
 using System.Net.Http.Json;
+using KvStore.Benchmarks;
 using KvStore.Grpc;
 using KvStore.Primitives;
 

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using KvStore.Benchmarks;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Primitives;

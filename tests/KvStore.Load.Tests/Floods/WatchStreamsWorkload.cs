@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Google.Protobuf;
+using KvStore.Benchmarks;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Primitives;

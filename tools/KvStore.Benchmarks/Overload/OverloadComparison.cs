@@ -5,7 +5,7 @@ namespace KvStore.Benchmarks;
 
 /// <summary>
 /// Finds the rate of puts that a cluster carries, offers multiples of that rate on a fixed schedule, and prints what
-/// becomes of the puts. The sides take turns, each on a fresh cluster.
+/// becomes of the puts and of a quiet client. The sides take turns, each on a fresh cluster.
 /// </summary>
 internal sealed class OverloadComparison(OverloadOptions options)
 {
@@ -14,29 +14,30 @@ internal sealed class OverloadComparison(OverloadOptions options)
 
     private const int KeysMax = 10_000;
 
+    private readonly List<QuietStep> _quietSteps = [];
+
     public async Task<int> RunAsync()
     {
-        foreach (var line in Machine.Lines())
-            Console.WriteLine(line);
-        foreach (var side in options.Sides)
-            Console.WriteLine($"{options.ProgramOf(side)}: {ServerProgram.Of(options.ProgramOf(side)).VersionLine}");
+        var servers = options.Servers;
+        Console.WriteLine(servers.Describe());
         Console.WriteLine(OverloadReport.Legend(options));
-        var rounds = options.Sides.ToDictionary(static side => side, static _ => new List<StepResult[]>());
+        var rounds = servers.Sides.ToDictionary(static side => side, static _ => new List<StepResult[]>());
         for (var round = 0; round < options.Rounds; round++)
         {
-            foreach (var side in round % 2 == 0 ? options.Sides : options.Sides.Reverse())
+            foreach (var side in servers.Turns(round))
             {
-                Console.WriteLine(Invariant($"\n{options.ProgramOf(side)}, round {round + 1}:\n"));
+                Console.WriteLine(Invariant($"\n{Lineup.NameOf(side)}, round {round + 1}:\n"));
                 rounds[side].Add(await MeasureAsync(side));
             }
         }
 
-        foreach (var side in options.Sides.Where(_ => options.Rounds > 1))
+        foreach (var side in servers.Sides.Where(_ => options.Rounds > 1))
         {
-            Console.WriteLine(Invariant($"\n{options.ProgramOf(side)}, medians of {options.Rounds} rounds:\n"));
+            Console.WriteLine(Invariant($"\n{Lineup.NameOf(side)}, medians of {options.Rounds} rounds:\n"));
             Console.WriteLine(OverloadReport.Table(rounds[side]));
         }
 
+        Console.WriteLine($"\n{QuietReport.Table(_quietSteps)}\n{QuietReport.Legend}");
         return 0;
     }
 
@@ -48,35 +49,58 @@ internal sealed class OverloadComparison(OverloadOptions options)
             Count = Math.Min(KeysMax, LiveBytes / options.ValueBytes),
             ValueBytes = options.ValueBytes,
         };
-        var program = options.ProgramOf(side);
+        var program = options.Servers.ProgramOf(side);
         using var cluster = await MeasuredCluster.StartAsync(
             program,
             options.Members,
             further: ServerProgram.Of(program).KubeadmFlags,
             usesTls: options.UsesTls
         );
+        // The quiet calls are awaited at the end, because the last step must follow the one before without a pause.
+        Dictionary<OverloadStep, Task<GroupResult>> quietRuns = [];
         using var generator = new OverloadGenerator(
             cluster,
             new PutBodies(keys),
             options.Connections,
             onEnded: static _ => { }
-        );
+        )
+        {
+            OnStepBegun = step => quietRuns.Add(step, CallerGroup.Quiet.RunAsync(cluster, step.Duration)),
+        };
         using var channels = new Channels(cluster, connections: 1, members: 1);
         var compactions = Compactions.Start(channels.All[0], generator, Compactions.Interval);
         StepResult[] steps;
         await using (compactions)
-            steps = await StepsAsync(generator);
+            steps = await StepsAsync(cluster, generator);
 
         Console.WriteLine(OverloadReport.Table([steps]));
         foreach (var note in steps.SelectMany(OverloadReport.Notes))
             Console.WriteLine($"- {note}");
         Console.WriteLine($"- {compactions}");
+        foreach (var (name, step) in steps)
+        {
+            var quiet = await quietRuns[step];
+            _quietSteps.Add(new QuietStep(side, name, step.DonePerSecond, quiet.Load));
+            if (!quiet.AllSucceeded)
+                Console.WriteLine($"- {name}: {quiet}");
+        }
+
         return steps;
     }
 
-    private async Task<StepResult[]> StepsAsync(OverloadGenerator generator)
+    private async Task<StepResult[]> StepsAsync(MeasuredCluster cluster, OverloadGenerator generator)
     {
         var limit = await generator.FindLimitAsync(options.Callers, options.Seconds);
+        var crowded = new StepPlan(Invariant($"{options.Crowd:N0} callers"), options.Seconds)
+        {
+            Callers = options.Crowd,
+        };
+        var crowd = await generator.OfferAndDrainAsync(crowded);
+        if (!options.HasSchedules)
+            return [limit, crowd];
+
+        // A server may still work on puts that have timed out, and the next step defines what is normal.
+        await cluster.SettleAsync();
         StepPlan Times(string name, double factor) =>
             new(name, options.Seconds) { PerSecond = factor * limit.Step.DonePerSecond };
         var half = await generator.OfferAndDrainAsync(Times("half", 0.5));
@@ -84,6 +108,6 @@ internal sealed class OverloadComparison(OverloadOptions options)
         var twice = await generator.OfferAndDrainAsync(Times("twice", 2));
         var fourTimes = await generator.OfferAsync(Times("four times", 4));
         var again = await generator.ReturnToAsync(half, options.Seconds);
-        return [limit, half, once, twice, fourTimes, again];
+        return [limit, crowd, half, once, twice, fourTimes, again];
     }
 }

@@ -45,6 +45,9 @@ internal sealed class OverloadGenerator : IDisposable
 
     public IReadOnlyList<PutSender> Senders { get; }
 
+    /// <summary>Called when a step begins, to start what runs beside it.</summary>
+    public Action<OverloadStep>? OnStepBegun { get; init; }
+
     /// <summary>The highest revision of an acknowledged put.</summary>
     public long Revision => Volatile.Read(ref _revision);
 
@@ -86,6 +89,7 @@ internal sealed class OverloadGenerator : IDisposable
         _cluster.Memory.Forget();
         var start = Stopwatch.GetTimestamp();
         var step = new OverloadStep(plan, start);
+        OnStepBegun?.Invoke(step);
         foreach (var sender in Senders)
             sender.Follow(step);
         await Task.Delay(TimeSpan.FromSeconds(plan.Seconds));

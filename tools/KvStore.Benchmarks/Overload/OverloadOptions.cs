@@ -1,14 +1,11 @@
-using System.Globalization;
-using KvStore.Testing;
-
 namespace KvStore.Benchmarks;
 
 /// <summary>The options of `bench overload`. With the defaults it takes about three minutes.</summary>
-internal sealed record OverloadOptions(string ServerPath)
+internal sealed record OverloadOptions(Lineup Servers)
 {
     private const string Usage =
-        "--members N --seconds S --value-bytes N --connections N --callers N --rounds N --tls "
-        + "[--etcd PATH | --earlier PATH | --alone]";
+        "--members N --seconds S --value-bytes N --connections N --callers N --crowd N --rounds N --tls --crowd-only "
+        + Lineup.Usage;
 
     public int Members { get; init; } = 3;
 
@@ -24,46 +21,34 @@ internal sealed record OverloadOptions(string ServerPath)
     /// <summary>The callers of the closed loop that finds the limit.</summary>
     public int Callers { get; init; } = 300;
 
+    /// <summary>The callers of a second closed loop, which are far more than the cluster needs to be busy.</summary>
+    public int Crowd { get; init; } = 4000;
+
+    /// <summary>False: only the two closed loops run.</summary>
+    public bool HasSchedules { get; init; } = true;
+
     public int Rounds { get; init; } = 1;
 
     public bool UsesTls { get; init; }
 
-    /// <summary>The program of the other side. Null for the etcd that was fetched.</summary>
-    public string? OtherProgram { get; init; }
-
-    public IReadOnlyList<Side> Sides { get; init; } = [Side.Ours, Side.Etcd];
-
-    public string ProgramOf(Side side) => side == Side.Ours ? ServerPath : OtherProgram ?? Checkout.Etcd;
-
     public static OverloadOptions Parse(string server, IReadOnlyList<string> arguments)
     {
-        var options = new OverloadOptions(server);
-        var words = new Queue<string>(arguments);
-        while (words.TryDequeue(out var name))
+        var options = new OverloadOptions(new Lineup(server));
+        var words = new OptionWords(arguments);
+        while (words.NextName() is { } name)
         {
-            string Text() =>
-                words.TryDequeue(out var text) ? text : throw new ArgumentException($"{name} needs a value");
-            int Number(int min, int max)
-            {
-                var text = Text();
-                return
-                    int.TryParse(text, CultureInfo.InvariantCulture, out var number) && number >= min && number <= max
-                    ? number
-                    : throw new ArgumentException($"{name} needs a whole number from {min} to {max}, not '{text}'");
-            }
-
             options = name switch
             {
-                "--members" => options with { Members = Number(1, 9) },
-                "--seconds" => options with { Seconds = Number(1, 3600) },
-                "--value-bytes" => options with { ValueBytes = Number(PutBodies.ValueBytesMin, 1_000_000) },
-                "--connections" => options with { Connections = Number(1, 100) },
-                "--callers" => options with { Callers = Number(1, 100_000) },
-                "--rounds" => options with { Rounds = Number(1, 100) },
+                "--members" => options with { Members = words.Number(1, 9) },
+                "--seconds" => options with { Seconds = words.Number(1, 3600) },
+                "--value-bytes" => options with { ValueBytes = words.Number(PutBodies.ValueBytesMin, 1_000_000) },
+                "--connections" => options with { Connections = words.Number(1, 100) },
+                "--callers" => options with { Callers = words.Number(1, 100_000) },
+                "--rounds" => options with { Rounds = words.Number(1, 100) },
                 "--tls" => options with { UsesTls = true },
-                "--etcd" or "--earlier" => options with { OtherProgram = Text() },
-                "--alone" => options with { Sides = [Side.Ours] },
-                _ => throw new ArgumentException($"unknown argument {name}; known: {Usage}"),
+                "--crowd" => options with { Crowd = words.Number(1, 100_000) },
+                "--crowd-only" => options with { HasSchedules = false },
+                _ => options with { Servers = options.Servers.With(name, words) ?? throw words.Unknown(Usage) },
             };
         }
 

@@ -36,33 +36,25 @@ internal static class OverloadReport
         );
 
     /// <summary>
-    /// Each cell is the median of the rounds. Each round begins with its closed loop, and ends with its return.
+    /// Each cell is the median of the rounds. A round with fixed schedules ends with its return.
     /// </summary>
     public static string Table(IReadOnlyList<StepResult[]> rounds)
     {
-        List<string> lines =
-        [
-            Cells(["step", .. _columns.Select(static column => column.Title), "% of the best rate"]),
-            "|---|" + string.Concat(Enumerable.Repeat("--:|", _columns.Length + 1)),
-        ];
+        List<string> rows = [];
         for (var step = 0; step < rounds[0].Length; step++)
         {
             string Cell(string format, Func<StepResult[], double> figure) =>
                 Median.Of(rounds.Select(figure)).ToString(format, CultureInfo.InvariantCulture);
             var figures = _columns.Select(column => Cell(column.Format, round => column.Figure(round[step])));
             var share = Cell("N0", round => 100 * round[step].Step.DonePerSecond / BestRate(round));
-            lines.Add(Cells([rounds[0][step].Name, .. figures, share]));
+            rows.Add(MarkdownTable.Cells([rounds[0][step].Name, .. figures, share]));
         }
 
-        var seconds = Median.Of(
-            rounds.Select(static round => round[^1].Step.SecondsToNormal ?? double.PositiveInfinity)
+        var table = MarkdownTable.Of(
+            ["step", .. _columns.Select(static column => column.Title), "% of the best rate"],
+            rows
         );
-        lines.Add(
-            double.IsFinite(seconds)
-                ? Invariant($"\nBack to normal after {seconds} s.")
-                : "\nNot back to normal within the last step."
-        );
-        return string.Join('\n', lines);
+        return HasReturn(rounds[0]) ? $"{table}\n{ReturnOf(rounds)}" : table;
     }
 
     /// <summary>Why a step's rate was not offered, why its puts failed, and why its connections ended.</summary>
@@ -85,8 +77,19 @@ internal static class OverloadReport
 
     public static string Counted<T>(KeyValuePair<string, T> reason) => Invariant($"{reason.Value:N0} × {reason.Key}");
 
-    /// <summary>The last step does not count, because it gets the answers that the step before has left.</summary>
-    private static double BestRate(StepResult[] round) => round[..^1].Max(static result => result.Step.DonePerSecond);
+    private static bool HasReturn(StepResult[] round) => round[^1].Step.ScheduledPerSecond is not null;
 
-    private static string Cells(IEnumerable<string> cells) => $"| {string.Join(" | ", cells)} |";
+    private static string ReturnOf(IReadOnlyList<StepResult[]> rounds)
+    {
+        var seconds = Median.Of(
+            rounds.Select(static round => round[^1].Step.SecondsToNormal ?? double.PositiveInfinity)
+        );
+        return double.IsFinite(seconds)
+            ? Invariant($"Back to normal after {seconds} s.")
+            : "Not back to normal within the last step.";
+    }
+
+    /// <summary>The return does not count, because it gets the answers that the step before has left.</summary>
+    private static double BestRate(StepResult[] round) =>
+        (HasReturn(round) ? round[..^1] : round).Max(static result => result.Step.DonePerSecond);
 }

@@ -44,6 +44,8 @@ internal sealed class OverloadStep
 
     public long End { get; }
 
+    public TimeSpan Duration => TimeSpan.FromSeconds(_plan.Seconds);
+
     public int OpenPutsMax => _plan.Callers ?? int.MaxValue;
 
     /// <summary>Null for a closed loop.</summary>

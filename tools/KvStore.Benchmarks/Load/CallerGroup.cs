@@ -1,9 +1,9 @@
-using KvStore.Benchmarks;
 using KvStore.Grpc.Client;
+using KvStore.Load;
 using KvStore.Protocol.Etcd;
 using static System.FormattableString;
 
-namespace KvStore.Load.Tests;
+namespace KvStore.Benchmarks;
 
 /// <summary>
 /// A group of callers that run one workload, on connections that no other group uses. Each caller has one call in
