@@ -142,7 +142,7 @@ public sealed class KubernetesModelTests
             Model = KubernetesModel.Of(nodes),
             Prefix = "/",
             Channels = [],
-            ListChannels = [],
+            ResourceChannels = [],
             Options = CallOptions.None,
             Period = TimeSpan.FromMinutes(5),
             Duration = TimeSpan.FromSeconds(seconds),

@@ -41,6 +41,32 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         ShouldHaveOnly(result, new KubernetesFaults());
     }
 
+    // Only the connection of the pods goes through the proxy.
+    [Fact]
+    public async Task Connection_OfAResource_CarriesEachKindOfItsCalls_AndNoOthers()
+    {
+        var calls = new ConcurrentQueue<(string Method, bool IsOfPods)>();
+        var pods = new KubernetesResources(_small, _prefix, TimeSpan.Zero, new KubernetesTally()).Pods;
+        await using var store = new FaultyStore(member.Endpoint)
+        {
+            OnCall = (method, request) =>
+            {
+                calls.Enqueue((method, request.AsSpan().IndexOf(pods.Prefix.Span) >= 0));
+                return Task.FromResult<byte[]?>(null);
+            },
+        };
+        await store.StartAsync();
+        using var direct = new GrpcChannel(member.Endpoint);
+        using var proxied = new GrpcChannel(store.Endpoint);
+        var sets = Enumerable.Repeat<GrpcChannel[]>([direct], KubernetesModel.Resources).ToArray();
+        sets[pods.Index] = [proxied];
+        var run = new KubernetesRun(PlanOf(direct, _small) with { ResourceChannels = sets });
+
+        await run.RunAsync(TestContext.Current.CancellationToken);
+
+        calls.Distinct().Order().Should().Equal(("Range", true), ("RangeStream", true), ("Txn", true), ("Watch", true));
+    }
+
     [Fact]
     public async Task WriteThatIsAcknowledgedButNotStored_IsMissing()
     {
@@ -233,7 +259,7 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
             var request = new TxnRequest();
             foreach (var number in numbers)
                 request.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = events.KeyOf(number) } });
-            await link.TxnAsync(request);
+            await link.TxnAsync(events, request);
         }
 
         var lister = new ResourceLister(link, plan);
@@ -328,7 +354,10 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
             Model = model,
             Prefix = _prefix,
             Channels = [channel],
-            ListChannels = [channel],
+            ResourceChannels =
+            [
+                [channel],
+            ],
             Options = CallOptions.None,
             Period = TimeSpan.FromHours(1),
             Duration = TimeSpan.FromMilliseconds(299),

@@ -71,7 +71,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
                 Model = KubernetesModel.Of(int.Parse(_nodes!, CultureInfo.InvariantCulture)),
                 Prefix = "/registry/",
                 Channels = Connect(),
-                ListChannels = Connect(),
+                ResourceChannels = [.. Enumerable.Range(0, KubernetesModel.Resources).Select(_ => Connect())],
                 Options = CallOptions.None,
                 Period = _period,
                 Duration = _duration,

@@ -38,8 +38,8 @@ internal sealed record KubernetesTrial(
             further: ServerProgram.Of(program).KubeadmFlags,
             usesTls: true
         );
-        using Channels calls = new(cluster, connections: Members, Members),
-            lists = new(cluster, connections: Members, Members);
+        using var channels = new Channels(cluster, connections: Members * (1 + KubernetesModel.Resources), Members);
+        var sets = channels.All.Chunk(Members).ToArray();
         var members = TimeSpan.Zero;
         var load = TimeSpan.Zero;
         TrialCosts? costs = null;
@@ -65,8 +65,8 @@ internal sealed record KubernetesTrial(
             {
                 Model = KubernetesModel.Of(nodes),
                 Prefix = "/registry/",
-                Channels = calls.All,
-                ListChannels = lists.All,
+                Channels = sets[0],
+                ResourceChannels = sets[1..],
                 Options = ClusterLoad.Options,
                 Period = options.Period,
                 Duration = options.Duration,

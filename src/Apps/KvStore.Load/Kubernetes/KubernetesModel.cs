@@ -12,6 +12,9 @@ public sealed record KubernetesModel
     /// <summary>Each API server makes a third of the calls, and watches every resource except events.</summary>
     public const int ApiServers = 3;
 
+    /// <summary>Node leases, nodes, pods, events and the other resources.</summary>
+    public const int Resources = 4 + OtherResources;
+
     /// <summary>Together with node leases, nodes and pods, these make 60 watched resources.</summary>
     internal const int OtherResources = 57;
 

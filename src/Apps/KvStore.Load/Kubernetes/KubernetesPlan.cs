@@ -16,16 +16,16 @@ public sealed record KubernetesPlan
     public required string Prefix { get; init; }
 
     /// <summary>
-    /// The connections for calls and watches, each to one member. The three simulated API servers start on the first
-    /// three.
+    /// The connections for calls of no resource, such as compactions, each to one member. The three simulated API
+    /// servers start on the first three.
     /// </summary>
     public required IReadOnlyList<GrpcChannel> Channels { get; init; }
 
     /// <summary>
-    /// The connections of lists, to the same members as <see cref="Channels"/>. A real API server has a connection for
-    /// each resource, so a long list does not hold up its other calls.
+    /// Sets of connections to the same members as <see cref="Channels"/>, which the resources take in turn. With
+    /// <see cref="KubernetesModel.Resources"/> sets, an API server has a connection for each resource, like a real one.
     /// </summary>
-    public required IReadOnlyList<GrpcChannel> ListChannels { get; init; }
+    public required IReadOnlyList<IReadOnlyList<GrpcChannel>> ResourceChannels { get; init; }
 
     public required CallOptions Options { get; init; }
 
@@ -53,4 +53,7 @@ public sealed record KubernetesPlan
     /// the callback.
     /// </summary>
     public Action<bool>? OnMeasuring { get; init; }
+
+    internal IReadOnlyList<GrpcChannel> ChannelsOf(KubernetesResource resource) =>
+        ResourceChannels[resource.Index % ResourceChannels.Count];
 }

@@ -44,6 +44,9 @@ internal sealed class KubernetesResource
         _lastStamp = (long)Primitives.Crc32C.Of(Prefix.Span) << 30;
     }
 
+    /// <summary>The position among the resources of a run, from 0.</summary>
+    public required int Index { get; init; }
+
     public ByteString Prefix { get; }
 
     public ByteString End { get; }

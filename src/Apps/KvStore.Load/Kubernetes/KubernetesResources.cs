@@ -5,6 +5,7 @@ internal sealed class KubernetesResources
     /// <summary><paramref name="length"/> is the length of the run with its warm-up.</summary>
     public KubernetesResources(KubernetesModel model, string prefix, TimeSpan length, KubernetesTally tally)
     {
+        var count = 0;
         KubernetesResource Of(
             string name,
             int valueBytes,
@@ -19,7 +20,10 @@ internal sealed class KubernetesResources
                 (long)Math.Ceiling(addedPerSecond * length.TotalSeconds) + 1,
                 isEvents,
                 tally
-            );
+            )
+            {
+                Index = count++,
+            };
         Leases = Of("leases", KubernetesModel.LeaseBytes, model.Nodes);
         Nodes = Of("minions", KubernetesModel.NodeBytes, model.Nodes);
         Pods = Of("pods", KubernetesModel.PodBytes, model.Pods, model.PodsPerSecond);

@@ -90,6 +90,7 @@ public sealed class KubernetesRun
     /// <exception cref="GrpcException">The store could not be filled, or a watch could not be created.</exception>
     public async Task<KubernetesResult> RunAsync(CancellationToken cancellationToken)
     {
+        await Task.WhenAll(_servers.Select(server => server.ConnectAsync(_resources, cancellationToken)));
         await _objects.FillAsync(cancellationToken);
         await Task.WhenAll(_servers.Select(server => server.Lister.PrepareAsync(_resources.Leases, cancellationToken)));
         var filled = await _servers[0].Link.RevisionAsync(_resources.Leases, cancellationToken);
@@ -139,7 +140,8 @@ public sealed class KubernetesRun
             RangeEnd = end,
             CountOnly = true,
         };
-        var answer = await _servers[0].Link.RangeAsync(request, cancellationToken);
+        var answer = await _servers[0]
+            .Link.CallAsync(RangeWorkload.Path, request, RangeResponse.Parser, cancellationToken);
         return answer.Count > 0;
     }
 

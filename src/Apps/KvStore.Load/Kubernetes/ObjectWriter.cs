@@ -97,7 +97,7 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
         };
         for (var attempt = 0; attempt < AttemptsMax; attempt++)
         {
-            var answer = await link.TxnAsync(request);
+            var answer = await link.TxnAsync(resource, request);
             if (answer.Succeeded)
             {
                 if (compare.ModRevision == WrongRevision)

@@ -29,7 +29,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     public bool UsesRangeStream => _usesRangeStream;
 
     /// <summary>
-    /// Connects, and probes whether the member supports RangeStream. With TLS, etcd 3.5 may reset the stream if it
+    /// Probes whether the member supports RangeStream. With TLS, etcd 3.5 may reset the stream if it
     /// refuses an unknown method before the request body arrives. So the probe runs before the load, is sent in one
     /// write, and is retried.
     /// </summary>
@@ -40,7 +40,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         try
         {
             var path = _usesRangeStream ? RangeStreamWorkload.Path : RangeWorkload.Path;
-            await plan.ListChannels[link.Member].UnaryAsync(path, noKey, repeated, cancellationToken);
+            await plan.ChannelsOf(resource)[link.Member].UnaryAsync(path, noKey, repeated, cancellationToken);
         }
         catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
         {
@@ -66,7 +66,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         try
         {
             while (
-                await PageAsync(plan.ListChannels[member], request, onPair, cancellationToken)
+                await PageAsync(plan.ChannelsOf(resource)[member], request, onPair, cancellationToken)
                     is { HasMore: true, Next: { } next } page
             )
             {

@@ -53,7 +53,7 @@ internal sealed class ResourceWatch(
             var member = link.Member;
             try
             {
-                await FollowAsync(plan.Channels[member], cancellationToken);
+                await FollowAsync(plan.ChannelsOf(resource)[member], cancellationToken);
             }
             catch (Exception ended)
                 when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)

@@ -6,7 +6,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>
-/// One API server's connection to the cluster. It stays with one member, and fails over to the next when a call finds
+/// One API server's connections to the cluster. It stays with one member, and fails over to the next when a call finds
 /// that member unavailable. Thread-safe.
 /// </summary>
 internal sealed class ServerLink(int number, KubernetesPlan plan)
@@ -25,18 +25,21 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
 
     public int Members => plan.Channels.Count;
 
-    public Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellationToken) =>
-        CallAsync(RangeWorkload.Path, request, RangeResponse.Parser, cancellationToken);
+    public Task<RangeResponse> RangeAsync(
+        KubernetesResource resource,
+        RangeRequest request,
+        CancellationToken cancellationToken
+    ) => CallAsync(plan.ChannelsOf(resource), RangeWorkload.Path, request, RangeResponse.Parser, cancellationToken);
 
     /// <summary>The store's revision, by a linearizable read of a key that does not exist.</summary>
     public async Task<long> RevisionAsync(KubernetesResource resource, CancellationToken cancellationToken) =>
-        (await RangeAsync(new RangeRequest { Key = resource.Prefix }, cancellationToken)).Header.Revision;
+        (await RangeAsync(resource, new RangeRequest { Key = resource.Prefix }, cancellationToken)).Header.Revision;
 
     /// <summary>
     /// A transaction cannot be cancelled, because an abandoned write could take effect after the clean-up.
     /// </summary>
-    public Task<TxnResponse> TxnAsync(TxnRequest request) =>
-        CallAsync(TxnWorkload.Path, request, TxnResponse.Parser, CancellationToken.None);
+    public Task<TxnResponse> TxnAsync(KubernetesResource resource, TxnRequest request) =>
+        CallAsync(plan.ChannelsOf(resource), TxnWorkload.Path, request, TxnResponse.Parser, CancellationToken.None);
 
     public async Task CompactAsync(long revision, CancellationToken cancellationToken)
     {
@@ -56,7 +59,28 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
         }
     }
 
-    public async Task<TResponse> CallAsync<TRequest, TResponse>(
+    /// <summary>Makes a call that belongs to no resource.</summary>
+    public Task<TResponse> CallAsync<TRequest, TResponse>(
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        CancellationToken cancellationToken
+    )
+        where TRequest : IMessage<TRequest>
+        where TResponse : IMessage<TResponse> => CallAsync(plan.Channels, path, request, parser, cancellationToken);
+
+    /// <summary>
+    /// Fails over to the next member if this one is unavailable. Of many calls that fail together, only the first does
+    /// so.
+    /// </summary>
+    public void OnFailed(int member, GrpcException failure)
+    {
+        if (failure.IsOutage())
+            Interlocked.CompareExchange(ref _member, (member + 1) % Members, member);
+    }
+
+    private async Task<TResponse> CallAsync<TRequest, TResponse>(
+        IReadOnlyList<GrpcChannel> channels,
         string path,
         TRequest request,
         MessageParser<TResponse> parser,
@@ -68,22 +92,12 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
         var member = Member;
         try
         {
-            return await plan.Channels[member].UnaryAsync(path, request, parser, _limited, cancellationToken);
+            return await channels[member].UnaryAsync(path, request, parser, _limited, cancellationToken);
         }
         catch (GrpcException failed)
         {
             OnFailed(member, failed);
             throw;
         }
-    }
-
-    /// <summary>
-    /// Fails over to the next member if this one is unavailable. Of many calls that fail together, only the first does
-    /// so.
-    /// </summary>
-    public void OnFailed(int member, GrpcException failure)
-    {
-        if (failure.IsOutage())
-            Interlocked.CompareExchange(ref _member, (member + 1) % Members, member);
     }
 }

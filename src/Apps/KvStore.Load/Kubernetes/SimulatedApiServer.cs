@@ -32,6 +32,13 @@ internal sealed class SimulatedApiServer
 
     public IEnumerable<ResourceWatch> Watches => _watches.Values;
 
+    /// <summary>Opens the connections in turn, so that no call of the load waits for a handshake.</summary>
+    public async Task ConnectAsync(KubernetesResources resources, CancellationToken cancellationToken)
+    {
+        foreach (var resource in resources.All)
+            await Link.RevisionAsync(resource, cancellationToken);
+    }
+
     public async Task CallAsync(DueCall call, long due, CancellationToken cancellationToken)
     {
         var resource = call.Resource;
@@ -43,6 +50,7 @@ internal sealed class SimulatedApiServer
             DueKind.Count => (
                 Timed.Count,
                 Link.RangeAsync(
+                    resource,
                     new RangeRequest
                     {
                         Key = resource.Prefix,
@@ -94,7 +102,11 @@ internal sealed class SimulatedApiServer
     private async Task ReadAsync(KubernetesResource resource, long number, CancellationToken cancellationToken)
     {
         var before = resource.Keys[number];
-        var answer = await Link.RangeAsync(new RangeRequest { Key = resource.KeyOf(number) }, cancellationToken);
+        var answer = await Link.RangeAsync(
+            resource,
+            new RangeRequest { Key = resource.KeyOf(number) },
+            cancellationToken
+        );
         resource.Keys.CheckRead(
             number,
             before,

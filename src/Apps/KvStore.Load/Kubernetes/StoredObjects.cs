@@ -143,7 +143,7 @@ internal sealed class StoredObjects(
                 );
             }
 
-            var answer = await server.Link.TxnAsync(request);
+            var answer = await server.Link.TxnAsync(resource, request);
             for (var i = 0; i < count; i++)
                 resource.Keys.OnPut(first + i, new ObjectVersion(answer.Header.Revision, stamps[i]), lease.Expires);
             Interlocked.Add(ref _written, count);

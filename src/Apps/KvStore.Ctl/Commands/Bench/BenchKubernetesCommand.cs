@@ -55,15 +55,17 @@ internal static class BenchKubernetesCommand
         BenchFlags.RefuseArguments(call);
         var isJson = BenchOutput.IsJson(call);
         var plan = PlanOf(call);
-        var count = Math.Max(KubernetesModel.ApiServers, call.ClientOptions.Endpoints.Count);
-        using var calling = await BenchConnections.OpenAsync(call, count);
-        using var listing = await BenchConnections.OpenAsync(call, count);
+        // Each set of connections goes round the endpoints in whole turns, so that all sets have the same order.
+        var endpoints = call.ClientOptions.Endpoints.Count;
+        var setSize = endpoints * (int)Math.Ceiling((double)KubernetesModel.ApiServers / endpoints);
+        using var connections = await BenchConnections.OpenAsync(call, setSize * (1 + KubernetesModel.Resources));
+        var sets = connections.Channels.Chunk(setSize).ToArray();
         var run = new KubernetesRun(
             plan with
             {
-                Channels = calling.Channels,
-                ListChannels = listing.Channels,
-                Options = calling.Options,
+                Channels = sets[0],
+                ResourceChannels = sets[1..],
+                Options = connections.Options,
             }
         );
         await RefuseSeveralClustersAsync(call, run);
@@ -132,7 +134,7 @@ internal static class BenchKubernetesCommand
             WarmUp = BenchFlags.Time(call, "warm-up"),
             Seed = (ulong)call.Line.GetValue<long>("--seed"),
             Channels = [],
-            ListChannels = [],
+            ResourceChannels = [],
             Options = Grpc.Client.CallOptions.None,
         };
     }
