@@ -76,8 +76,17 @@ Measure
                              N (1) members, S (24) seconds for each step, N (1) rounds, N puts a second in place of half
     --store-megabytes N      overwrite a store of N (100) MB; the volumes grow by twice as much
     --earlier PATH, --alone  compare with an earlier kvstore, beside any --etcd, or with nothing
-  bench kubernetes           the most nodes that KvStore and etcd carry; takes an hour and a half, or forty
-                             minutes with `--period 20 --warm-up 35 --steps 1`
+  bench kubernetes           the most nodes that KvStore and etcd carry in three trials of three; takes over an hour
+    --period S               compact every S (60) seconds; a trial takes three periods
+    --from N, --etcd-from N, --earlier-from N
+                             the first size (1000) for all servers, or for one
+    --growth P, --steps N    raise the size by P (100) percent until it fails, then halve the gap N (2) times
+    --rounds N               compare the costs in N (3) trials at the smallest result; with 0, each at its own
+    --lists stream, --earlier PATH, --alone
+                             list with RangeStream; the others as for disk
+  bench syncs                whether this machine's disk stalls without a server
+    --megabytes N, --seconds S
+                             write N (1000) MB, observe for S (45) seconds, then delete
   bench overload             what KvStore and etcd do at up to four times their limit, and what a quiet client sees
                              meanwhile; takes about three minutes
     --members N, --seconds S, --value-bytes N, --tls
@@ -317,7 +326,7 @@ kubernetes_table() {
 
 bench() {
   local project=tools/KvStore.Benchmarks
-  if [ "${1:-}" = inner ] || [ "${1:-}" = index ]; then build "$project"; exec "$BENCHMARKS" "$@"; fi
+  case "${1:-}" in inner | index | syncs) build "$project"; exec "$BENCHMARKS" "$@" ;; esac
   case " $* " in " disk "* | *" --volume"*) need_volume_tools ;; esac
   local fetching
   fetch_peers

@@ -4,14 +4,15 @@ using KvStore.Benchmarks;
 try
 {
     (VolumeModel.OfMembers, var words) = VolumeModel.Parse(args);
-    if (VolumeModel.OfMembers is not null && words is ["inner" or "index", ..] or [_, _, "client"])
-        throw new ArgumentException("this benchmark measures no disk, so it takes no volume");
+    if (VolumeModel.OfMembers is not null && words is ["inner" or "index" or "syncs", ..] or [_, _, "client"])
+        throw new ArgumentException("this benchmark starts no cluster, so it takes no volume");
 
     // build.sh says which server before the command.
     return words switch
     {
         ["inner", .. var rest] => InnerRun.Run(rest),
         ["index"] => new MvccFigures(Console.Out).Run(),
+        ["syncs", .. var rest] => await SyncsRun.RunAsync(rest),
         [StuckWatchers.Command, var endpoint, var prefix, var count] => await StuckWatchers.HoldAsync(
             endpoint,
             prefix,

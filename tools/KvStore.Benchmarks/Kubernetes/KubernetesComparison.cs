@@ -5,9 +5,8 @@ using static System.FormattableString;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// Finds the most Kubernetes nodes that KvStore and etcd carry, and prints a line for each trial and then the
-/// comparison of their costs with both ways of listing. The two take turns, because the machine's speed changes during
-/// a run. One run per instance.
+/// Finds the most Kubernetes nodes that each server carries, and prints a line for each trial and then the servers'
+/// costs. The servers take turns, because the machine's speed changes during a run. One run per instance.
 /// </summary>
 internal sealed class KubernetesComparison(KubernetesOptions options)
 {
@@ -16,9 +15,9 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
     /// </summary>
     private const int DiskFactor = 2;
 
-    private static readonly Side[] Sides = [Side.Etcd, Side.Ours];
-
     private readonly List<KubernetesTrial> _trials = [];
+
+    private IReadOnlyList<Side> Sides => options.Servers.Sides;
 
     /// <summary>The exit code: 1 if KvStore gave a wrong answer at any size, and 130 after an interrupt.</summary>
     public async Task<int> RunAsync()
@@ -44,73 +43,77 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
 
     private async Task CompareAsync(CancellationToken cancellationToken)
     {
-        if (!Sides.All(side => CanList(side, options.Listing)))
+        if (!Sides.All(CanList))
             throw new ArgumentException("--lists stream needs etcd 3.7 or later: give it with --etcd PATH");
         var most = MostThatFits();
         PrintHead(most);
+        var searches = await SearchAsync(most, cancellationToken);
+
+        // A server that passes at no size has its costs at the smallest size that it tried.
+        int SizeOf(Side side) => searches[side].LargestPassed ?? searches[side].SmallestFailed!.Value;
+        var common = Sides.Min(SizeOf);
+        await RoundsAsync(common, cancellationToken);
+
+        Console.WriteLine();
+        foreach (var side in Sides)
+            Console.WriteLine(KubernetesReport.Size(side, searches[side], _trials));
+        Console.WriteLine();
+        Console.WriteLine(KubernetesReport.Costs([.. Sides.SelectMany(side => TrialsOf(side, SizeOf(side)))]));
+        if (options.Rounds > 0 && Sides.Max(SizeOf) > common)
+            Console.WriteLine(KubernetesReport.Costs([.. Sides.SelectMany(side => TrialsOf(side, common))]));
+        Console.WriteLine(KubernetesReport.Notes);
+    }
+
+    private async Task<Dictionary<Side, NodeSearch>> SearchAsync(int most, CancellationToken cancellationToken)
+    {
+        var factor = 1 + (options.GrowthPercent / 100.0);
         var searches = Sides.ToDictionary(
             static side => side,
-            _ => new NodeSearch(Math.Min(options.From, most), options.Least, most, options.Steps)
+            side => new NodeSearch(Math.Min(options.FromOf(side), most), options.Least, most, options.Steps, factor)
         );
-        while (searches.Values.Any(static search => search.Next is not null))
+        for (var round = 0; searches.Values.Any(static search => search.Next is not null); round++)
         {
-            foreach (var side in Sides)
+            foreach (var side in options.Servers.Turns(round))
             {
                 if (searches[side].Next is { } nodes)
-                    searches[side].Note((await TrialAsync(side, nodes, options.Listing, cancellationToken)).Passed);
+                    searches[side].Note((await TrialAsync(side, nodes, cancellationToken)).Passed);
             }
         }
 
-        // If etcd passes at no size, the costs are compared at the smallest that it tried.
-        var size = searches[Side.Etcd].LargestPassed ?? searches[Side.Etcd].SmallestFailed!.Value;
-        var searched = _trials.ToArray();
-        foreach (var listing in Enum.GetValues<Listing>())
-            await RoundsAsync(size, listing, cancellationToken);
-        Console.WriteLine();
-        Console.WriteLine(KubernetesReport.Sizes(searches[Side.Ours], searches[Side.Etcd]));
-        if (searches.Values.All(static search => search.LargestPassed is null))
-            Console.WriteLine(KubernetesReport.Percentiles(searched));
-        foreach (var listing in Enum.GetValues<Listing>())
-            Console.WriteLine(
-                KubernetesReport.Costs(TrialsOf(Side.Ours, size, listing), TrialsOf(Side.Etcd, size, listing))
-            );
-        Console.WriteLine(KubernetesReport.CostsNote);
+        return searches;
     }
 
-    /// <summary>Runs all rounds of a size. A trial of the search counts as the first round.</summary>
-    private async Task RoundsAsync(int nodes, Listing listing, CancellationToken cancellationToken)
+    /// <summary>Runs the rounds of a size that the search has not run.</summary>
+    private async Task RoundsAsync(int nodes, CancellationToken cancellationToken)
     {
         for (var round = 0; round < options.Rounds; round++)
         {
-            foreach (var side in Sides)
+            foreach (var side in options.Servers.Turns(round))
             {
-                if (CanList(side, listing) && TrialsOf(side, nodes, listing).Count <= round)
-                    await TrialAsync(side, nodes, listing, cancellationToken);
+                if (TrialsOf(side, nodes).Count <= round)
+                    await TrialAsync(side, nodes, cancellationToken);
             }
         }
     }
 
-    private async Task<KubernetesTrial> TrialAsync(
-        Side side,
-        int nodes,
-        Listing listing,
-        CancellationToken cancellationToken
-    )
+    private async Task<KubernetesTrial> TrialAsync(Side side, int nodes, CancellationToken cancellationToken)
     {
-        _trials.Add(await KubernetesTrial.RunAsync(options, side, nodes, listing, cancellationToken));
+        _trials.Add(await KubernetesTrial.RunAsync(options, side, nodes, cancellationToken));
         Console.WriteLine(KubernetesReport.Row(_trials[^1]));
         return _trials[^1];
     }
 
-    private List<KubernetesTrial> TrialsOf(Side side, int nodes, Listing listing) =>
-        _trials.FindAll(trial => trial.Side == side && trial.Nodes == nodes && trial.Listing == listing);
+    private List<KubernetesTrial> TrialsOf(Side side, int nodes) =>
+        _trials.FindAll(trial => trial.Side == side && trial.Nodes == nodes);
 
-    private bool CanList(Side side, Listing listing) =>
-        listing == Listing.Pages || ServerProgram.Of(options.ProgramOf(side)).HasRangeStream;
+    private bool CanList(Side side) =>
+        options.Listing == Listing.Pages || ServerProgram.Of(options.Servers.ProgramOf(side)).HasRangeStream;
 
     private int MostThatFits()
     {
-        var free = new DriveInfo(Path.GetTempPath()).AvailableFreeSpace;
+        var free = VolumeModel.OfMembers is { } volume
+            ? KubernetesTrial.Members * ((long)volume.Gigabytes << 30)
+            : new DriveInfo(Path.GetTempPath()).AvailableFreeSpace;
         double Needed(KubernetesModel model) =>
             KubernetesTrial.Members
             * DiskFactor
@@ -123,23 +126,17 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
 
         throw new InvalidOperationException(
             Invariant(
-                $"{Path.GetTempPath()} has too little free space for {options.Least:N0} nodes; set TMPDIR to a larger disk"
+                $"there is too little space for {options.Least:N0} nodes; set TMPDIR to a larger disk, or raise --volume-gigabytes"
             )
         );
     }
 
     private void PrintHead(int most)
     {
-        foreach (var line in Machine.Lines())
-            Console.WriteLine(line);
-        foreach (var program in Sides.Select(options.ProgramOf))
-            Console.WriteLine($"{program}: {ServerProgram.Of(program).VersionLine}");
-
-        Console.WriteLine(
-            Invariant(
-                $"Three members with mutual TLS and kubeadm's settings. Each trial measures {options.Duration.TotalSeconds} s, with a compaction every {options.Period.TotalSeconds} s."
-            )
-        );
+        Console.WriteLine(options.Servers.Describe());
+        Console.WriteLine(KubernetesReport.Legend(options));
+        if (options.OtherWarmUp is not null)
+            Console.WriteLine("The warm-up is not the default, so the sizes of this run do not count.");
         if (most < options.Most)
             Console.WriteLine(Invariant($"The disk has room for {most:N0} nodes."));
         Console.WriteLine($"\n{KubernetesReport.RowsHead}");

@@ -7,91 +7,79 @@ namespace KvStore.Benchmarks;
 internal static class KubernetesReport
 {
     public const string RowsHead =
-        "| Store | nodes | lists | writes, 99 % in ms | events, 99 % in ms | progress, max in ms | the load's own delay, 99 % in ms | members' cores | load's cores | result |\n"
-        + "|---|--:|---|--:|--:|--:|--:|--:|--:|---|";
+        "| Store | nodes | writes, 99 % in ms | events, 99 % in ms | progress, max in ms | the load's own delay, 99 % in ms | members' cores | load's cores | stolen cores | disk quiet after, s | the disk's stalls | result |\n"
+        + "|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|---|";
 
-    public const string CostsNote =
-        "The resident set counts etcd's database, which is a mapped file whose pages the system can take back.\n"
+    public const string Notes =
+        "A probe syncs a file of its own. It awaits a quiet disk before the members start, and never while they run.\n"
+        + "A stall is told with its second of the measured time, and with the disk's traffic since a second before it.\n"
+        + "A server's own traffic stalls the probe, too, so no stall excuses a failure. `bench syncs` shows the stalls without a server.\n"
+        + "The resident set counts etcd's database, which is a mapped file whose pages the system can take back.\n"
         + "The data directory depends on how the values compress: these shrink to a quarter, and only KvStore compresses.";
 
     /// <summary>An overloaded cluster fails in many ways, and the first ones tell enough.</summary>
     private const int ReasonsMax = 4;
 
+    public static string Legend(KubernetesOptions options)
+    {
+        var lists = options.Listing == Listing.Pages ? "Range" : "RangeStream";
+        return Invariant(
+            $"""
+            Three members with mutual TLS and kubeadm's settings, and lists with {lists}. A size must pass {NodeSearch.PassesNeeded} trials and fail none.
+            A trial warms up for {options.WarmUp.TotalSeconds} s and measures {options.Duration.TotalSeconds} s, with a compaction every {options.Period.TotalSeconds} s.
+            """
+        );
+    }
+
     public static string Row(KubernetesTrial trial)
     {
         var result = trial.Result;
         var costs = trial.Costs;
-        return Cells(
-            trial.Side == Side.Ours ? "KvStore" : "etcd",
+        return MarkdownTable.Cells(
+            Lineup.NameOf(trial.Side),
             Invariant($"{trial.Nodes:N0}"),
-            NameOf(trial.Listing),
             Figure(Millis(result?.Writes, 99)),
             Figure(Millis(result?.Events, 99)),
             Figure(Millis(result?.Progress, 100)),
             Figure(Millis(result?.OwnDelay, 99)),
             Figure(costs?.Cores),
             Figure(costs?.LoadCores),
+            Figure(costs?.StolenCores),
+            trial.UntilQuiet is { } wait ? Invariant($"{wait.TotalSeconds:N0}") : "never",
+            trial.Stalls is { } stalls ? DiskStall.Summarize(stalls) : "–",
             trial.Passed ? "passes" : "fails: " + string.Join("; ", trial.Reasons.Take(ReasonsMax))
         );
     }
 
-    public static string Sizes(NodeSearch ours, NodeSearch etcd)
+    /// <summary>The result of a search. A later failure, at that size or a smaller one, withdraws it.</summary>
+    public static string Size(Side side, NodeSearch search, IEnumerable<KubernetesTrial> trials)
     {
-        static string Of(NodeSearch search) =>
-            (search.LargestPassed, search.SmallestFailed) switch
-            {
-                (null, var failed) => Invariant($"no size passes, down to {failed:N0} nodes"),
-                (var passed, null) => Invariant($"{passed:N0} nodes pass, and no larger size was tried"),
-                var (passed, failed) => Invariant($"{passed:N0} nodes pass, and {failed:N0} fail"),
-            };
-        var ratio = (double?)ours.LargestPassed / etcd.LargestPassed is { } times
-            ? Invariant($"KvStore / etcd: {times:0.00}\n")
-            : "";
-        return $"KvStore: {Of(ours)}.\netcd: {Of(etcd)}.\n{ratio}";
+        var failures = trials.Where(trial => trial.Side == side && !trial.Passed);
+        var found = (search.LargestPassed, failures.Min(static trial => (int?)trial.Nodes)) switch
+        {
+            (null, var failed) => Invariant($"no size passes, down to {failed:N0} nodes"),
+            (var passed, null) => Invariant($"{passed:N0} nodes pass, and no larger size was tried"),
+            var (passed, failed) when passed < failed => Invariant($"{passed:N0} nodes pass, and {failed:N0} fail"),
+            var (passed, failed) => Invariant($"{passed:N0} nodes DO NOT COUNT, because {failed:N0} failed later"),
+        };
+        return $"- {Lineup.NameOf(side)}: {found}.";
     }
 
-    public static string Percentiles(IReadOnlyList<KubernetesTrial> trials)
+    /// <summary>The medians and ranges of each server's trials, which have one size for each server.</summary>
+    public static string Costs(IReadOnlyList<KubernetesTrial> trials)
     {
-        var rows =
-            from ours in trials
-            join etcd in trials on ours.Nodes equals etcd.Nodes
-            where ours.Side == Side.Ours && etcd.Side == Side.Etcd
-            orderby ours.Nodes
-            from row in new[]
-            {
-                Compared(
-                    Invariant($"writes at {ours.Nodes:N0} nodes"),
-                    Millis(ours.Result?.Writes, 99),
-                    Millis(etcd.Result?.Writes, 99)
-                ),
-                Compared(
-                    Invariant($"events at {ours.Nodes:N0} nodes"),
-                    Millis(ours.Result?.Events, 99),
-                    Millis(etcd.Result?.Events, 99)
-                ),
-            }
-            select row;
-        return "Neither passes at any size on this machine, so these are their 99th percentiles at equal sizes.\n\n"
-            + Table("99 % in ms", rows);
-    }
-
-    /// <summary>
-    /// The medians of the trials of one size and one way of listing. An etcd that lacks the call has none.
-    /// </summary>
-    public static string Costs(IReadOnlyList<KubernetesTrial> ours, IReadOnlyList<KubernetesTrial> etcd)
-    {
-        static double? MedianOf(IReadOnlyList<KubernetesTrial> trials, Func<KubernetesTrial, double?> figure) =>
-            trials.Select(figure).OfType<double>().ToList() is { Count: > 0 } figures ? Median.Of(figures) : null;
+        var columns = trials.ToLookup(static trial =>
+            Invariant($"{Lineup.NameOf(trial.Side)}, {trial.Nodes:N0} nodes")
+        );
         string Of(string name, Func<KubernetesTrial, double?> figure) =>
-            Compared(name, MedianOf(ours, figure), MedianOf(etcd, figure));
-        static string Passes(IReadOnlyList<KubernetesTrial> trials) =>
-            trials.Count == 0
-                ? "lacks the call"
-                : Invariant($"{trials.Count(static trial => trial.Passed)} of {trials.Count}");
-        return Table(
-            Invariant($"Medians at {ours[0].Nodes:N0} nodes, lists with {NameOf(ours[0].Listing)}"),
+            MarkdownTable.Cells([name, .. columns.Select(column => MedianOf(column.Select(figure)))]);
+        var passes = columns.Select(static column =>
+            $"{column.Count(static trial => trial.Passed)} of {column.Count()}"
+        );
+        return MarkdownTable.Of(
+            ["Medians", .. columns.Select(static column => column.Key)],
             [
-                Cells("trials that pass", Passes(ours), Passes(etcd), ""),
+                MarkdownTable.Cells(["trials that pass", .. passes]),
                 Of("99 % of the writes, in ms", static trial => Millis(trial.Result?.Writes, 99)),
                 Of("longest list, in ms", static trial => Millis(trial.Result?.Lists, 100)),
                 Of("processor time of all members, in cores", static trial => trial.Costs?.Cores),
@@ -102,15 +90,10 @@ internal static class KubernetesReport
         );
     }
 
-    private static string NameOf(Listing listing) => listing == Listing.Pages ? "Range" : "RangeStream";
-
-    private static string Table(string title, IEnumerable<string> rows) =>
-        $"| {title} | KvStore | etcd | KvStore / etcd |\n|---|--:|--:|--:|\n{string.Join('\n', rows)}\n";
-
-    private static string Compared(string name, double? ours, double? etcd) =>
-        Cells(name, Figure(ours), Figure(etcd), Figure(ours / etcd));
-
-    private static string Cells(params string[] cells) => $"| {string.Join(" | ", cells)} |";
+    private static string MedianOf(IEnumerable<double?> figures) =>
+        figures.OfType<double>().ToList() is { Count: > 0 } known
+            ? Median.WithRange(known, static figure => Figure(figure))
+            : Figure(null);
 
     private static double? Millis(LatencySummary? times, double percent) =>
         times is { Count: > 0 } ? times.Micros(percent) / 1000 : null;

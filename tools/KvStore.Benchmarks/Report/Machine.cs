@@ -31,6 +31,15 @@ internal static class Machine
         return 1024 * long.Parse(line[Field.Length..^"kB".Length], CultureInfo.InvariantCulture);
     }
 
+    /// <summary>
+    /// How long the host has kept this virtual machine's processors waiting (`steal` in /proc/stat, in ticks of 10 ms).
+    /// </summary>
+    public static TimeSpan StolenTime()
+    {
+        var fields = File.ReadLines("/proc/stat").First().Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        return TimeSpan.FromMilliseconds(10 * long.Parse(fields[8], CultureInfo.InvariantCulture));
+    }
+
     private static string Processor()
     {
         var line = File.Exists("/proc/cpuinfo")

@@ -183,6 +183,10 @@ internal sealed class MeasuredCluster : IDisposable
         } while (isBusy);
     }
 
+    /// <summary>The disk that the members share, or the volume of the first leader.</summary>
+    public Task<BlockDevice> DiskAsync() =>
+        BlockDevice.OfAsync(_volumes.Count == 0 ? Folder : _folder.Combine(_members[0].Name));
+
     /// <summary>The bytes that all members' volumes have written so far; 0 without volumes.</summary>
     public long WrittenBytes() => _volumes.Sum(static volume => volume.WrittenBytes);
 
