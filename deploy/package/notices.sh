@@ -37,6 +37,8 @@ package() {
   [ "${1%/*}" != hdrhistogram ] || licence=BSD-2-Clause copyright='Copyright (c) 2012-2014 Gil Tene, 2014 Michael Barker, 2016 Lee Campbell'
   entry "$1" "$licence" "${copyright:-Copyright $(element "$1" authors)}"
   own_files "$packages/$1"
+  # Some packages leave out notices that their sources have. Look for a NOTICE file in the repository of each new package.
+  [ ! -f "attributions/${1%/*}.txt" ] || { echo; cat "attributions/${1%/*}.txt"; }
 }
 
 nuget_packages() {

@@ -58,6 +58,7 @@ public sealed class ReleaseFilesTests
         var read = $"{unpack} | tar -xO --wildcards '*/THIRD-PARTY-NOTICES'";
         var notices = await Host.RunAsync("sh", "-c", read, Release.FileOf(pattern));
         notices.Should().ContainAll("google.protobuf/", "snappy, inside", "ASP.NET Core", "== BSD-3-Clause ==");
+        notices.Should().Contain("The AWS SDK for .NET includes");
     }
 
     [Theory]
