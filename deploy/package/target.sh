@@ -8,8 +8,9 @@
 #   suffix     for files whose name has no processor otherwise
 if [ -n "${ARM64_SYSTEM:-}" ]; then
   system=$(realpath "$ARM64_SYSTEM") processor=aarch64 suffix=-arm64
-  # qemu keeps a table of all reserved pages, and .NET reserves 256 GB unless its heap has a limit.
-  emulator=(env DOTNET_GCHeapHardLimit=0x10000000 qemu-aarch64 -L "$system")
+  # qemu keeps a table of all reserved pages, and .NET reserves 256 GB unless its heap has a limit. The limit is hexadecimal,
+  # and a native program ignores it if it begins with 0x.
+  emulator=(env DOTNET_GCHeapHardLimit=10000000 qemu-aarch64 -L "$system")
 else
   system='' processor=$(uname -m) suffix=''
   emulator=()

@@ -13,8 +13,8 @@ trap '[ -z "$member" ] || kill -KILL "$member" 2>/dev/null || true; rm -rf "$wor
 cd "$work"
 unset "${!ETCD_@}" "${!ETCDCTL_@}" "${!KVCTL_@}" "${!AWS_@}" "${!OTEL_@}" {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
 
-# The heap gets a limit, because qemu keeps a table of all pages that .NET reserves.
-emulator=(env DOTNET_GCHeapHardLimit=0x20000000 qemu-aarch64 -L "$work/image")
+# The heap gets a limit, because qemu keeps a table of all pages that .NET reserves. The limit is hexadecimal, without 0x.
+emulator=(env DOTNET_GCHeapHardLimit=20000000 qemu-aarch64 -L "$work/image")
 
 fail() { echo "arm64.sh: $*" >&2; [ ! -e log ] || tail -20 log >&2; exit 1; }
 
