@@ -93,7 +93,7 @@ internal sealed class TimedWatch : IAsyncDisposable
 
     private void Read(ReadOnlySpan<byte> response)
     {
-        for (var fields = new EncodedFields(response); fields.MoveNext(); )
+        for (var fields = EncodedFields.Of(response).Fields(); fields.MoveNext(); )
         {
             if (fields.Field == WatchResponse.CanceledFieldNumber)
             {

@@ -140,7 +140,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     {
         var page = before;
         EncodedPair last = default;
-        for (var fields = new EncodedFields(answer); fields.MoveNext(); )
+        for (var fields = EncodedFields.Of(answer).Fields(); fields.MoveNext(); )
         {
             if (fields.Field == RangeResponse.KvsFieldNumber)
             {

@@ -160,7 +160,7 @@ internal sealed class ResourceWatch(
     private bool TryReadEvents(ReadOnlySpan<byte> answer)
     {
         var hasEvents = false;
-        for (var fields = new EncodedFields(answer); fields.MoveNext(); )
+        for (var fields = EncodedFields.Of(answer).Fields(); fields.MoveNext(); )
         {
             if (fields.Field != WatchResponse.EventsFieldNumber)
                 continue;

@@ -73,9 +73,9 @@ internal static class EtcdMembers
         using var file = files.OpenForReading(path);
         var bytes = new byte[Math.Min(file.Length, Array.MaxLength)];
         if (
-            !EtcdMessage.TryRead(bytes.AsSpan(0, file.ReadAt(0, bytes)), out var outer)
+            !WireMessage.TryRead(bytes.AsSpan(0, file.ReadAt(0, bytes)), out var outer)
             || Crc32C.Of(outer.Bytes(2)) != outer.Number(1)
-            || !EtcdMessage.TryRead(outer.Bytes(2), out var inner)
+            || !WireMessage.TryRead(outer.Bytes(2), out var inner)
         )
         {
             throw EtcdRefusals.Damaged($"{path} is damaged: its checksum does not match");

@@ -52,7 +52,7 @@ internal static class EtcdRequests
     /// </summary>
     private static MembershipCommand ChangeOf(in EtcdEntry entry, int learnersMax)
     {
-        if (!EtcdMessage.TryRead(entry.Data, out var change) || change.Number(2) > 3 || change.Number(3) == 0)
+        if (!WireMessage.TryRead(entry.Data, out var change) || change.Number(2) > 3 || change.Number(3) == 0)
             throw Unreadable(entry);
         var id = new MemberId(change.Number(3));
         var member = new Member { Id = id };
@@ -77,15 +77,15 @@ internal static class EtcdRequests
     {
         if (
             !TryFindOperation(entry.Data, out var field, out var operation)
-            || !EtcdMessage.TryRead(entry.Data, out var request)
+            || !WireMessage.TryRead(entry.Data, out var request)
         )
             throw Unreadable(entry);
         // Field 2 is either the method of a bare v2 request, or a whole v2 request that is wrapped.
         if (field == V2Field)
             return CommandOfV2(entry, IsV2Method(operation) ? entry.Data : operation);
         if (
-            !EtcdMessage.TryRead(operation, out var fields)
-            || !EtcdMessage.TryRead(request.Bytes(HeaderField), out var header)
+            !WireMessage.TryRead(operation, out var fields)
+            || !WireMessage.TryRead(request.Bytes(HeaderField), out var header)
         )
             throw Unreadable(entry);
         if (field == AttributesField)
@@ -170,7 +170,7 @@ internal static class EtcdRequests
             _ => null,
         };
 
-    private static bool HasPlainPassword(CommandKind kind, EtcdMessage request)
+    private static bool HasPlainPassword(CommandKind kind, WireMessage request)
     {
         if (kind is not (CommandKind.UserAdd or CommandKind.UserChangePassword) || request.Bytes(2).IsEmpty)
             return false;
@@ -178,14 +178,14 @@ internal static class EtcdRequests
         // password".
         return kind == CommandKind.UserChangePassword
             ? request.Bytes(3).IsEmpty
-            : !EtcdMessage.TryRead(request.Bytes(3), out var options) || options.Number(1) == 0;
+            : !WireMessage.TryRead(request.Bytes(3), out var options) || options.Number(1) == 0;
     }
 
     /// <summary>
     /// Raises a lease grant's TTL to the minimum. etcd does that when it applies the grant, but KvStore before it logs
     /// the grant.
     /// </summary>
-    private static byte[] WithLeastTtl(EtcdMessage grant, NodeOptions options)
+    private static byte[] WithLeastTtl(WireMessage grant, NodeOptions options)
     {
         var raised = new ByteWriter(24);
         raised.WriteInt64Field(
@@ -196,17 +196,17 @@ internal static class EtcdRequests
         return raised.ToArray();
     }
 
-    private static byte[] AttributesOf(in EtcdEntry entry, EtcdMessage request)
+    private static byte[] AttributesOf(in EtcdEntry entry, WireMessage request)
     {
         var attributes = new MemberAttributes { MemberId = request.Number(1) };
-        for (var rest = request.Bytes(2); !rest.IsEmpty; )
+        if (!WireMessage.TryRead(request.Bytes(2), out var published))
+            throw Unreadable(entry);
+        for (var fields = published.Fields(); fields.MoveNext(); )
         {
-            if (!Wire.TryReadField(ref rest, out var field, out _, out _, out var text))
-                throw Unreadable(entry);
-            if (field == 1)
-                attributes.Name = Encoding.UTF8.GetString(text);
-            else if (field == 2)
-                attributes.ClientUrls.Add(Encoding.UTF8.GetString(text));
+            if (fields.Field == 1)
+                attributes.Name = Encoding.UTF8.GetString(fields.Bytes);
+            else if (fields.Field == 2)
+                attributes.ClientUrls.Add(Encoding.UTF8.GetString(fields.Bytes));
         }
 
         return new Command { MemberAttributes = attributes }.ToByteArray();
@@ -222,7 +222,7 @@ internal static class EtcdRequests
     /// </summary>
     private static byte[]? CommandOfV2(in EtcdEntry entry, ReadOnlySpan<byte> encoded)
     {
-        if (!EtcdMessage.TryRead(encoded, out var request) || !IsV2Method(request.Bytes(2)))
+        if (!WireMessage.TryRead(encoded, out var request) || !IsV2Method(request.Bytes(2)))
             throw Unreadable(entry);
         var method = Encoding.ASCII.GetString(request.Bytes(2));
         var path = Encoding.UTF8.GetString(request.Bytes(3));

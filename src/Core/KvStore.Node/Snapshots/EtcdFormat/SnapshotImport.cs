@@ -232,7 +232,7 @@ internal sealed class SnapshotImport
         {
             // Accept any alarm type: etcd has stored alarms without a type or with unknown numbers, and those block
             // nothing.
-            if (!EtcdMessage.TryRead(cursor.Key, out var alarm))
+            if (!WireMessage.TryRead(cursor.Key, out var alarm))
                 throw Malformed(EtcdFile.Alarms, "a record is not a valid alarm");
             AlarmTable.Put(_batch, new Alarm((AlarmKind)(int)alarm.Number(2), new MemberId(alarm.Number(1))));
         }

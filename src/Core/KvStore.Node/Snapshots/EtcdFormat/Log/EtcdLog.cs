@@ -101,7 +101,7 @@ internal sealed class EtcdLog
             var segment = new EtcdSegment(file, path, checksum, isLast: path == paths[^1]);
             while (segment.TryRead(out var kind, out var data))
             {
-                if (!EtcdMessage.TryRead(data, out var message) || !log.TryAdd(kind, message))
+                if (!WireMessage.TryRead(data, out var message) || !log.TryAdd(kind, message))
                     throw segment.Damaged($"a record of type {(int)kind} is invalid, or contradicts earlier ones");
             }
 
@@ -117,7 +117,7 @@ internal sealed class EtcdLog
     public Term? TermAt(LogIndex index) => index == Snapshot.Index ? Snapshot.Term : Find(index)?.Term;
 
     // No checksum covers the type of a record, so each record must also make sense as that type.
-    private bool TryAdd(EtcdRecordKind kind, EtcdMessage record) =>
+    private bool TryAdd(EtcdRecordKind kind, WireMessage record) =>
         kind switch
         {
             EtcdRecordKind.Checksum => true,
@@ -139,7 +139,7 @@ internal sealed class EtcdLog
         return identity == _identity;
     }
 
-    private bool TryAddState(EtcdMessage record)
+    private bool TryAddState(WireMessage record)
     {
         var state = new HardState(
             new Term(record.Number(1)),
@@ -156,7 +156,7 @@ internal sealed class EtcdLog
     /// Adds an entry, which replaces any entries at its index and later. After a snapshot from the leader, the index
     /// may jump ahead.
     /// </summary>
-    private bool TryAddEntry(EtcdMessage record)
+    private bool TryAddEntry(WireMessage record)
     {
         var type = record.Number(1);
         var term = new Term(record.Number(2));
@@ -182,11 +182,11 @@ internal sealed class EtcdLog
         return true;
     }
 
-    private bool TryAddSnapshot(EtcdMessage record)
+    private bool TryAddSnapshot(WireMessage record)
     {
         var index = new LogIndex(record.Number(1));
         var term = new Term(record.Number(2));
-        if (_identity is null || index.Value > long.MaxValue || !EtcdMessage.TryRead(record.Bytes(3), out var members))
+        if (_identity is null || index.Value > long.MaxValue || !WireMessage.TryRead(record.Bytes(3), out var members))
             return false;
         var snapshot = new EtcdSnapshot(
             index,

@@ -98,7 +98,7 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
 
     private bool TryAccept(ReadOnlySpan<byte> encoded, out EtcdRecordKind kind, out ReadOnlySpan<byte> data)
     {
-        var isValid = EtcdMessage.TryRead(encoded, out var record);
+        var isValid = WireMessage.TryRead(encoded, out var record);
         kind = (EtcdRecordKind)Math.Min(record.Number(1), byte.MaxValue);
         data = record.Bytes(3);
         var stored = record.Number(2);
