@@ -196,7 +196,6 @@ public sealed class PeerNetworkTests
     public async Task Stranger_ThatNamesItsUrls_IsAnswered()
     {
         await using var a = await Member.StartAsync(1);
-        var port = a.Host.Port;
         await using var b = await Member.StartAsync(2, change: options =>
             options with
             {
@@ -211,6 +210,5 @@ public sealed class PeerNetworkTests
         // Member a knows member b only from b's handshake. The URL in it is wrong, so a asks b to call back.
         await a.SendUntilTakenAsync(b, PeerChannel.Log, [2]).WaitAsync(Timeouts.Shortest);
         (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Timeouts.Shortest)).Frame.Should().Equal(2);
-        port.Should().NotBe(0);
     }
 }

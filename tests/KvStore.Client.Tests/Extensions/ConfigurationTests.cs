@@ -75,8 +75,8 @@ public sealed class ConfigurationTests(Members members)
     }
 
     /// <summary>
-    /// The server starts after the configuration is built. Later it is restarted and compacted while the watch
-    /// reconnects.
+    /// The server starts after the configuration is built. Later it runs on another port, which the watch cannot reach,
+    /// and compacts a change that the watch has missed.
     /// </summary>
     [Fact]
     public async Task OptionalSource_OfAServerThatStartsLater_IsLoadedThen_AndSurvivesACompaction()
@@ -113,10 +113,20 @@ public sealed class ConfigurationTests(Members members)
         root["Name"].Should().Be("first");
 
         await server.KillAsync();
+        var otherUrl = $"http://127.0.0.1:{FreePorts.Take(1)[0]}";
+        using var hidden = server.With("--listen-client-urls", otherUrl);
+        hidden.Start();
+        await hidden.UntilReadyAsync();
+        using var insider = new KvClient(new KvClientOptions { Endpoints = [otherUrl], CallTimeout = Timeouts.Usual });
+        await insider.Kv.PutAsync("app/Name", "second");
+        // A watch may still begin at the compacted revision, so the compaction must go beyond the missed change.
+        var later = await insider.Kv.PutAsync("other", "");
+        await insider.Kv.CompactAsync(later.Revision);
+        await hidden.TerminateAsync();
+        root["Name"].Should().Be("first");
+
         server.Start();
-        await client.Kv.GetAsync("app/Name", cancellationToken: Limits.Patient());
-        var last = await client.Kv.PutAsync("app/Name", "second");
-        await client.Kv.CompactAsync(last.Revision);
+        await server.UntilReadyAsync();
         await Until.TrueAsync(() => root["Name"] == "second");
     }
 
