@@ -19,12 +19,9 @@ public sealed class LeaderlessEndpointTests(OneMember sound)
     [Fact]
     public async Task PutsWatchesAndMirrors_LeaveTheMemberWithoutALeader()
     {
-        using var folder = new TestFolder();
-        var pair = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
-        using var leaderless = pair[0];
-        using var lost = pair[1];
-        Array.ForEach(pair, static member => member.Start());
-        await Task.WhenAll(pair.Select(static member => member.UntilReadyAsync()));
+        using var cluster = await ProcessCluster.StartAsync(new() { Members = 2 });
+        var leaderless = cluster.Members[0];
+        var lost = cluster.Members[1];
         await lost.KillAsync();
         await Until.TrueAsync(() => RefusesCallsAsync(leaderless));
 

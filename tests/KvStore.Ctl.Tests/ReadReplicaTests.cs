@@ -26,30 +26,26 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     /// </summary>
     private const int ThousandsTooManyToFollow = 45;
 
-    private readonly TestFolder _folder = new();
-    private readonly List<ServerProcess> _started = [];
-    private ServerProcess[] _members = [];
+    private ProcessCluster _cluster = null!;
 
-    private ServerProcess Voter => _members[0];
+    private ServerProcess Voter => _cluster.Members[0];
 
     public async ValueTask InitializeAsync()
     {
-        _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 4, "http", static _ => []);
-        _members[0] = Start(
+        _cluster = await ProcessCluster.MakeAsync(new() { Members = 4 });
+        await _cluster.StartMembersAsync(
             Voter.With(
-                $"--initial-cluster=m1={PeerUrl(Voter)}",
+                $"--initial-cluster=m1={_cluster.PeerUrl(Voter)}",
                 "--zone=east",
                 "--leader-priority=2",
                 "--machine=node1"
             )
         );
-        await Voter.UntilReadyAsync();
     }
 
     public ValueTask DisposeAsync()
     {
-        _started.ForEach(static member => member.Dispose());
-        _folder.Dispose();
+        _cluster.Dispose();
         return ValueTask.CompletedTask;
     }
 
@@ -85,7 +81,7 @@ public sealed class ReadReplicaTests : IAsyncLifetime
             .Should()
             .Contain("too many learner");
         (await RefusalAsync(replica, "member", "promote", id)).Should().Contain("a read replica is not promoted");
-        (await RefusalAsync(Voter, "member", "replace", "m1", PeerUrl(replica)))
+        (await RefusalAsync(Voter, "member", "replace", "m1", _cluster.PeerUrl(replica)))
             .Should()
             .Contain("a read replica is not promoted");
         await RunAsync(Voter, "member", "update", id, "--read-replica=false");
@@ -112,8 +108,26 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     [Fact]
     public async Task Replica_BesideAMemberThatMayNotKnowThem_IsRefusedWithItsName()
     {
-        var added = await RunAsync(Voter, "member", "add", "m2", "--learner", "--peer-urls", PeerUrl(_members[1]));
-        (await RefusalAsync(Voter, "member", "add", "m3", "--read-replica", "--peer-urls", PeerUrl(_members[2])))
+        var added = await RunAsync(
+            Voter,
+            "member",
+            "add",
+            "m2",
+            "--learner",
+            "--peer-urls",
+            _cluster.PeerUrl(_cluster.Members[1])
+        );
+        (
+            await RefusalAsync(
+                Voter,
+                "member",
+                "add",
+                "m3",
+                "--read-replica",
+                "--peer-urls",
+                _cluster.PeerUrl(_cluster.Members[2])
+            )
+        )
             .Should()
             .Contain(
                 $"do not know read replicas, or have not connected: {added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]};"
@@ -226,9 +240,9 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     {
         var replica = await AddAsync(1, ["--read-replica"]);
         await replica.TerminateAsync();
-        await File.WriteAllTextAsync(_folder.Combine("m2/member/differs"), "");
+        await File.WriteAllTextAsync(_cluster.Folder("m2/member/differs"), "");
         var recover = new CtlRun();
-        await recover.RunAsync("member", "recover", "--dry-run", "--data-dir", _folder.Combine("m2"));
+        await recover.RunAsync("member", "recover", "--dry-run", "--data-dir", _cluster.Folder("m2"));
         recover.Errors.Should().Contain("warning: the leader found that this member's data differs");
         var again = Start(replica.With());
         await again.UntilReadyAsync();
@@ -245,8 +259,6 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         await forced.UntilReadyAsync();
         forced.Process.Errors.Should().Contain("so it may be wrong; prefer another member or a backup");
     }
-
-    private static string PeerUrl(ServerProcess member) => $"http://127.0.0.1:{member.PeerPort}";
 
     private static async Task FillAsync(KvClient client, int thousands, int first = 0)
     {
@@ -289,18 +301,24 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     {
         var printed = await RunAsync(
             Voter,
-            ["member", "add", _members[index].Name, "--peer-urls", PeerUrl(_members[index]), .. kind]
+            [
+                "member",
+                "add",
+                _cluster.Members[index].Name,
+                "--peer-urls",
+                _cluster.PeerUrl(_cluster.Members[index]),
+                .. kind,
+            ]
         );
         var settings = Regex
             .Matches(printed, "ETCD_(\\w+)=\"(.*)\"")
             .Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
-        return _members[index].With([.. settings, .. flags]);
+        return _cluster.Members[index].With([.. settings, .. flags]);
     }
 
     private ServerProcess Start(ServerProcess member)
     {
-        _started.Add(member);
-        member.Start();
+        _cluster.Own(member).Start();
         return member;
     }
 }

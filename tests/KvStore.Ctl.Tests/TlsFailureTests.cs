@@ -150,36 +150,41 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
 
     public sealed class TlsMember : IAsyncLifetime
     {
-        public TlsMember() =>
-            Server = ServerProcess.Cluster(Checkout.Server, Folder.Path, 1, "https", _ =>
-                [
-                    "--cert-file",
-                    Folder.Combine("m1.crt"),
-                    "--key-file",
-                    Folder.Combine("m1.key"),
-                    "--trusted-ca-file",
-                    Folder.Combine("ca.crt"),
-                    "--peer-auto-tls",
-                    "--tls-min-version=TLS1.3",
-                ]
-            )[0];
+        private ProcessCluster? _cluster;
 
         public TestFolder Folder { get; } = new();
 
-        public ServerProcess Server { get; }
+        public ServerProcess Server => _cluster!.Members[0];
 
         public async ValueTask InitializeAsync()
         {
             await TestCertificates.MakeAsync(Folder.Path, "ca");
             await TestCertificates.MakeAsync(Folder.Path, "member", "m1", "127.0.0.1");
             await TestCertificates.MakeAsync(Folder.Combine("other"), "ca");
-            Server.Start();
-            await Server.UntilReadyAsync();
+            string[] flags =
+            [
+                "--cert-file",
+                Folder.Combine("m1.crt"),
+                "--key-file",
+                Folder.Combine("m1.key"),
+                "--trusted-ca-file",
+                Folder.Combine("ca.crt"),
+                "--peer-auto-tls",
+                "--tls-min-version=TLS1.3",
+            ];
+            _cluster = await ProcessCluster.StartAsync(
+                new()
+                {
+                    Members = 1,
+                    HasHttpsUrls = true,
+                    Flags = _ => flags,
+                }
+            );
         }
 
         public ValueTask DisposeAsync()
         {
-            Server.Dispose();
+            _cluster?.Dispose();
             Folder.Dispose();
             return ValueTask.CompletedTask;
         }

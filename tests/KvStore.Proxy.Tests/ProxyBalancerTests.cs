@@ -12,14 +12,13 @@ public sealed class ProxyBalancerTests
     [Fact]
     public async Task Proxy_BehindOneAddress_LeavesAMemberWithoutALeader_AndRepeatsNoWrite()
     {
-        using var folder = new TestFolder();
-        var pair = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => ["--unsafe-no-fsync"]);
-        using var cutOff = pair[0];
-        using var peer = pair[1];
-        using var sound = ServerProcess.OneMember(Checkout.Server, folder.Combine("sound"), "--unsafe-no-fsync");
-        ServerProcess[] all = [cutOff, peer, sound];
-        Array.ForEach(all, static member => member.Start());
-        await Task.WhenAll(all.Select(static member => member.UntilReadyAsync()));
+        using var cluster = await ProcessCluster.MakeAsync(
+            new() { Members = 2, Flags = static _ => ["--unsafe-no-fsync"] }
+        );
+        var cutOff = cluster.Members[0];
+        var peer = cluster.Members[1];
+        var sound = ServerProcess.OneMember(Checkout.Server, cluster.Folder("sound"), "--unsafe-no-fsync");
+        await cluster.StartMembersAsync(cutOff, peer, sound);
         var target = cutOff;
         await using var balancer = new FaultyLink(memberPort: 0) { Balance = _ => IPEndPoint.Parse(target.Endpoint) };
         await using var proxy = await RunningProxy.GrpcAsync(balancer.Endpoint);

@@ -12,15 +12,13 @@ public sealed class ProxyFailoverTests
     [Theory, InlineData(Ours), InlineData(Etcd)]
     public async Task Streams_OutliveAMember_AndEndWithoutAQuorumIfTheyRequireALeader(string server)
     {
-        using var folder = new TestFolder();
-        var cluster = ServerProcess.Cluster(Members.ProgramOf(server), folder.Path, 3, "http", _ =>
-            ["--unsafe-no-fsync"]
+        using var cluster = await ProcessCluster.StartAsync(
+            new() { Program = Members.ProgramOf(server), Flags = static _ => ["--unsafe-no-fsync"] }
         );
-        using ServerProcess first = cluster[0],
-            second = cluster[1],
-            third = cluster[2];
-        Array.ForEach(cluster, member => member.Start());
-        await Task.WhenAll(cluster.Select(member => Until.TrueAsync(member.IsHealthyAsync)));
+        var first = cluster.Members[0];
+        var second = cluster.Members[1];
+        var third = cluster.Members[2];
+        await Task.WhenAll(cluster.Members.Select(member => Until.TrueAsync(member.IsHealthyAsync)));
         await using var proxy = await RunningProxy.GrpcAsync(
             first.Endpoint,
             options => options with { LeaderSearchTime = TimeSpan.Zero },

@@ -6,17 +6,15 @@ public sealed class ProxyLearnerTests
     [Fact]
     public async Task Calls_ThatALearnerRefuses_AreServedOnceByTheVoter()
     {
-        using var folder = new TestFolder();
-        var pair = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => ["--unsafe-no-fsync"]);
-        using var voter = pair[0].With($"--initial-cluster={pair[0].Name}=http://127.0.0.1:{pair[0].PeerPort}");
-        using var learner = pair[1].With("--initial-cluster-state=existing");
-        voter.Start();
-        await voter.UntilReadyAsync();
+        using var cluster = await ProcessCluster.StartAsync(
+            new() { Members = 1, Flags = static _ => ["--unsafe-no-fsync"] }
+        );
+        var voter = cluster.Members[0];
+        var learner = await cluster.MakeJoinerAsync();
         using var direct = new TestClient(voter.Endpoint);
-        var add = new MemberAddRequest { IsLearner = true, PeerURLs = { $"http://127.0.0.1:{learner.PeerPort}" } };
+        var add = new MemberAddRequest { IsLearner = true, PeerURLs = { cluster.PeerUrl(learner) } };
         await direct.CallAsync(GrpcPaths.MemberAdd, add);
-        learner.Start();
-        await learner.UntilReadyAsync();
+        await cluster.StartMembersAsync(learner);
         var lease = await direct.GrantAsync();
         var revision = await direct.PutAsync("key");
         await using var proxy = await RunningProxy.GrpcAsync($"{voter.Endpoint},{learner.Endpoint}");

@@ -15,9 +15,8 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
         await member.SucceedAsync("put", "cluster", "bad");
         var old = await Until.ArchivedAsync(member.Client);
         var url = "file://" + member.CopyArchive("continued");
-        var members = ServerProcess.Cluster(Checkout.Server, member.Folder.Combine("three"), 3, "http", _ =>
-            ["--archive-url", url]
-        );
+        using var cluster = await ProcessCluster.MakeAsync(new() { Flags = _ => ["--archive-url", url] });
+        var members = cluster.Members;
 
         var flags = await member.SucceedAsync([
             "archive",
@@ -28,7 +27,7 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
             .. ArchivingMember.RestoreFlags(members[0]),
         ]);
         flags.Should().MatchRegex($"^--history {old.History} --to-index [0-9]+ --bump-revision [0-9]+\n$");
-        foreach (var other in members[1..])
+        foreach (var other in members.Skip(1))
             (
                 await member.SucceedAsync([
                     "archive",
@@ -40,9 +39,8 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
             )
                 .Should()
                 .Be(flags);
-        var clients = (await Task.WhenAll(members.Select(member.StartAsync)))
-            .Select(started => started.Client)
-            .ToList();
+        await cluster.StartAllAsync();
+        var clients = members.Select(member.Connect).ToList();
 
         var answer = await clients[2].Kv.RangeAsync(new RangeRequest { Key = Ctl.GoText.ToBytes("cluster") });
         answer.Kvs.Single().Value.ToStringUtf8().Should().Be("good");

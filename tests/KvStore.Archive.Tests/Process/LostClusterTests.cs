@@ -42,11 +42,9 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
                 folder.Combine("key"),
             ];
             var lost = await RunUntilKilledAsync(
-                folder.Combine("members"),
                 archive,
                 puts: (2 * PutsPerSecond) + Random.Shared.Next(PutsPerSecond)
             );
-            Directory.Delete(folder.Combine("members"), recursive: true);
             await RestoreAndCompareAsync(folder, archive, lost);
             rate = Math.Min(rate, lost.Rate);
         }
@@ -57,58 +55,47 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
         );
     }
 
-    private static async Task<LostCluster> RunUntilKilledAsync(string folder, string[] archive, int puts)
+    private static async Task<LostCluster> RunUntilKilledAsync(string[] archive, int puts)
     {
-        var members = Array.ConvertAll(
-            ServerProcess.Cluster(Checkout.Server, folder, 3, "http", _ => ["--archive-url", .. archive]),
-            member => member.In(Minio.Variables)
+        using var cluster = await ProcessCluster.StartAsync(
+            new() { Flags = _ => ["--archive-url", .. archive], Environment = Minio.Variables }
         );
+        var members = cluster.Members;
         using var killed = new CancellationTokenSource();
-        try
-        {
-            Array.ForEach(members, static member => member.Start());
-            await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
-            await Until.TrueAsync("a base", () =>
-                Task.FromResult(
-                    members.Any(static member =>
-                        member.Process.Errors.Contains("wrote a base", StringComparison.Ordinal)
-                    )
-                )
-            );
-            using var client = new KvClient(
-                ArchivingMember.OptionsFor(members[0]) with
-                {
-                    Endpoints = [.. members.Select(static member => "http://" + member.Endpoint)],
-                }
-            );
-            var acknowledged = new ConcurrentDictionary<string, (long Revision, long At)>();
-            var started = Stopwatch.GetTimestamp();
-            var writers = Enumerable
-                .Range(0, Writers)
-                .Select(writer => WriteAsync(client, writer, started, acknowledged, killed.Token))
-                .ToList();
+        await Until.TrueAsync("a base", () =>
+            Task.FromResult(
+                members.Any(static member => member.Process.Errors.Contains("wrote a base", StringComparison.Ordinal))
+            )
+        );
+        using var client = new KvClient(
+            ArchivingMember.OptionsFor(members[0]) with
+            {
+                Endpoints = [.. members.Select(static member => "http://" + member.Endpoint)],
+            }
+        );
+        var acknowledged = new ConcurrentDictionary<string, (long Revision, long At)>();
+        var started = Stopwatch.GetTimestamp();
+        var writers = Enumerable
+            .Range(0, Writers)
+            .Select(writer => WriteAsync(client, writer, started, acknowledged, killed.Token))
+            .ToList();
 
-            await Until.TrueAsync("the first puts", () => Task.FromResult(acknowledged.Count >= puts));
-            var hash = await client.Maintenance.HashKvAsync(new HashKVRequest());
-            var hashed = Stopwatch.GetTimestamp();
-            await Until.TrueAsync("the hashed revision is promised", () =>
-                Task.FromResult(Stopwatch.GetElapsedTime(hashed) > _promise)
-            );
-            var killedAt = Stopwatch.GetTimestamp();
-            await Task.WhenAll(members.Select(static member => member.KillAsync()));
-            await killed.CancelAsync();
-            await Task.WhenAll(writers);
-            return new LostCluster(
-                acknowledged,
-                killedAt,
-                hash,
-                acknowledged.Count / Stopwatch.GetElapsedTime(started, killedAt).TotalSeconds
-            );
-        }
-        finally
-        {
-            Array.ForEach(members, static member => member.Dispose());
-        }
+        await Until.TrueAsync("the first puts", () => Task.FromResult(acknowledged.Count >= puts));
+        var hash = await client.Maintenance.HashKvAsync(new HashKVRequest());
+        var hashed = Stopwatch.GetTimestamp();
+        await Until.TrueAsync("the hashed revision is promised", () =>
+            Task.FromResult(Stopwatch.GetElapsedTime(hashed) > _promise)
+        );
+        var killedAt = Stopwatch.GetTimestamp();
+        await Task.WhenAll(members.Select(static member => member.KillAsync()));
+        await killed.CancelAsync();
+        await Task.WhenAll(writers);
+        return new LostCluster(
+            acknowledged,
+            killedAt,
+            hash,
+            acknowledged.Count / Stopwatch.GetElapsedTime(started, killedAt).TotalSeconds
+        );
     }
 
     /// <summary>Puts keys at a fixed average rate: after a delay, the writer catches up.</summary>

@@ -37,51 +37,47 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
 
     /// <summary>Each put's revision, with a timestamp taken between its response and the next put.</summary>
     private readonly List<(Revision Revision, DateTime Time)> _puts = [];
-    private ServerProcess[] _members = [];
 
     private string Url => "file://" + _folder.Combine("share/archive");
 
-    public void Dispose()
-    {
-        Array.ForEach(_members, static member => member.Dispose());
-        _folder.Dispose();
-    }
+    public void Dispose() => _folder.Dispose();
 
     [Fact]
     public async Task Outage_WithKills_LeavesNoGap_AndRevisionsAndTimesAreRestored()
     {
         Directory.CreateDirectory(_folder.Combine("share/archive"));
-        _members = ServerProcess.Cluster(Checkout.Server, _folder.Combine("members"), 3, "http", _ =>
-            ["--archive-url", Url, "--memory-bytes", "512MiB"]
+        using var cluster = await ProcessCluster.StartAsync(
+            new() { Flags = _ => ["--archive-url", Url, "--memory-bytes", "512MiB"] }
         );
-        await StartAsync(_members);
         using var client = new KvClient(
-            ArchivingMember.OptionsFor(_members[0]) with
+            ArchivingMember.OptionsFor(cluster.Members[0]) with
             {
-                Endpoints = [.. _members.Select(static member => "http://" + member.Endpoint)],
+                Endpoints = [.. cluster.Members.Select(static member => "http://" + member.Endpoint)],
             }
         );
-        await UntilArchivedAsync();
+        await UntilArchivedAsync(cluster);
 
         // Makes the archive unavailable by swapping its parent folder for a file.
         Directory.Move(_folder.Combine("share"), _folder.Combine("away"));
         await File.WriteAllTextAsync(_folder.Combine("share"), "");
         await WriteAsync(client, _seconds / 3);
-        var (leader, status) = await LeaderAsync();
+        var leader = await cluster.LeaderAsync();
+        using var atLeader = new KvClient(ArchivingMember.OptionsFor(leader));
+        var status = await atLeader.Maintenance.StatusAsync();
         output.WriteLine($"after a third of the outage: {status.Archive}");
         status.Archive.QueueBytes.Should().BeGreaterThan(_seconds / 6 * PutsPerSecond * ValueBytes);
         status.Archive.QueueSecondsLeft.Should().BePositive();
         await leader.KillAsync();
         await WriteAsync(client, _seconds / 6);
-        await StartAsync(leader);
+        await cluster.StartMembersAsync(leader);
         await WriteAsync(client, _seconds / 6);
-        await Task.WhenAll(_members.Select(static member => member.KillAsync()));
-        await StartAsync(_members);
+        await Task.WhenAll(cluster.Members.Select(static member => member.KillAsync()));
+        await cluster.StartAllAsync();
         await WriteAsync(client, _seconds / 3);
         File.Delete(_folder.Combine("share"));
         Directory.Move(_folder.Combine("away"), _folder.Combine("share"));
         var back = Stopwatch.StartNew();
-        var history = await UntilArchivedAsync();
+        var history = await UntilArchivedAsync(cluster);
         output.WriteLine($"{_puts.Count} puts were archived {back.Elapsed.TotalSeconds:F0} s after the store was back");
 
         using var reader = new ArchiveReader(
@@ -120,12 +116,6 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
         return numbers.Values;
     }
 
-    private static Task StartAsync(params ServerProcess[] members)
-    {
-        Array.ForEach(members, static member => member.Start());
-        return Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
-    }
-
     /// <summary>Sends puts one at a time, and retries each put until it is acknowledged.</summary>
     private async Task WriteAsync(KvClient client, int seconds)
     {
@@ -153,21 +143,9 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    private async Task<(ServerProcess Leader, StatusResponse Status)> LeaderAsync()
+    private static async Task<string> UntilArchivedAsync(ProcessCluster cluster)
     {
-        foreach (var member in _members)
-        {
-            using var client = new KvClient(ArchivingMember.OptionsFor(member));
-            if (await client.Maintenance.StatusAsync() is var status && status.Leader == status.Header.MemberId)
-                return (member, status);
-        }
-
-        throw new InvalidOperationException("no member leads");
-    }
-
-    private async Task<string> UntilArchivedAsync()
-    {
-        using var leader = new KvClient(ArchivingMember.OptionsFor((await LeaderAsync()).Leader));
+        using var leader = new KvClient(ArchivingMember.OptionsFor(await cluster.LeaderAsync()));
         return (await Until.ArchivedAsync(leader)).History;
     }
 }

@@ -105,17 +105,13 @@ public sealed class WaitingChangesTests : IAsyncDisposable
     {
         // Each member reaches the archive through its own symbolic link, which the test can remove.
         var archive = Directory.CreateDirectory(_member.Folder.Combine("archive")).FullName;
-        var count = 0;
-        var members = ServerProcess.Cluster(Checkout.Server, _member.Folder.Combine("members"), 2, "http", _ =>
-            ["--archive-url", "file://" + Directory.CreateSymbolicLink(Way(count++), archive).FullName]
-        );
-        var clients = (await Task.WhenAll(members.Select(_member.StartAsync)))
-            .Select(static started => started.Client)
-            .ToList();
+        using var cluster = await ProcessCluster.StartAsync(new() { Members = 2, Flags = FlagsOf });
+        var members = cluster.Members;
+        var client = _member.Connect(members[0]);
         await Until.TrueAsync("a base", async () =>
             (await _member.CtlAsync("archive", "get", _member.Url, "order")).ExitCode == 0
         );
-        foreach (var way in new[] { Way(0), Way(1) })
+        foreach (var way in new[] { Way("m1"), Way("m2") })
         {
             File.Delete(way);
             await File.WriteAllTextAsync(way, "", TestContext.Current.CancellationToken);
@@ -124,16 +120,19 @@ public sealed class WaitingChangesTests : IAsyncDisposable
         await _member.SucceedAsync("put", "order", "paid", "--endpoints", members[0].Endpoint);
         await _member.SucceedAsync("put", "order", "sent", "--endpoints", members[0].Endpoint);
         await members[0].TerminateAsync();
-        DeleteQueuedChanges(members[0].Arguments[members[0].Arguments.ToList().IndexOf("--data-dir") + 1]);
-        File.Delete(Way(0));
-        Directory.CreateSymbolicLink(Way(0), archive);
+        DeleteQueuedChanges(cluster.Folder("m1"));
+        File.Delete(Way("m1"));
+        Directory.CreateSymbolicLink(Way("m1"), archive);
         members[0].Start();
         await members[0].UntilReadyAsync();
-        await Until.ArchivedAsync(clients[0]);
+        await Until.ArchivedAsync(client);
 
         (await _member.SucceedAsync("archive", "get", _member.Url, "order", "--rev", "2")).Should().Be("order\npaid\n");
 
-        string Way(int member) => _member.Folder.Combine(FormattableString.Invariant($"way{member}"));
+        string Way(string name) => _member.Folder.Combine("way-" + name);
+
+        string[] FlagsOf(string name) =>
+            ["--archive-url", "file://" + Directory.CreateSymbolicLink(Way(name), archive).FullName];
     }
 
     private static void DeleteQueuedChanges(string data) =>

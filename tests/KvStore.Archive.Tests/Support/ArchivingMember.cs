@@ -40,11 +40,19 @@ public sealed class ArchivingMember : IAsyncLifetime
 
     public async Task<(ServerProcess Server, KvClient Client)> StartAsync(ServerProcess member)
     {
-        var client = new KvClient(OptionsFor(member));
-        _owned.AddRange([client, member]);
+        var client = Connect(member);
+        _owned.Add(member);
         member.Start();
         await member.UntilReadyAsync();
         return (member, client);
+    }
+
+    /// <summary>This fixture disposes the client.</summary>
+    public KvClient Connect(ServerProcess member)
+    {
+        var client = new KvClient(OptionsFor(member));
+        _owned.Add(client);
+        return client;
     }
 
     /// <summary>Returns the flags that a restore needs to create this member's data directory.</summary>

@@ -16,63 +16,44 @@ public sealed class FailoverTests
     [Fact]
     public async Task LeaderKilled_WritesGoOn_NoneTwice_NoEventLost_NoLeaseLost()
     {
-        using var folder = new TestFolder();
-        var cluster = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", _ =>
-            ["--heartbeat-interval", "50", "--election-timeout", "500"]
+        using var cluster = await ProcessCluster.StartAsync(
+            new() { Flags = static _ => ["--heartbeat-interval", "50", "--election-timeout", "500"] }
         );
-        try
-        {
-            foreach (var member in cluster)
-                member.Start();
-            foreach (var member in cluster)
-                await member.UntilReadyAsync();
-            using var client = new KvClient(
-                new KvClientOptions
-                {
-                    Endpoints = [.. cluster.Select(member => member.Endpoint)],
-                    CallTimeout = Timeouts.Usual,
-                }
-            );
-            await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(20), Limits.Patient());
-            await using var watch = await client.Watch.StartAsync(
-                KeyRange.Prefix("put/"),
-                cancellationToken: Limits.Patient()
-            );
-            var leader = await LeaderAsync(cluster);
-            var killed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            var begun = new CountdownEvent(Writers);
-            var writing = Task.WhenAll(
-                Enumerable.Range(0, Writers).Select(writer => WriteAsync(client, writer, begun, killed.Task))
-            );
-            await Task.Run(() => begun.Wait(Timeouts.Usual));
-            await leader.KillAsync();
-            killed.SetResult();
-            var outcomes = (await writing)
-                .SelectMany(each => each)
-                .ToDictionary(pair => pair.Key, pair => pair.Revision);
+        using var client = new KvClient(
+            new KvClientOptions { Endpoints = cluster.Endpoints, CallTimeout = Timeouts.Usual }
+        );
+        await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(20), Limits.Patient());
+        await using var watch = await client.Watch.StartAsync(
+            KeyRange.Prefix("put/"),
+            cancellationToken: Limits.Patient()
+        );
+        var leader = await cluster.LeaderAsync();
+        var killed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var begun = new CountdownEvent(Writers);
+        var writing = Task.WhenAll(
+            Enumerable.Range(0, Writers).Select(writer => WriteAsync(client, writer, begun, killed.Task))
+        );
+        await Task.Run(() => begun.Wait(Timeouts.Usual));
+        await leader.KillAsync();
+        killed.SetResult();
+        var outcomes = (await writing).SelectMany(each => each).ToDictionary(pair => pair.Key, pair => pair.Revision);
 
-            var held = new Dictionary<string, KvEntry>(StringComparer.Ordinal);
-            await foreach (
-                var entry in client.Kv.ReadAllAsync(KeyRange.Prefix("put/"), cancellationToken: Limits.Patient())
-            )
-                held.Add(entry.Key.ToString(), entry);
-            Assert.All(held.Values, entry => entry.Version.Should().Be(1));
-            Assert.All(outcomes.Where(outcome => outcome.Value is not null), outcome =>
-                held[outcome.Key].ModRevision.Value.Should().Be(outcome.Value)
-            );
-            Assert.All(held.Keys, key => outcomes.ContainsKey(key).Should().BeTrue());
+        var held = new Dictionary<string, KvEntry>(StringComparer.Ordinal);
+        await foreach (
+            var entry in client.Kv.ReadAllAsync(KeyRange.Prefix("put/"), cancellationToken: Limits.Patient())
+        )
+            held.Add(entry.Key.ToString(), entry);
+        Assert.All(held.Values, entry => entry.Version.Should().Be(1));
+        Assert.All(outcomes.Where(outcome => outcome.Value is not null), outcome =>
+            held[outcome.Key].ModRevision.Value.Should().Be(outcome.Value)
+        );
+        Assert.All(held.Keys, key => outcomes.ContainsKey(key).Should().BeTrue());
 
-            var seen = new List<string>();
-            while (seen.Count < held.Count)
-                seen.AddRange((await watch.ReadAsync(Limits.Patient())).Events.Select(change => change.Key.ToString()));
-            seen.Should().Equal(held.Values.OrderBy(entry => entry.ModRevision).Select(entry => entry.Key.ToString()));
-            session.Lost.IsCancellationRequested.Should().BeFalse();
-        }
-        finally
-        {
-            foreach (var member in cluster)
-                member.Dispose();
-        }
+        var seen = new List<string>();
+        while (seen.Count < held.Count)
+            seen.AddRange((await watch.ReadAsync(Limits.Patient())).Events.Select(change => change.Key.ToString()));
+        seen.Should().Equal(held.Values.OrderBy(entry => entry.ModRevision).Select(entry => entry.Key.ToString()));
+        session.Lost.IsCancellationRequested.Should().BeFalse();
     }
 
     /// <summary>
@@ -110,23 +91,5 @@ public sealed class FailoverTests
         }
 
         return outcomes;
-    }
-
-    private static async Task<ServerProcess> LeaderAsync(IEnumerable<ServerProcess> cluster)
-    {
-        ServerProcess? leader = null;
-        await Until.TrueAsync(async () =>
-        {
-            foreach (var member in cluster)
-            {
-                using var client = new KvClient(member.Endpoint);
-                var status = await client.Maintenance.StatusAsync(Limits.Patient());
-                if (status.Leader != 0 && status.Leader == status.Header.MemberId)
-                    leader = member;
-            }
-
-            return leader is not null;
-        });
-        return leader!;
     }
 }

@@ -1,5 +1,4 @@
 using KvStore.Grpc;
-using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 
@@ -32,46 +31,20 @@ public sealed class LateAuthTests
     [MemberData(nameof(Members.Both), MemberType = typeof(Members))]
     public async Task AuthIsEnabledLater_WithCertificatesToo_EveryKindOfCallLogsIn(string which)
     {
-        using var folder = new TestFolder();
-        var certificates = folder.Combine("certificates");
-        await TestCertificates.MakeAsync(certificates, "ca");
-        await TestCertificates.MakeAsync(certificates, "client", "client");
-        await TestCertificates.MakeAsync(certificates, "member", "m1", "127.0.0.1,localhost");
-        string File(string name) => Path.Combine(certificates, name);
-        using var server = ServerProcess.Cluster(
-            which == Members.Ours ? Checkout.Server : Checkout.Etcd,
-            folder.Path,
-            1,
-            "https",
-            _ =>
-                [
-                    "--cert-file",
-                    File("m1.crt"),
-                    "--key-file",
-                    File("m1.key"),
-                    "--client-cert-auth",
-                    "--trusted-ca-file",
-                    File("ca.crt"),
-                    "--peer-cert-file",
-                    File("m1.crt"),
-                    "--peer-key-file",
-                    File("m1.key"),
-                    "--peer-trusted-ca-file",
-                    File("ca.crt"),
-                ]
-        )[0];
-        server.Start();
-        await server.UntilReadyAsync();
+        using var cluster = await ProcessCluster.StartAsync(
+            new()
+            {
+                Members = 1,
+                Program = Members.ProgramOf(which),
+                HasTls = true,
+            }
+        );
+        var server = cluster.Members[0];
         await EveryKindOfCallLogsInAsync(
             new KvClientOptions
             {
                 Endpoints = ["https://" + server.Endpoint],
-                Tls = new TlsClientOptions
-                {
-                    CaFile = File("ca.crt"),
-                    CertificateFile = File("client.crt"),
-                    KeyFile = File("client.key"),
-                },
+                Tls = cluster.ClientTls(),
                 CallTimeout = Timeouts.Usual,
             }
         );

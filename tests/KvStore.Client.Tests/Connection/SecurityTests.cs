@@ -194,21 +194,23 @@ public sealed class SecurityTests
             "--client-cert-auth",
             "--trusted-ca-file",
             File("ca.crt"),
+            "--peer-cert-file",
+            File("m1.crt"),
+            "--peer-key-file",
+            File("m1.key"),
+            "--peer-client-cert-auth",
+            "--peer-trusted-ca-file",
+            File("ca.crt"),
         ];
-        using var server = ServerProcess.Cluster(Checkout.Server, folder.Path, 1, "https", _ =>
-            [
-                .. flags,
-                "--peer-cert-file",
-                File("m1.crt"),
-                "--peer-key-file",
-                File("m1.key"),
-                "--peer-client-cert-auth",
-                "--peer-trusted-ca-file",
-                File("ca.crt"),
-            ]
-        )[0];
-        server.Start();
-        await server.UntilReadyAsync();
+        using var cluster = await ProcessCluster.StartAsync(
+            new()
+            {
+                Members = 1,
+                HasHttpsUrls = true,
+                Flags = _ => flags,
+            }
+        );
+        var server = cluster.Members[0];
         var tls = new TlsClientOptions
         {
             CaFile = File("ca.crt"),

@@ -50,5 +50,5 @@ public sealed class Members : IAsyncLifetime
         return ValueTask.CompletedTask;
     }
 
-    private static string ProgramOf(string which) => which == Ours ? Checkout.Server : Checkout.Etcd;
+    public static string ProgramOf(string which) => which == Ours ? Checkout.Server : Checkout.Etcd;
 }

@@ -11,34 +11,9 @@ public sealed class CertificateFlagsTests
     [Fact]
     public async Task Certificates_AreShownAndVerified()
     {
-        using var folder = new TestFolder();
-        string File(string name) => Path.Combine(folder.Combine("certs"), name);
-        foreach (var words in new[] { new[] { "ca" }, ["client", "client"], ["member", "m1", "127.0.0.1,localhost"] })
-            await TestCertificates.MakeAsync(folder.Combine("certs"), words);
-        string[] flags =
-        [
-            "--cert-file",
-            File("m1.crt"),
-            "--key-file",
-            File("m1.key"),
-            "--client-cert-auth",
-            "--trusted-ca-file",
-            File("ca.crt"),
-        ];
-        using var server = ServerProcess.Cluster(Checkout.Server, folder.Path, 1, "https", _ =>
-            [
-                .. flags,
-                "--peer-cert-file",
-                File("m1.crt"),
-                "--peer-key-file",
-                File("m1.key"),
-                "--peer-client-cert-auth",
-                "--peer-trusted-ca-file",
-                File("ca.crt"),
-            ]
-        )[0];
-        server.Start();
-        await server.UntilReadyAsync();
+        using var cluster = await ProcessCluster.StartWithTlsAsync(members: 1);
+        var server = cluster.Members[0];
+        string File(string name) => Path.Combine(cluster.Certificates, name);
 
         string[] own = ["--cert", File("client.crt"), "--key", File("client.key")];
         (await PutAsync([.. own, "--cacert", File("ca.crt")])).Should().Be((0, "OK\n"));

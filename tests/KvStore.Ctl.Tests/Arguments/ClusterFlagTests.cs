@@ -9,29 +9,17 @@ public sealed class ClusterFlagTests
     [Fact]
     public async Task Cluster_MeansEveryMemberOfTheList()
     {
-        using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", _ => []);
-        try
-        {
-            foreach (var member in members)
-                member.Start();
-            foreach (var member in members)
-                await member.UntilReadyAsync();
-            var urls = members.Select(member => "http://" + member.Endpoint).Order(StringComparer.Ordinal).ToArray();
-            (await LinesAsync(": ", "endpoint", "health", "--cluster"))
-                .Should()
-                .Equal(urls.Select(url => url + " is healthy"));
-            (await LinesAsync(", ", "endpoint", "status", "--cluster")).Should().Equal(urls);
-            (await LinesAsync(", ", "endpoint", "hashkv", "--cluster")).Should().Equal(urls);
-            (await LinesAsync(". ", "defrag", "--cluster"))
-                .Should()
-                .Equal(urls.Select(url => $"Finished defragmenting etcd member[{url}]"));
-        }
-        finally
-        {
-            foreach (var member in members)
-                member.Dispose();
-        }
+        using var cluster = await ProcessCluster.StartAsync(new());
+        var members = cluster.Members;
+        var urls = members.Select(member => "http://" + member.Endpoint).Order(StringComparer.Ordinal).ToArray();
+        (await LinesAsync(": ", "endpoint", "health", "--cluster"))
+            .Should()
+            .Equal(urls.Select(url => url + " is healthy"));
+        (await LinesAsync(", ", "endpoint", "status", "--cluster")).Should().Equal(urls);
+        (await LinesAsync(", ", "endpoint", "hashkv", "--cluster")).Should().Equal(urls);
+        (await LinesAsync(". ", "defrag", "--cluster"))
+            .Should()
+            .Equal(urls.Select(url => $"Finished defragmenting etcd member[{url}]"));
 
         // Returns the text before the separator in each line.
         async Task<IEnumerable<string>> LinesAsync(string separator, params string[] words)

@@ -16,31 +16,27 @@ public sealed class CatchingUpTests : IDisposable
     private const string Ignored = $"{Open},{Slow}";
     private const string Figures = @"snapshot [0-9.]+ [kM]B of about 20\.\d MB at [0-9.]+ [kM]B/s; \d+ entries behind";
 
-    private readonly TestFolder _folder = new();
     private readonly CancellationTokenSource _patience = new(TimeSpan.FromMinutes(5));
 
-    public void Dispose()
-    {
-        _patience.Dispose();
-        _folder.Dispose();
-    }
+    public void Dispose() => _patience.Dispose();
 
     [Fact]
     public async Task Replacement_OverALinkThatIsSlowAndBreaks_IsShownEverywhere_AndEndsAfterOneSnapshot()
     {
-        var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ =>
-            ["--snapshot-count=5", "--snapshot-catchup-entries=2"]
+        using var cluster = await ProcessCluster.StartAsync(
+            new()
+            {
+                Members = 1,
+                HasLinks = true,
+                Flags = static _ => ["--snapshot-count=5", "--snapshot-catchup-entries=2"],
+            }
         );
-        await using var link = new FaultyLink(plain[1].PeerPort);
-        await using var back = new FaultyLink(plain[0].PeerPort);
-        var endpoint = plain[0].Endpoint;
-        var initial = $"--initial-cluster=m1=http://{back.Endpoint}";
-        var url = $"http://{link.Endpoint}";
-        using var leader = plain[0].With(initial, $"--initial-advertise-peer-urls=http://{back.Endpoint}");
-        using var joiner = plain[1]
-            .With($"{initial},m2={url}", $"--initial-advertise-peer-urls={url}", "--initial-cluster-state=existing");
-        leader.Start();
-        await leader.UntilReadyAsync();
+        var leader = cluster.Members[0];
+        var joiner = await cluster.MakeJoinerAsync();
+        var link = cluster.LinkOf(joiner);
+        var back = cluster.LinkOf(leader);
+        var endpoint = leader.Endpoint;
+        var url = cluster.PeerUrl(joiner);
         using var client = ClientOf(leader);
         for (var i = 0; i < 40; i++)
             await client.Kv.PutAsync(

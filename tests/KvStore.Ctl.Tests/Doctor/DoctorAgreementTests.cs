@@ -16,11 +16,13 @@ public sealed class DoctorAgreementTests : IDisposable
     private const string Usual = $"{Open},{Slow}";
 
     private readonly TestFolder _folder = new();
-    private readonly List<ServerProcess> _members = [];
+    private ProcessCluster? _cluster;
+
+    private ProcessCluster Cluster => _cluster ?? throw new InvalidOperationException("the test has made no cluster");
 
     public void Dispose()
     {
-        _members.ForEach(static member => member.Dispose());
+        _cluster?.Dispose();
         _folder.Dispose();
     }
 
@@ -29,7 +31,7 @@ public sealed class DoctorAgreementTests : IDisposable
     [InlineData(true)]
     public async Task Member_ForcedIntoItsOwnCluster_IsASplit_AndThenReplacedAsAdvised(bool isEtcd)
     {
-        var members = await StartAsync(Cluster(isEtcd));
+        var members = await StartAsync(await MakeAsync(isEtcd));
         await members[0].TerminateAsync();
         var forced = (
             await StartAsync(
@@ -184,7 +186,7 @@ public sealed class DoctorAgreementTests : IDisposable
     [Fact]
     public async Task LargeStore_IsHashedOnlyOnRequest()
     {
-        var members = await StartAsync(ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ => []));
+        var members = await StartAsync(await MakeAsync(new ProcessClusterOptions { Members = 2 }));
         using var client = ClientOf(members[0]);
         for (var bytes = 0; bytes <= CrossExamination.HashBytesMax; bytes += 1_000_000)
             await client.Kv.PutAsync($"key{bytes}", new string('v', 1_000_000));
@@ -205,8 +207,9 @@ public sealed class DoctorAgreementTests : IDisposable
     {
         using var silent = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
         silent.Start();
+        var plain = await MakeAsync(isEtcd);
         var members = await StartAsync([
-            .. Cluster(isEtcd).Select(member => member.With($"--advertise-client-urls=http://{silent.LocalEndpoint}")),
+            .. plain.Select(member => member.With($"--advertise-client-urls=http://{silent.LocalEndpoint}")),
         ]);
 
         var seen = await Task.WhenAll(
@@ -230,7 +233,9 @@ public sealed class DoctorAgreementTests : IDisposable
     public async Task SoundMember_BehindAGrpcProxy_IsNotCritical(bool isEtcd)
     {
         var (program, address) = (isEtcd ? Checkout.Etcd : Checkout.Server, $"127.0.0.1:{FreePorts.Take(1)[0]}");
-        var member = (await StartAsync(ServerProcess.OneMember(program, _folder.Combine("data"))))[0];
+        using var member = ServerProcess.OneMember(program, _folder.Combine("data"));
+        member.Start();
+        await member.UntilReadyAsync();
         using var proxy = ChildProcess.Start(
             program,
             [
@@ -264,8 +269,9 @@ public sealed class DoctorAgreementTests : IDisposable
         await File.WriteAllTextAsync(_folder.Combine("odd"), new string('o', 40));
         ServerProcess With(ServerProcess member, string key) =>
             member.With("--bcrypt-cost=4", $"--auth-token=jwt,priv-key={_folder.Combine(key)},sign-method=HS256");
+        var plain = await MakeAsync(isEtcd);
         var members = await StartAsync([
-            .. Cluster(isEtcd).Select(member => With(member, member.Name == "m3" ? "odd" : "usual")),
+            .. plain.Select(member => With(member, member.Name == "m3" ? "odd" : "usual")),
         ]);
         foreach (var words in new[] { "user add root:secret", "user grant-role root root", "auth enable" })
             (await new CtlRun().RunAtAsync(members[0].Endpoint, words.Split(' '))).Should().Be(0);
@@ -286,7 +292,7 @@ public sealed class DoctorAgreementTests : IDisposable
     [Fact]
     public async Task Followers_WithoutALink_AreFound_AndSoIsALeadershipThatMovesOften()
     {
-        var members = await StartAsync(Cluster(isEtcd: false));
+        var members = await StartAsync(await MakeAsync(isEtcd: false));
         var all = string.Join(',', members.Select(static member => member.Endpoint));
         using var client = ClientOf(members[0]);
         var ids = (await client.Cluster.ListAsync(new()))
@@ -307,11 +313,11 @@ public sealed class DoctorAgreementTests : IDisposable
             .TextOf("PeersDisconnected")
             .Should()
             .Be("m2: has no connection to m3, although both run.");
-        await _members[^1].TerminateAsync();
+        await Cluster.Members[2].TerminateAsync();
         await StartAsync(members[2].With());
         await UntilAsync([], all, Usual + ",PeerUrlUnreachable");
 
-        await Task.WhenAll(_members.Select(static member => member.KillAsync()));
+        await Task.WhenAll(Cluster.Members.Select(static member => member.KillAsync()));
         await StartAsync([.. members.Select(static member => member.With("--election-timeout=3000"))]);
         await UntilAsync([], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
     }
@@ -328,13 +334,11 @@ public sealed class DoctorAgreementTests : IDisposable
             (await ChildProcess.RunAsync("unshare", ["-rm", "sh", "-c", Mounted, disk, "true"])).ExitCode != 0,
             "this user cannot make a namespace"
         );
-        var member = (
-            await StartAsync(
-                ServerProcess
-                    .OneMember("unshare", disk + "/data")
-                    .Behind("-rm", "sh", "-c", Mounted, disk, Checkout.Server)
-            )
-        )[0];
+        using var member = ServerProcess
+            .OneMember("unshare", disk + "/data")
+            .Behind("-rm", "sh", "-c", Mounted, disk, Checkout.Server);
+        member.Start();
+        await member.UntilReadyAsync();
         const string Ignored = $"{Open},LogSyncSlow,StoreWriteSlow";
         await UntilAsync([], member.Endpoint, Ignored);
 
@@ -355,8 +359,8 @@ public sealed class DoctorAgreementTests : IDisposable
         await UntilAsync([], member.Endpoint, Ignored);
     }
 
-    private ServerProcess[] Cluster(bool isEtcd) =>
-        ServerProcess.Cluster(isEtcd ? Checkout.Etcd : Checkout.Server, _folder.Path, 3, "http", static _ => []);
+    private Task<ServerProcess[]> MakeAsync(bool isEtcd) =>
+        MakeAsync(new ProcessClusterOptions { Program = isEtcd ? Checkout.Etcd : Checkout.Server });
 
     /// <summary>
     /// Restores and starts three members. The third member's snapshot has a different value, and lacks the last
@@ -364,12 +368,9 @@ public sealed class DoctorAgreementTests : IDisposable
     /// </summary>
     private async Task<ServerProcess[]> RestoreAsync(bool isEtcd, int missingPuts, bool isOddCompacted = false)
     {
-        var (members, sound, odd) = (
-            Cluster(isEtcd),
-            await SnapshotAsync("sound", missingPuts),
-            await SnapshotAsync("odd", 0, isOddCompacted)
-        );
-        static string Peer(ServerProcess member) => $"http://127.0.0.1:{member.PeerPort}";
+        var members = await MakeAsync(isEtcd);
+        var sound = await SnapshotAsync("sound", missingPuts);
+        var odd = await SnapshotAsync("odd", 0, isOddCompacted);
         foreach (var member in members)
         {
             var restored = await ChildProcess.RunAsync(
@@ -379,13 +380,13 @@ public sealed class DoctorAgreementTests : IDisposable
                     "restore",
                     member.Name == "m3" ? odd : sound,
                     "--data-dir",
-                    _folder.Combine(member.Name),
+                    Cluster.Folder(member.Name),
                     "--name",
                     member.Name,
                     "--initial-cluster",
-                    string.Join(',', members.Select(static other => $"{other.Name}={Peer(other)}")),
+                    Cluster.InitialCluster(members),
                     "--initial-advertise-peer-urls",
-                    Peer(member),
+                    Cluster.PeerUrl(member),
                 ]
             );
             restored.ExitCode.Should().Be(0, restored.Errors);
@@ -423,11 +424,11 @@ public sealed class DoctorAgreementTests : IDisposable
         await StartAsync(member.With([$"--data-dir={_folder.Combine("empty")}", .. settings]));
     }
 
-    private async Task<ServerProcess[]> StartAsync(params ServerProcess[] members)
+    private async Task<ServerProcess[]> MakeAsync(ProcessClusterOptions options)
     {
-        _members.AddRange(members);
-        Array.ForEach(members, static member => member.Start());
-        await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
-        return members;
+        _cluster = await ProcessCluster.MakeAsync(options);
+        return [.. _cluster.Members];
     }
+
+    private Task<ServerProcess[]> StartAsync(params ServerProcess[] members) => Cluster.StartMembersAsync(members);
 }

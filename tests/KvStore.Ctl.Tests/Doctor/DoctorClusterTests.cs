@@ -12,11 +12,13 @@ namespace KvStore.Ctl.Tests;
 public sealed class DoctorClusterTests : IDisposable
 {
     private readonly TestFolder _folder = new();
-    private readonly List<ServerProcess> _members = [];
+    private ProcessCluster? _cluster;
+
+    private ProcessCluster Cluster => _cluster ?? throw new InvalidOperationException("the test has made no cluster");
 
     public void Dispose()
     {
-        _members.ForEach(static member => member.Dispose());
+        _cluster?.Dispose();
         _folder.Dispose();
     }
 
@@ -84,8 +86,7 @@ public sealed class DoctorClusterTests : IDisposable
                 "--peer-key-file",
                 key
             );
-        _members.Add(stranger);
-        stranger.Start();
+        Cluster.Own(stranger).Start();
 
         using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(2));
         Consultation found;
@@ -176,7 +177,7 @@ public sealed class DoctorClusterTests : IDisposable
     [Fact]
     public async Task TwoMembers_WithASlowLinkAndAWrongUrl_AreFound()
     {
-        var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ => []);
+        var plain = await MakeAsync(new() { Members = 2 });
         await using var link = new FaultyLink(plain[1].PeerPort);
         link.Set(LinkFault.Delays);
         var initial = $"--initial-cluster=m1=http://127.0.0.1:{plain[0].PeerPort},m2=http://{link.Endpoint}";
@@ -246,28 +247,22 @@ public sealed class DoctorClusterTests : IDisposable
     public async Task FrozenLinks_LeaveALearnerBehind_AndAVoterWithoutReads()
     {
         const string Ignored = $"{Open},{Slow}";
-        var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ =>
-            ["--election-timeout=50000"]
+        _cluster = await ProcessCluster.StartAsync(
+            new()
+            {
+                Members = 1,
+                HasLinks = true,
+                Flags = static _ => ["--election-timeout=50000"],
+            }
         );
-        await using FaultyLink first = new(plain[0].PeerPort),
-            second = new(plain[1].PeerPort);
-        void Set(LinkFault fault) => Array.ForEach([first, second], link => link.Set(fault));
-        var endpoint = plain[0].Endpoint;
-        var initial = $"--initial-cluster=m1=http://{first.Endpoint}";
-        await StartAsync(plain[0].With(initial, $"--initial-advertise-peer-urls=http://{first.Endpoint}"));
-        using var client = ClientOf(plain[0]);
-        await SucceedAsync(endpoint, "member", "add", "m2", "--learner", $"--peer-urls=http://{second.Endpoint}");
-        await StartAsync(
-            plain[1]
-                .With(
-                    $"{initial},m2=http://{second.Endpoint}",
-                    $"--initial-advertise-peer-urls=http://{second.Endpoint}",
-                    "--initial-cluster-state=existing"
-                )
-        );
+        var endpoint = Cluster.Members[0].Endpoint;
+        using var client = ClientOf(Cluster.Members[0]);
+        var joiner = await Cluster.MakeJoinerAsync();
+        await SucceedAsync(endpoint, "member", "add", "m2", "--learner", $"--peer-urls={Cluster.PeerUrl(joiner)}");
+        await StartAsync(joiner);
         await UntilAsync([], endpoint, Ignored);
 
-        Set(LinkFault.Freezes);
+        Cluster.SetLinks(LinkFault.Freezes);
         // Send a hundred puts at a time, because a member on a busy machine may refuse a part of a larger burst.
         foreach (var numbers in Enumerable.Range(0, 1100).Chunk(100))
             await Task.WhenAll(numbers.Select(n => client.Kv.PutAsync($"key{n}", "")));
@@ -276,7 +271,7 @@ public sealed class DoctorClusterTests : IDisposable
             .TextOf("MemberBehind")
             .Should()
             .MatchRegex(@"^m2 \(learner\): 1,10\d committed entries are not applied yet\.$");
-        Set(LinkFault.None);
+        Cluster.SetLinks(LinkFault.None);
         await UntilAsync([], endpoint, Ignored);
 
         var learner = (await client.Cluster.ListAsync(new())).Members.Single(static member => member.IsLearner);
@@ -287,11 +282,11 @@ public sealed class DoctorClusterTests : IDisposable
             TimeSpan.FromMinutes(2),
             interval: TimeSpan.FromMilliseconds(200)
         );
-        await UntilAsync(["EvenVoters"], $"{plain[1].Endpoint},{endpoint}", Ignored);
-        Set(LinkFault.Freezes);
+        await UntilAsync(["EvenVoters"], $"{joiner.Endpoint},{endpoint}", Ignored);
+        Cluster.SetLinks(LinkFault.Freezes);
         var sick = await UntilAsync(["MemberSick", "EvenVoters"], endpoint, Ignored, "--command-timeout=2s");
         sick.TextOf("MemberSick").Should().MatchRegex(@"^m1.*: a linearizable read failed \(.+\)\.$");
-        Set(LinkFault.None);
+        Cluster.SetLinks(LinkFault.None);
         await UntilAsync(["EvenVoters"], endpoint, Ignored);
     }
 
@@ -309,7 +304,7 @@ public sealed class DoctorClusterTests : IDisposable
             ? (await ChildProcess.RunAsync(program, ["--version"])).Output.Split('\n')[0].Split(' ')[^1]
             : ReleaseTests.Release;
         var other = release[..^1] + (release[^1] == '1' ? '2' : '1');
-        var members = ServerProcess.Cluster(program, _folder.Path, 2, "http", static _ => []);
+        var members = await MakeAsync(new() { Members = 2, Program = program });
         await StartAsync(
             members[0],
             new(
@@ -327,7 +322,7 @@ public sealed class DoctorClusterTests : IDisposable
             .Should()
             .Be($"The members run different releases: {name} {release} on m1; {name} {other} on m2.");
 
-        await _members[1].TerminateAsync();
+        await Cluster.Members[1].TerminateAsync();
         await StartAsync(members[1]);
         await UntilAsync(["EvenVoters"], members[0].Endpoint, $"{Open},{Slow}");
     }
@@ -339,7 +334,7 @@ public sealed class DoctorClusterTests : IDisposable
     [Fact]
     public async Task Founder_ThatHasNotStarted_AndIsLaterFoundedAlone_IsFound()
     {
-        var members = ServerProcess.Cluster(Checkout.Etcd, _folder.Path, 3, "http", static _ => []);
+        var members = await MakeAsync(new() { Program = Checkout.Etcd });
         await StartAsync(members[..2]);
         var early = await UntilAsync(["QuorumAtRisk", "MemberNotStarted"], members[0].Endpoint, $"{Open},{Slow}");
         early
@@ -364,7 +359,7 @@ public sealed class DoctorClusterTests : IDisposable
             .Be($"m3: a server of another cluster answers at http://{members[2].Endpoint}.");
         found.AdviceOf("ForeignMember").Should().Contain("keep a copy of its data");
 
-        await _members[^1].KillAsync();
+        await Cluster.Members[2].KillAsync();
         await found.FollowAsync("ForeignMember", members[0].Endpoint, "member");
         await StartAsync(members[2].With($"--data-dir={_folder.Combine("empty")}", "--initial-cluster-state=existing"));
         await UntilAsync([], members[0].Endpoint, $"{Open},{Slow}");
@@ -411,31 +406,37 @@ public sealed class DoctorClusterTests : IDisposable
         made.ExitCode.Should().Be(0, made.Errors);
         var certificate = _folder.Combine("member.crt");
         var key = _folder.Combine("member.key");
-        return await StartAsync(
-            ServerProcess.Cluster(program, _folder.Path, 3, "https", _ =>
-                [
-                    "--cert-file",
-                    certificate,
-                    "--key-file",
-                    key,
-                    "--peer-cert-file",
-                    certificate,
-                    "--peer-key-file",
-                    key,
-                    "--peer-trusted-ca-file",
-                    _folder.Combine("ca.crt"),
-                    "--bcrypt-cost=4",
-                    .. flags,
-                ]
-            )
+        string[] all =
+        [
+            "--cert-file",
+            certificate,
+            "--key-file",
+            key,
+            "--peer-cert-file",
+            certificate,
+            "--peer-key-file",
+            key,
+            "--peer-trusted-ca-file",
+            _folder.Combine("ca.crt"),
+            "--bcrypt-cost=4",
+            .. flags,
+        ];
+        var members = await MakeAsync(
+            new()
+            {
+                Program = program,
+                HasHttpsUrls = true,
+                Flags = _ => all,
+            }
         );
+        return await StartAsync(members);
     }
 
-    private async Task<ServerProcess[]> StartAsync(params ServerProcess[] members)
+    private async Task<ServerProcess[]> MakeAsync(ProcessClusterOptions options)
     {
-        _members.AddRange(members);
-        Array.ForEach(members, static member => member.Start());
-        await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
-        return members;
+        _cluster = await ProcessCluster.MakeAsync(options);
+        return [.. _cluster.Members];
     }
+
+    private Task<ServerProcess[]> StartAsync(params ServerProcess[] members) => Cluster.StartMembersAsync(members);
 }

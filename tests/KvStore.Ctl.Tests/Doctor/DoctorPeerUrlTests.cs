@@ -11,12 +11,10 @@ public sealed class DoctorPeerUrlTests
     [Fact]
     public async Task PeerPort_ThatIsClosed_IsNamedUntilItOpens()
     {
-        using var folder = new TestFolder();
-        var plain = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", static _ => []);
-        await using var link = new FaultyLink(plain[1].PeerPort);
-        var initial = $"--initial-cluster=m1=http://127.0.0.1:{plain[0].PeerPort},m2=http://{link.Endpoint}";
-        using var open = plain[0].With(initial);
-        using var closed = plain[1].With(initial, $"--initial-advertise-peer-urls=http://{link.Endpoint}");
+        using var cluster = await ProcessCluster.MakeAsync(new() { Members = 2, HasLinks = true });
+        var open = cluster.Members[0];
+        var closed = cluster.Members[1];
+        var link = cluster.LinkOf(closed);
         link.Set(LinkFault.Resets);
         open.Start();
         closed.Start();

@@ -14,12 +14,12 @@ public sealed class TopCommandTests(OneMember member)
     [Fact]
     public async Task Members_ThatAlsoAdvertiseASharedUrl_AreEachAskedAtTheirOwn()
     {
-        using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
+        using var cluster = await ProcessCluster.MakeAsync(new() { Members = 2 });
+        var members = cluster.Members;
         // The first member's URL stands in for the load balancer's. Both members advertise it as their first client
         // URL.
         var shared = $"http://{members[0].Endpoint}";
-        using var first = members[0];
+        var first = members[0];
         using var second = members[1]
             .With("--advertise-client-urls", $"{shared},http://localhost:{members[1].ClientPort}");
         first.Start();
@@ -41,17 +41,11 @@ public sealed class TopCommandTests(OneMember member)
     [Fact]
     public async Task Cluster_GivenOneEndpoint_IsSummed_AndAMemberThatIsDownIsNamed()
     {
-        using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
-        using ServerProcess first = members[0],
-            second = members[1];
-        first.Start();
-        second.Start();
-        foreach (var each in members)
-        {
-            await each.UntilReadyAsync();
+        using var cluster = await ProcessCluster.StartAsync(new() { Members = 2 });
+        var first = cluster.Members[0];
+        var second = cluster.Members[1];
+        foreach (var each in cluster.Members)
             await RunAsync(each.Endpoint, "get", "/a/k", "--consistency=s");
-        }
 
         string[] top = ["top", "/a", "-w", "json", "--window=5m", "--interval=0"];
         JsonNode? report = null;
@@ -77,15 +71,13 @@ public sealed class TopCommandTests(OneMember member)
     [Fact]
     public async Task Member_ThatAdvertisesClearText_IsNotCalled_IfAllEndpointsUseTls()
     {
-        using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
-        var secure = "https://" + members[0].Endpoint;
-        using ServerProcess first = members[0]
-                .With("--auto-tls", "--listen-client-urls", secure, "--advertise-client-urls", secure),
-            second = members[1];
-        first.Start();
-        second.Start();
-        await Task.WhenAll(first.UntilReadyAsync(), second.UntilReadyAsync());
+        using var cluster = await ProcessCluster.MakeAsync(new() { Members = 2 });
+        var secure = "https://" + cluster.Members[0].Endpoint;
+        var first = cluster
+            .Members[0]
+            .With("--auto-tls", "--listen-client-urls", secure, "--advertise-client-urls", secure);
+        var second = cluster.Members[1];
+        await cluster.StartMembersAsync(first, second);
 
         string[] top = ["--insecure-skip-tls-verify", "top", "-w", "json", "--interval=0"];
         var run = new CtlRun();

@@ -1,6 +1,5 @@
 using System.Globalization;
 using KvStore.Client;
-using KvStore.Grpc.Client;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
@@ -162,42 +161,13 @@ public sealed class MirrorTests
         using var folder = new TestFolder();
         using var sourceServer = await StartAsync("etcd", folder.Combine("source"));
         using var source = new KvClient(sourceServer.Endpoint);
-        string File(string name) => Path.Combine(folder.Combine("certs"), name);
-        foreach (var words in new[] { new[] { "ca" }, ["client", "client"], ["member", "m1", "127.0.0.1,localhost"] })
-            await TestCertificates.MakeAsync(folder.Combine("certs"), words);
-        string[] flags =
-        [
-            "--cert-file",
-            File("m1.crt"),
-            "--key-file",
-            File("m1.key"),
-            "--client-cert-auth",
-            "--trusted-ca-file",
-            File("ca.crt"),
-        ];
-        using var destinationServer = ServerProcess.Cluster(Checkout.Server, folder.Path, 1, "https", _ =>
-            [
-                .. flags,
-                "--peer-cert-file",
-                File("m1.crt"),
-                "--peer-key-file",
-                File("m1.key"),
-                "--peer-client-cert-auth",
-                "--peer-trusted-ca-file",
-                File("ca.crt"),
-            ]
-        )[0];
-        destinationServer.Start();
-        await destinationServer.UntilReadyAsync();
+        using var cluster = await ProcessCluster.StartWithTlsAsync(members: 1);
+        var destinationServer = cluster.Members[0];
+        string File(string name) => Path.Combine(cluster.Certificates, name);
         var options = new KvClientOptions
         {
             Endpoints = ["https://" + destinationServer.Endpoint],
-            Tls = new TlsClientOptions
-            {
-                CaFile = File("ca.crt"),
-                CertificateFile = File("client.crt"),
-                KeyFile = File("client.key"),
-            },
+            Tls = cluster.ClientTls(),
             User = "root",
             Password = "secret",
         };

@@ -14,30 +14,24 @@ namespace KvStore.Interop.Tests;
 public sealed class CorruptMemberTests : IDisposable
 {
     private readonly TestFolder _folder = new();
-    private ServerProcess[] _members = [];
 
-    public void Dispose()
-    {
-        foreach (var member in _members)
-            member.Dispose();
-        _folder.Dispose();
-    }
+    public void Dispose() => _folder.Dispose();
 
     [Fact]
     public async Task MemberThatDiffers_IsFoundByThePeriodicCheck()
     {
-        await RestoreAsync("--corrupt-check-time", "300ms");
+        using var cluster = await ProcessCluster.MakeAsync(
+            new() { Flags = static _ => ["--corrupt-check-time", "300ms"] }
+        );
+        var members = cluster.Members;
+        await RestoreAsync(cluster);
         // Start the two healthy members first. If the corruption check compared only one of them with the corrupt m3,
         // neither hash would have a majority, and the alarm would name no member.
-        _members[0].Start();
-        _members[1].Start();
-        await _members[0].UntilReadyAsync();
-        await _members[1].UntilReadyAsync();
-        _members[2].Start();
-        await _members[2].UntilReadyAsync();
-        using var client = Client(_members[0]);
-        var members = await client.Cluster.ListAsync(new MemberListRequest { Linearizable = true });
-        var corrupt = members.Members.Single(member => member.Name == "m3").ID;
+        await cluster.StartMembersAsync(members[0], members[1]);
+        await cluster.StartMembersAsync(members[2]);
+        using var client = Client(members[0]);
+        var listed = await client.Cluster.ListAsync(new MemberListRequest { Linearizable = true });
+        var corrupt = listed.Members.Single(member => member.Name == "m3").ID;
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
         var alarms = await Until.ResultAsync(
             async () => await client.Maintenance.AlarmsAsync(limit.Token),
@@ -51,11 +45,11 @@ public sealed class CorruptMemberTests : IDisposable
             await Awaiting(() => client.Kv.PutAsync(Put("k", "v"))).Should().ThrowExactlyAsync<Grpc.GrpcException>()
         ).Which;
         refused.Message.Should().Be("etcdserver: corrupt cluster");
-        (await _members[0].IsHealthyAsync()).Should().BeFalse();
+        (await members[0].IsHealthyAsync()).Should().BeFalse();
         // kvctl lists the alarm in etcdctl's format.
         var list = await Kvctl.Plain.RunAsync(
             "--endpoints",
-            _members[0].Endpoint,
+            members[0].Endpoint,
             "--dial-timeout=1m",
             "--command-timeout=1m",
             "alarm",
@@ -67,44 +61,42 @@ public sealed class CorruptMemberTests : IDisposable
     [Fact]
     public async Task MemberThatDiffers_DoesNotServe()
     {
-        await RestoreAsync("--experimental-initial-corrupt-check=true");
-        _members[0].Start();
-        _members[1].Start();
-        await _members[0].UntilReadyAsync();
-        await _members[1].UntilReadyAsync();
-        _members[2].Start();
-        await _members[2].Process.WaitForExitAsync(TimeSpan.FromSeconds(30));
-        _members[2].Process.ExitCode.Should().Be(1);
-        _members[2]
+        using var cluster = await ProcessCluster.MakeAsync(
+            new() { Flags = static _ => ["--experimental-initial-corrupt-check=true"] }
+        );
+        var members = cluster.Members;
+        await RestoreAsync(cluster);
+        await cluster.StartMembersAsync(members[0], members[1]);
+        members[2].Start();
+        await members[2].Process.WaitForExitAsync(TimeSpan.FromSeconds(30));
+        members[2].Process.ExitCode.Should().Be(1);
+        members[2]
             .Process.Errors.Should()
             .Contain("found data inconsistency with peers")
             .And.Contain("key7 at revision 9");
-        using var client = Client(_members[0]);
+        using var client = Client(members[0]);
         await client.Kv.PutAsync(Put("k", "v"));
     }
 
-    private async Task RestoreAsync(params string[] flags)
+    private async Task RestoreAsync(ProcessCluster cluster)
     {
         var sound = await SnapshotAsync("sound");
         var wrong = await SnapshotAsync("wrong");
-        _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", _ => flags);
-        string Peer(ServerProcess member) =>
-            string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{member.PeerPort}");
-        var initial = string.Join(',', _members.Select(member => $"{member.Name}={Peer(member)}"));
-        foreach (var member in _members)
+
+        foreach (var member in cluster.Members)
         {
             var restored = await Kvctl.Plain.RunAsync(
                 "snapshot",
                 "restore",
                 member.Name == "m3" ? wrong : sound,
                 "--data-dir",
-                _folder.Combine(member.Name),
+                cluster.Folder(member.Name),
                 "--name",
                 member.Name,
                 "--initial-cluster",
-                initial,
+                cluster.InitialCluster(cluster.Members),
                 "--initial-advertise-peer-urls",
-                Peer(member)
+                cluster.PeerUrl(member)
             );
             restored.ExitCode.Should().Be(0, restored.Errors);
         }

@@ -138,77 +138,63 @@ public sealed class MovingTests
             file
         );
 
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", _ => []);
-        try
+        using var cluster = await ProcessCluster.MakeAsync(new());
+        var members = cluster.Members;
+        foreach (var member in members)
         {
-            var initial = string.Join(',', members.Select(member => $"{member.Name}={PeerUrl(member)}"));
-            foreach (var member in members)
-            {
-                await RunAsync(
-                    Checkout.Ctl,
-                    "snapshot",
-                    "restore",
-                    file,
-                    "--data-dir",
-                    folder.Combine(member.Name),
-                    "--name",
-                    member.Name,
-                    "--initial-cluster",
-                    initial,
-                    "--initial-advertise-peer-urls",
-                    PeerUrl(member),
-                    "--initial-cluster-token",
-                    "restored",
-                    "--bump-revision",
-                    "1000000",
-                    "--mark-compacted"
-                );
-                member.Start();
-            }
-
-            foreach (var member in members)
-                await member.UntilReadyAsync();
-            using var first = Client(members[0]);
-            var revision = (await before.Kv.RangeAsync(All(countOnly: true))).Header.Revision;
-            var put = await first.Kv.PutAsync(Put("after", "restore"));
-            put.Header.Revision.Should().Be(revision + 1_000_001);
-            (await first.Cluster.ListAsync(new MemberListRequest { Linearizable = true }))
-                .Members.Should()
-                .HaveCount(3);
-            foreach (var member in members)
-            {
-                using var client = Client(member);
-                var expected = (await before.Kv.RangeAsync(All())).Kvs.Where(pair =>
-                    pair.Key.ToStringUtf8() != "after"
-                );
-                (await client.Kv.RangeAsync(All()))
-                    .Kvs.Where(pair => pair.Key.ToStringUtf8() != "after")
-                    .Should()
-                    .Equal(expected);
-                var hash = await client.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision });
-                hash.Hash.Should()
-                    .Be(
-                        (await first.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision })).Hash
-                    );
-                (await client.Limits.ListAsync()).Limits.Should().Equal(limit.Use);
-                // A client that still has a revision from before the restore must be told that the revision is gone
-                // (C11 in testing/failures.md).
-                var refused = (
-                    await Awaiting(() =>
-                            client.Kv.RangeAsync(
-                                new RangeRequest { Key = ByteString.CopyFromUtf8("a"), Revision = revision }
-                            )
-                        )
-                        .Should()
-                        .ThrowExactlyAsync<Grpc.GrpcException>()
-                ).Which;
-                refused.Message.Should().Be("etcdserver: mvcc: required revision has been compacted");
-            }
+            await RunAsync(
+                Checkout.Ctl,
+                "snapshot",
+                "restore",
+                file,
+                "--data-dir",
+                cluster.Folder(member.Name),
+                "--name",
+                member.Name,
+                "--initial-cluster",
+                cluster.InitialCluster(members),
+                "--initial-advertise-peer-urls",
+                cluster.PeerUrl(member),
+                "--initial-cluster-token",
+                "restored",
+                "--bump-revision",
+                "1000000",
+                "--mark-compacted"
+            );
+            member.Start();
         }
-        finally
+
+        foreach (var member in members)
+            await member.UntilReadyAsync();
+        using var first = Client(members[0]);
+        var revision = (await before.Kv.RangeAsync(All(countOnly: true))).Header.Revision;
+        var put = await first.Kv.PutAsync(Put("after", "restore"));
+        put.Header.Revision.Should().Be(revision + 1_000_001);
+        (await first.Cluster.ListAsync(new MemberListRequest { Linearizable = true })).Members.Should().HaveCount(3);
+        foreach (var member in members)
         {
-            foreach (var member in members)
-                member.Dispose();
+            using var client = Client(member);
+            var expected = (await before.Kv.RangeAsync(All())).Kvs.Where(pair => pair.Key.ToStringUtf8() != "after");
+            (await client.Kv.RangeAsync(All()))
+                .Kvs.Where(pair => pair.Key.ToStringUtf8() != "after")
+                .Should()
+                .Equal(expected);
+            var hash = await client.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision });
+            hash.Hash.Should()
+                .Be((await first.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision })).Hash);
+            (await client.Limits.ListAsync()).Limits.Should().Equal(limit.Use);
+            // A client that still has a revision from before the restore must be told that the revision is gone
+            // (C11 in testing/failures.md).
+            var refused = (
+                await Awaiting(() =>
+                        client.Kv.RangeAsync(
+                            new RangeRequest { Key = ByteString.CopyFromUtf8("a"), Revision = revision }
+                        )
+                    )
+                    .Should()
+                    .ThrowExactlyAsync<Grpc.GrpcException>()
+            ).Which;
+            refused.Message.Should().Be("etcdserver: mvcc: required revision has been compacted");
         }
     }
 

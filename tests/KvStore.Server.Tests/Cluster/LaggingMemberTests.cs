@@ -34,12 +34,12 @@ public sealed class LaggingMemberTests : IDisposable
         _systemd.Bind(new UnixDomainSocketEndPoint(notify));
         // Use a long election timeout. While one member is down, every put needs both other members, and a busy machine
         // must not make them lose their leader.
-        var members = ServerProcess.Cluster("/usr/bin/env", _folder.Path, 3, "http", _ =>
-            ["--unsafe-no-fsync", "--election-timeout", "2500"]
+        using var cluster = await ProcessCluster.MakeAsync(
+            new() { Flags = static _ => ["--unsafe-no-fsync", "--election-timeout", "2500"] }
         );
-        using var first = members[0].Behind(Checkout.Server);
-        using var second = members[1].Behind(Checkout.Server);
-        using var late = members[2].Behind("NOTIFY_SOCKET=" + notify, Checkout.Server);
+        var first = cluster.Members[0];
+        var second = cluster.Members[1];
+        using var late = cluster.Members[2].In(new Dictionary<string, string> { ["NOTIFY_SOCKET"] = notify });
         first.Start();
         second.Start();
         late.Start();

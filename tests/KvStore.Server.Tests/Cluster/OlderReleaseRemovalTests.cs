@@ -20,12 +20,9 @@ public sealed class OlderReleaseRemovalTests
     [Fact]
     public async Task Member_WhoseOnlyPeerSaysRemoved_Stops_AndAdvisesKeepingItsData()
     {
-        using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
-        using var member = members[0];
-        using var peer = members[1];
-        Array.ForEach(members, static each => each.Start());
-        await Task.WhenAll(members.Select(static each => each.UntilReadyAsync()));
+        using var cluster = await ProcessCluster.StartAsync(new() { Members = 2 });
+        var member = cluster.Members[0];
+        var peer = cluster.Members[1];
         await peer.KillAsync();
         using var olderRelease = new TcpListener(IPAddress.Loopback, peer.PeerPort);
         olderRelease.Start();

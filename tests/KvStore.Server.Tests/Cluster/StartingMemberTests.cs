@@ -52,13 +52,12 @@ public sealed class StartingMemberTests
     [Fact]
     public async Task MemberWithoutALeader_RefusesConnectionsShowsItsHealthAndStops()
     {
-        using var folder = new TestFolder();
         var metrics = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", name =>
-            name == "m1" ? ["--listen-metrics-urls", metrics] : []
+        using var cluster = await ProcessCluster.MakeAsync(
+            new() { Flags = name => name == "m1" ? ["--listen-metrics-urls", metrics] : [] }
         );
-        using var alone = members[0];
-        using var second = members[1];
+        var alone = cluster.Members[0];
+        var second = cluster.Members[1];
         alone.Start();
         using var http = new HttpClient();
         await UntilAnsweredAsync(http, new Uri(metrics + "/health"), HttpStatusCode.ServiceUnavailable);

@@ -31,16 +31,16 @@ public sealed class FullLoadTests(ITestOutputHelper output)
     [Fact(Skip = "set KVSTORE_LOAD_MINUTES", SkipUnless = nameof(IsAskedFor))]
     public async Task FullLoad_WithoutFaults_CausesNoElection()
     {
-        using var cluster = await HangingCluster.StartAsync(3);
+        using var cluster = await ProcessCluster.StartAsync(new() { HasHangingDisks = true });
         var before = await cluster.UntilSoundAsync();
         using var over = new CancellationTokenSource(
             TimeSpan.FromMinutes(double.Parse(Minutes!, CultureInfo.InvariantCulture))
         );
 
         var callers = cluster.Members.SelectMany(member =>
-            Enumerable.Range(0, CallersOfAMember).Select(_ => CallAsync(member.Channel, over.Token))
+            Enumerable.Range(0, CallersOfAMember).Select(_ => CallAsync(cluster.ChannelOf(member), over.Token))
         );
-        await Task.WhenAll([.. callers, CompactAsync(cluster.Members[0].Channel, over.Token)]);
+        await Task.WhenAll([.. callers, CompactAsync(cluster.ChannelOf(cluster.Members[0]), over.Token)]);
 
         output.WriteLine($"{_answers} calls were answered");
         var after = await cluster.UntilSoundAsync();

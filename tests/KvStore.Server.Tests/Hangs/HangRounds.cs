@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 
@@ -26,12 +27,12 @@ internal sealed class HangRounds(ITestOutputHelper output)
 
     public async Task RunAsync(int members, TimeSpan hang, bool isEveryMember)
     {
-        using var cluster = await HangingCluster.StartAsync(members);
-        await ColdKeys.WriteAsync(2 * members + 2, [.. cluster.Members.Select(static member => member.Channel)]);
-        var first = (await cluster.Members[0].Channel.GetAsync("absent")).Header.Revision;
+        using var cluster = await ProcessCluster.StartAsync(new() { Members = members, HasHangingDisks = true });
+        await ColdKeys.WriteAsync(2 * members + 2, [.. cluster.Members.Select(cluster.ChannelOf)]);
+        var first = (await cluster.ChannelOf(cluster.Members[0]).GetAsync("absent")).Header.Revision;
         var watchers = cluster.Members.ToDictionary(
             static member => member,
-            member => new GaplessWatcher(member.Channel, first, Grpc.Client.CallOptions.None)
+            member => new GaplessWatcher(cluster.ChannelOf(member), first, CallOptions.None)
         );
         try
         {
@@ -45,7 +46,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
                 )
                     await HangAsync(
                         cluster,
-                        [.. watchers.Select(static one => new MemberClient(one.Key, one.Value))],
+                        [.. watchers.Select(one => new MemberClient(one.Key, cluster.ChannelOf(one.Key), one.Value))],
                         victim,
                         part,
                         hang
@@ -63,13 +64,13 @@ internal sealed class HangRounds(ITestOutputHelper output)
         }
 
         _faults.Should().BeEmpty();
-        await AssertStoredAsync(cluster.Members[0]);
+        await AssertStoredAsync(cluster.ChannelOf(cluster.Members[0]));
     }
 
     private async Task HangAsync(
-        HangingCluster cluster,
+        ProcessCluster cluster,
         MemberClient[] clients,
-        HangingMember victim,
+        ServerProcess victim,
         Part part,
         TimeSpan hang
     )
@@ -81,12 +82,12 @@ internal sealed class HangRounds(ITestOutputHelper output)
 
         // Start the hang at the worst moment: just before the leases are renewed, so that the renewals meet the hang.
         await Task.Delay(MemberClient.RenewInterval * 0.9);
-        var begun = BeginAsync(victim, part, cluster.Members.First(member => member != victim));
+        var begun = BeginAsync(cluster, victim, part, cluster.Members.First(member => member != victim));
         await Task.Delay(hang);
         if (part != Part.Process)
-            victim.Disk.HeldThreads.Should().BePositive($"the {part} of {victim.Name} must hang");
-        victim.Disk.Release();
-        victim.Server.Process.Signal(ChildProcess.SignalContinue);
+            cluster.DiskOf(victim).HeldThreads.Should().BePositive($"the {part} of {victim.Name} must hang");
+        cluster.DiskOf(victim).Release();
+        victim.Process.Signal(ChildProcess.SignalContinue);
         await begun;
 
         // Keep the clients running while the member recovers, because its recovery must not delay them either.
@@ -98,15 +99,15 @@ internal sealed class HangRounds(ITestOutputHelper output)
             _acknowledged[key] = revision;
     }
 
-    private Task BeginAsync(HangingMember victim, Part part, HangingMember sound)
+    private Task BeginAsync(ProcessCluster cluster, ServerProcess victim, Part part, ServerProcess sound)
     {
         switch (part)
         {
             case Part.Log:
-                victim.Disk.HangLog();
+                cluster.DiskOf(victim).HangLog();
                 return Task.CompletedTask;
             case Part.Store:
-                victim.Disk.HangStore();
+                cluster.DiskOf(victim).HangStore();
                 // To apply this transaction, every member must read a value from its files. Whether the call succeeds
                 // does not matter.
                 var cold = ByteString.CopyFromUtf8(ColdKeys.Name(++_coldKey));
@@ -126,9 +127,9 @@ internal sealed class HangRounds(ITestOutputHelper output)
                         new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("compared") } },
                     },
                 };
-                return Task.WhenAny(sound.Channel.UnaryAsync(GrpcPaths.Txn, txn, TxnResponse.Parser));
+                return Task.WhenAny(cluster.ChannelOf(sound).UnaryAsync(GrpcPaths.Txn, txn, TxnResponse.Parser));
             default:
-                victim.Server.Process.Signal(ChildProcess.SignalStop);
+                victim.Process.Signal(ChildProcess.SignalStop);
                 return Task.CompletedTask;
         }
     }
@@ -150,7 +151,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
         }
     }
 
-    private async Task AssertStoredAsync(HangingMember member)
+    private async Task AssertStoredAsync(GrpcChannel channel)
     {
         var request = new RangeRequest
         {
@@ -158,7 +159,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
             RangeEnd = ByteString.CopyFromUtf8("writer0"),
             KeysOnly = true,
         };
-        var stored = (await member.Channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser)).Kvs.ToDictionary(
+        var stored = (await channel.UnaryAsync(GrpcPaths.Range, request, RangeResponse.Parser)).Kvs.ToDictionary(
             static pair => pair.Key.ToStringUtf8(),
             static pair => pair.ModRevision,
             StringComparer.Ordinal

@@ -22,7 +22,7 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
     [InlineData(3)]
     public async Task AllDisks_Hang_WatchesAndReadsThatRequireALeaderGoOn(int members)
     {
-        using var cluster = await HangingCluster.StartAsync(members);
+        using var cluster = await ProcessCluster.StartAsync(new() { Members = members, HasHangingDisks = true });
         var (leader, _) = await cluster.UntilSoundAsync();
         var marked = new CallOptions
         {
@@ -30,21 +30,21 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
             Timeout = TimeSpan.FromMinutes(1),
         };
         var revision = await cluster.AssertAgreeAsync();
-        var watchers = cluster.Members.Select(member => new GaplessWatcher(member.Channel, revision, marked)).ToList();
+        var watchers = cluster
+            .Members.Select(member => new GaplessWatcher(cluster.ChannelOf(member), revision, marked))
+            .ToList();
         foreach (var member in cluster.Members)
-            member.Disk.HangLog();
-        var put = leader.Channel.PutAsync("a", "slow");
+            cluster.DiskOf(member).HangLog();
+        var put = cluster.ChannelOf(leader).PutAsync("a", "slow");
 
         // Wait until the leader reports that its disk has hung for 4 s. A member that wrongly evicted its clients would
         // have ended their watches by then.
         await Until.TrueAsync(
             async () =>
             {
-                var status = await leader.Channel.UnaryAsync(
-                    GrpcPaths.Status,
-                    new StatusRequest(),
-                    StatusResponse.Parser
-                );
+                var status = await cluster
+                    .ChannelOf(leader)
+                    .UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
                 if (status.Errors.Any(static error => error.EndsWith(" 4s", StringComparison.Ordinal)))
                     return true;
                 put.IsCompleted.Should().BeFalse();
@@ -55,14 +55,16 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
         );
 
         foreach (var member in cluster.Members)
-            await member.Channel.UnaryAsync(
-                GrpcPaths.Range,
-                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") },
-                RangeResponse.Parser,
-                marked
-            );
+            await cluster
+                .ChannelOf(member)
+                .UnaryAsync(
+                    GrpcPaths.Range,
+                    new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") },
+                    RangeResponse.Parser,
+                    marked
+                );
         foreach (var member in cluster.Members)
-            member.Disk.Release();
+            cluster.DiskOf(member).Release();
         using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         await Task.WhenAll(watchers.Select(watcher => watcher.UntilSeenAsync(revision + 1, timeout.Token)));
         watchers.ForEach(static watcher => watcher.Dispose());

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 
@@ -11,7 +12,7 @@ namespace KvStore.Server.Tests;
 /// A client that stays with one member. It renews a lease of 3 s, writes, reads, and waits for the events of its
 /// writes. A refused call is retried, and counts as one wait until it succeeds.
 /// </summary>
-internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
+internal sealed class MemberClient(ServerProcess member, GrpcChannel channel, GaplessWatcher watcher)
 {
     private const int LeaseSeconds = 3;
 
@@ -23,7 +24,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     private readonly ConcurrentDictionary<string, TimeSpan> _longest = new(StringComparer.Ordinal);
     private long _lease;
 
-    public HangingMember Member => member;
+    public ServerProcess Member => member;
 
     /// <summary>The longest wait for each kind of answer.</summary>
     public IReadOnlyDictionary<string, TimeSpan> Longest => _longest;
@@ -38,14 +39,14 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     public async Task GrantAsync()
     {
         _lease = (
-            await member.Channel.UnaryAsync(
+            await channel.UnaryAsync(
                 GrpcPaths.LeaseGrant,
                 new LeaseGrantRequest { TTL = LeaseSeconds },
                 LeaseGrantResponse.Parser
             )
         ).ID;
         var put = new PutRequest { Key = ByteString.CopyFromUtf8($"lock/{_lease}"), Lease = _lease };
-        await member.Channel.UnaryAsync(GrpcPaths.Put, put, PutResponse.Parser);
+        await channel.UnaryAsync(GrpcPaths.Put, put, PutResponse.Parser);
     }
 
     /// <summary>
@@ -72,7 +73,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     {
         var request = new LeaseKeepAliveRequest { ID = _lease };
         var renewed = await TimeAsync("renewal", () =>
-            member.Channel.UnaryAsync(GrpcPaths.LeaseKeepAlive, request, LeaseKeepAliveResponse.Parser)
+            channel.UnaryAsync(GrpcPaths.LeaseKeepAlive, request, LeaseKeepAliveResponse.Parser)
         );
         if (renewed.TTL != LeaseSeconds)
             HasLostLease = true;
@@ -81,7 +82,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     private async Task WriteAsync()
     {
         var key = $"writer/{_lease}/{Acknowledged.Count}";
-        var revision = (await TimeAsync("put", () => member.Channel.PutAsync(key, key))).Header.Revision;
+        var revision = (await TimeAsync("put", () => channel.PutAsync(key, key))).Header.Revision;
         Acknowledged[key] = revision;
         await TimeAsync("event", async () =>
         {
@@ -93,7 +94,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
 
     private async Task ReadAsync()
     {
-        if ((await TimeAsync("read", () => member.Channel.GetAsync($"lock/{_lease}"))).Count == 0)
+        if ((await TimeAsync("read", () => channel.GetAsync($"lock/{_lease}"))).Count == 0)
             HasLostLease = true;
     }
 

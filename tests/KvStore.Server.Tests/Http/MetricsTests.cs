@@ -311,72 +311,60 @@ public sealed class MetricsTests
     [Fact]
     public async Task Peers_OfThree_AreSeenComingAndGoing()
     {
-        using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", _ => []);
-        try
-        {
-            foreach (var member in members)
-                member.Start();
-            foreach (var member in members)
-                await member.UntilReadyAsync();
-            using var http = new HttpClient();
-            await UntilAsync(http, members[0], page =>
-                Sum(page, "etcd_network_known_peers{") == 3
-                && Sum(page, "etcd_network_active_peers{") == 2
-                && Sum(page, "etcd_network_peer_sent_bytes_total{To=") > 0
-                && Sum(page, "etcd_network_peer_received_bytes_total{From=") > 0
-                && Sum(page, "etcd_network_peer_round_trip_time_seconds_count{To=") > 0
-            );
-            var calm = await MetricsPage.ReadAsync(http, members[0]);
-            Sum(calm, "etcd_network_disconnected_peers_total{").Should().Be(0);
-            // Only check that the failure counter has a series for each peer. KvStore.Grpc.Tests checks that it
-            // increases.
-            (
-                calm.Samples.Count(sample =>
-                    sample.StartsWith("etcd_network_peer_received_failures_total{From=", StringComparison.Ordinal)
-                ),
-                Sum(calm, "etcd_network_peer_received_failures_total{")
-            )
-                .Should()
-                .Be((2, 0));
-            await members[2].KillAsync();
-            await UntilAsync(http, members[0], page =>
-                Sum(page, "etcd_network_active_peers{") == 1
-                && Sum(page, "etcd_network_disconnected_peers_total{") > 0
-                && Sum(page, "etcd_network_peer_sent_failures_total{To=") > 0
-            );
-            await members[1].KillAsync();
-            await UntilAsync(http, members[0], page => page["etcd_server_has_leader"] == 0);
-            await UntilAsync(http, members[0], page => Sum(page, "kvstore_peer_dropped_messages_total{To=") > 0);
-            var put = ActAsync(http, members[0], "/v3/kv/put", """{"key":"YQ=="}""");
-            await UntilAsync(http, members[0], page => page["etcd_server_proposals_pending"] == 1);
-            using var unwell = await http.GetAsync(new Uri($"http://{members[0].Endpoint}/health"));
-            unwell.StatusCode.Should().Be(System.Net.HttpStatusCode.ServiceUnavailable);
-            (await unwell.Content.ReadAsStringAsync()).Should().Contain("RAFT NO LEADER");
-            foreach (
-                var message in new[]
-                {
-                    "serving /health false; no leader",
-                    "/health error",
-                    "peer became inactive (message send to peer failed)",
-                }
-            )
-                await members[0].UntilLoggedAsync($"\"msg\":\"{message}\"");
-            await ActAsync(http, members[0], "/v3/kv/range", """{"key":"YQ=="}""");
-            await put;
-            await UntilAsync(http, members[0], page =>
-                page["etcd_server_proposals_failed_total"] == 1
-                && page["etcd_server_proposals_pending"] == 0
-                && page["etcd_server_read_indexes_failed_total"] > 0
-                && page["etcd_server_slow_read_indexes_total"] > 0
-                && page["etcd_server_health_failures"] > 0
-            );
-        }
-        finally
-        {
-            foreach (var member in members)
-                member.Dispose();
-        }
+        using var cluster = await ProcessCluster.StartAsync(new());
+        var members = cluster.Members;
+        using var http = new HttpClient();
+        await UntilAsync(http, members[0], page =>
+            Sum(page, "etcd_network_known_peers{") == 3
+            && Sum(page, "etcd_network_active_peers{") == 2
+            && Sum(page, "etcd_network_peer_sent_bytes_total{To=") > 0
+            && Sum(page, "etcd_network_peer_received_bytes_total{From=") > 0
+            && Sum(page, "etcd_network_peer_round_trip_time_seconds_count{To=") > 0
+        );
+        var calm = await MetricsPage.ReadAsync(http, members[0]);
+        Sum(calm, "etcd_network_disconnected_peers_total{").Should().Be(0);
+        // Only check that the failure counter has a series for each peer. KvStore.Grpc.Tests checks that it
+        // increases.
+        (
+            calm.Samples.Count(sample =>
+                sample.StartsWith("etcd_network_peer_received_failures_total{From=", StringComparison.Ordinal)
+            ),
+            Sum(calm, "etcd_network_peer_received_failures_total{")
+        )
+            .Should()
+            .Be((2, 0));
+        await members[2].KillAsync();
+        await UntilAsync(http, members[0], page =>
+            Sum(page, "etcd_network_active_peers{") == 1
+            && Sum(page, "etcd_network_disconnected_peers_total{") > 0
+            && Sum(page, "etcd_network_peer_sent_failures_total{To=") > 0
+        );
+        await members[1].KillAsync();
+        await UntilAsync(http, members[0], page => page["etcd_server_has_leader"] == 0);
+        await UntilAsync(http, members[0], page => Sum(page, "kvstore_peer_dropped_messages_total{To=") > 0);
+        var put = ActAsync(http, members[0], "/v3/kv/put", """{"key":"YQ=="}""");
+        await UntilAsync(http, members[0], page => page["etcd_server_proposals_pending"] == 1);
+        using var unwell = await http.GetAsync(new Uri($"http://{members[0].Endpoint}/health"));
+        unwell.StatusCode.Should().Be(System.Net.HttpStatusCode.ServiceUnavailable);
+        (await unwell.Content.ReadAsStringAsync()).Should().Contain("RAFT NO LEADER");
+        foreach (
+            var message in new[]
+            {
+                "serving /health false; no leader",
+                "/health error",
+                "peer became inactive (message send to peer failed)",
+            }
+        )
+            await members[0].UntilLoggedAsync($"\"msg\":\"{message}\"");
+        await ActAsync(http, members[0], "/v3/kv/range", """{"key":"YQ=="}""");
+        await put;
+        await UntilAsync(http, members[0], page =>
+            page["etcd_server_proposals_failed_total"] == 1
+            && page["etcd_server_proposals_pending"] == 0
+            && page["etcd_server_read_indexes_failed_total"] > 0
+            && page["etcd_server_slow_read_indexes_total"] > 0
+            && page["etcd_server_health_failures"] > 0
+        );
     }
 
     [Fact]

@@ -14,15 +14,12 @@ public sealed class ClusterLogTests
     [Fact]
     public async Task Members_Alarms_Authentication_AndALostQuorum_AreInTheLogs()
     {
-        using var folder = new TestFolder();
-        var both = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", static _ =>
-            ["--strict-reconfig-check=false"]
+        using var cluster = await ProcessCluster.StartAsync(
+            new() { Members = 1, Flags = static _ => ["--strict-reconfig-check=false"] }
         );
-        using var first = both[0].With("--initial-cluster", $"m1=http://127.0.0.1:{both[0].PeerPort}");
-        using var second = both[1].With("--initial-cluster-state", "existing");
-        var url = $"http://127.0.0.1:{second.PeerPort}";
-        first.Start();
-        await first.UntilReadyAsync();
+        var first = cluster.Members[0];
+        var second = await cluster.MakeJoinerAsync();
+        var url = cluster.PeerUrl(second);
         using var client = new KvClient(
             new KvClientOptions
             {

@@ -3,7 +3,7 @@ using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
-using static KvStore.Server.Tests.SmallCluster;
+using static KvStore.Server.Tests.SmallMembers;
 
 namespace KvStore.Server.Tests;
 
@@ -35,8 +35,8 @@ public sealed class BudgetTests
     public async Task KeysBeyondTheSmallestBudget_RaiseTheAlarm_AndCanAllBeDeleted()
     {
         using var cluster = await StartAsync([1024, 64]);
-        var large = cluster.Connect(0);
-        var small = cluster.Connect(1);
+        var large = cluster.OpenChannel(0);
+        var small = cluster.OpenChannel(1);
 
         var keys = await FillAsync(large, keyBytes: 500);
 
@@ -62,7 +62,7 @@ public sealed class BudgetTests
     public async Task DataOfALargerBudget_Opens_AndRangesBeyondTheHeapAreAnswered()
     {
         using var cluster = await StartAsync([1024]);
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         var value = Noise(1_000_000);
         for (var key = 10; key < 60; key++)
             await PutAsync(channel, $"k{key}", value);
@@ -73,7 +73,7 @@ public sealed class BudgetTests
         cluster.Substitute(cluster.Members[0].With($"--memory-bytes={64 * Mebi}")).Start();
         await cluster.Members[0].UntilReadyAsync();
 
-        channel = cluster.Connect(0);
+        channel = cluster.OpenChannel(0);
         var again = await RangeAsync(channel, All("k"));
         (again.Header.Revision, again.Count, again.More, again.Kvs.Equals(whole.Kvs))
             .Should()
@@ -93,7 +93,7 @@ public sealed class BudgetTests
     public async Task IdleWatchers_KeepNoEvents()
     {
         using var cluster = await StartAsync([64]);
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         var value = Noise(1_000_000);
         var watches = new List<DuplexCall<WatchRequest, WatchResponse>>();
 
@@ -122,7 +122,7 @@ public sealed class BudgetTests
     public async Task LargeWrites_WaitForMemory()
     {
         using var cluster = await StartAsync([64]);
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         var value = Noise(500_000);
         await PutAsync(channel, "first", value);
 

@@ -3,7 +3,7 @@ using System.Globalization;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
-using static KvStore.Server.Tests.SmallCluster;
+using static KvStore.Server.Tests.SmallMembers;
 
 namespace KvStore.Server.Tests;
 
@@ -36,7 +36,7 @@ public sealed class ContainerTests(ITestOutputHelper output)
     public async Task ThreeMembersOf128MiB_WithTls_ServePutsWatchesAndLists()
     {
         using var cluster = await StartAsync([128, 128, 128], inGroups: true, hasTls: true);
-        var channels = Enumerable.Range(0, 99).Select(i => cluster.Connect(i % 3)).ToArray();
+        var channels = Enumerable.Range(0, 99).Select(i => cluster.OpenChannel(i % 3)).ToArray();
         await Parallel.ForAsync(0, Keys, new ParallelOptions { MaxDegreeOfParallelism = 50 }, async (key, _) =>
             await PutAsync(channels[key % 3], KeyOf(key), Noise(4096, key))
         );
@@ -122,7 +122,7 @@ public sealed class ContainerTests(ITestOutputHelper output)
             inGroups: true,
             further: "--snapshot-catchup-entries=10"
         );
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         await cluster.Members[2].KillAsync();
         // Write more entries than --snapshot-catchup-entries keeps, so that the killed member needs a snapshot.
         for (var key = 0; key < 200; key++)
@@ -132,7 +132,7 @@ public sealed class ContainerTests(ITestOutputHelper output)
         await cluster.Members[2].UntilReadyAsync();
         cluster.Members[2].Process.Errors.Should().Contain("snapshot");
 
-        var late = cluster.Connect(2);
+        var late = cluster.OpenChannel(2);
         await CallAsync(late, "Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser);
         var backup = await Kvctl.Plain.RunAsync(
             "--endpoints",

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
-using static KvStore.Server.Tests.SmallCluster;
+using static KvStore.Server.Tests.SmallMembers;
 
 namespace KvStore.Server.Tests;
 
@@ -16,7 +16,7 @@ public sealed class FrozenClientTests
     public async Task Ranges_ThatAreNotRead_DoNotKeepTheMemoryForAnswers()
     {
         using var cluster = await StartAsync([128]);
-        await PutAsync(cluster.Connect(0), "a", Noise(400_000));
+        await PutAsync(cluster.OpenChannel(0), "a", Noise(400_000));
 
         var range = await AskBehindUnreadAsync(
             cluster,
@@ -34,7 +34,7 @@ public sealed class FrozenClientTests
     {
         const int Keys = 40_000;
         using var cluster = await StartAsync([128]);
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         var lease = await LargeEffectTests.GrantAsync(channel, seconds: 3600);
         for (var key = 0; key < Keys; key += 100)
             await LargeEffectTests.TxnAsync(channel, LargeEffectTests.Attach(lease, key, keyBytes: 20));
@@ -53,7 +53,7 @@ public sealed class FrozenClientTests
     }
 
     private static async Task<TResponse> AskBehindUnreadAsync<TRequest, TResponse>(
-        SmallCluster cluster,
+        ProcessCluster cluster,
         string method,
         TRequest request,
         MessageParser<TResponse> parser,
@@ -67,7 +67,7 @@ public sealed class FrozenClientTests
             .Range(0, 300)
             .SelectMany(call => Http2Wire.Call((2 * call) + 1, GrpcPaths.EtcdPackage + method, request.ToByteArray()));
         (await wire!.SendAsync([.. Http2Wire.Hello, .. calls], CancellationToken.None)).Should().BeTrue();
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         try
         {
             // Ask twice, because the first call may overtake the frozen client's calls.

@@ -9,7 +9,7 @@ using KvStore.Grpc.Client;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
-using static KvStore.Server.Tests.SmallCluster;
+using static KvStore.Server.Tests.SmallMembers;
 
 namespace KvStore.Server.Tests;
 
@@ -19,7 +19,7 @@ namespace KvStore.Server.Tests;
 /// </summary>
 /// <param name="cluster">Members without TLS.</param>
 /// <param name="scale">Multiplies the numbers of calls and connections; 1 is for 64 or 128 MiB.</param>
-internal sealed class HostileMix(SmallCluster cluster, int scale)
+internal sealed class HostileMix(ProcessCluster cluster, int scale)
 {
     private const int Large = 1_400_000;
 
@@ -27,7 +27,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
 
     private readonly GrpcChannel[] _channels =
     [
-        .. Enumerable.Range(0, 4 * cluster.Members.Count).Select(i => cluster.Connect(i % cluster.Members.Count)),
+        .. Enumerable.Range(0, 4 * cluster.Members.Count).Select(i => cluster.OpenChannel(i % cluster.Members.Count)),
     ];
 
     private long _compacted = 1;

@@ -3,7 +3,7 @@ using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
-using static KvStore.Server.Tests.SmallCluster;
+using static KvStore.Server.Tests.SmallMembers;
 
 namespace KvStore.Server.Tests;
 
@@ -20,7 +20,7 @@ public sealed class LargeEffectTests
     public async Task TransactionThatRewritesLargeValues_IsRefused()
     {
         using var cluster = await StartAsync([64]);
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         var value = Noise(1_000_000);
         for (var key = 0; key < 24; key++)
             await PutAsync(channel, $"k{key}", value);
@@ -48,7 +48,7 @@ public sealed class LargeEffectTests
     public async Task LargeMember_RefusesWhatASmallOneCouldNotApply()
     {
         using var cluster = await StartAsync([2048, 64]);
-        var large = cluster.Connect(0);
+        var large = cluster.OpenChannel(0);
         var value = Noise(1_000_000);
         for (var key = 0; key < 24; key++)
             await PutAsync(large, $"k{key}", value);
@@ -68,7 +68,7 @@ public sealed class LargeEffectTests
     public async Task NestedTransactionsWithVeryManyPuts_AreRefused()
     {
         using var cluster = await StartAsync([64]);
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
 
         (await Assert.ThrowsAsync<GrpcException>(() => TxnAsync(channel, ManyPuts(width: 42))))
             .Status.Message.Should()
@@ -87,7 +87,7 @@ public sealed class LargeEffectTests
     public async Task KeysOfOneLease_RaiseTheAlarm_WhileTheLeaseCanStillEnd()
     {
         using var cluster = await StartAsync([272]);
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         var lease = await GrantAsync(channel, seconds: 600);
         var keys = 0;
 

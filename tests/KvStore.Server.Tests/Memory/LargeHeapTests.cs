@@ -3,7 +3,7 @@ using System.Globalization;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
-using static KvStore.Server.Tests.SmallCluster;
+using static KvStore.Server.Tests.SmallMembers;
 
 namespace KvStore.Server.Tests;
 
@@ -35,7 +35,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         var mebibytes = long.Parse(_budget!, CultureInfo.InvariantCulture);
         using var cluster = await StartAsync([mebibytes, mebibytes, mebibytes], electionMilliseconds: 1000);
         using var http = new HttpClient();
-        var channels = Enumerable.Range(0, 3).Select(cluster.Connect).ToArray();
+        var channels = Enumerable.Range(0, 3).Select(cluster.OpenChannel).ToArray();
         var term = await TermAsync(channels[0]);
         var meters = cluster.Members.Select(member => new Meter(http, member)).ToArray();
         var time = Stopwatch.StartNew();

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using Google.Protobuf;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
-using static KvStore.Server.Tests.SmallCluster;
+using static KvStore.Server.Tests.SmallMembers;
 
 namespace KvStore.Server.Tests;
 
@@ -46,7 +46,7 @@ public sealed class ManyStreamsTests
         for (var opened = 0; opened < Watches; opened += RoundCalls)
             (await WatchRoundAsync(wire)).Should().Be(RoundCalls);
 
-        await PutAsync(cluster.Connect(0), "key", Bytes("value"));
+        await PutAsync(cluster.OpenChannel(0), "key", Bytes("value"));
 
         var told = new HashSet<int>();
         for (var i = 0; i < Watches; i++)
@@ -85,7 +85,7 @@ public sealed class ManyStreamsTests
         cluster.Members[0].Process.Errors.Should().NotContain("not enough memory for all clients");
     }
 
-    private static async Task<Http2Wire> ConnectAsync(SmallCluster cluster)
+    private static async Task<Http2Wire> ConnectAsync(ProcessCluster cluster)
     {
         var wire = await Http2Wire.ConnectAsync(cluster.Members[0].ClientPort);
         await wire.SendAsync(Http2Wire.Hello);

@@ -1,6 +1,6 @@
 using System.Globalization;
 using KvStore.Testing;
-using static KvStore.Server.Tests.SmallCluster;
+using static KvStore.Server.Tests.SmallMembers;
 
 namespace KvStore.Server.Tests;
 
@@ -25,7 +25,7 @@ public sealed class OpenStreamTests
         await wire.SendAsync([.. Http2Wire.Hello, .. streams], TestContext.Current.CancellationToken);
 
         await reading.WaitAsync(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
-        await EventuallyAsync(() => PutAsync(cluster.Connect(0), "k", Bytes("v")));
+        await EventuallyAsync(() => PutAsync(cluster.OpenChannel(0), "k", Bytes("v")));
         cluster.Members[0].Process.Errors.Should().Contain("not enough memory for all clients");
         cluster.AssertAllLive();
     }
@@ -34,7 +34,7 @@ public sealed class OpenStreamTests
     public async Task ClientThatReadsNothing_FillsOnlyASmallBufferOfTheKernel()
     {
         using var cluster = await StartAsync([128]);
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         var port = cluster.Members[0].ClientPort;
         await PutAsync(channel, "key", Noise(60_000));
         using var wire = await Http2Wire.ConnectAsync(port);

@@ -3,7 +3,7 @@ using System.Net;
 using Google.Protobuf;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
-using static KvStore.Server.Tests.SmallCluster;
+using static KvStore.Server.Tests.SmallMembers;
 
 namespace KvStore.Server.Tests;
 
@@ -17,7 +17,7 @@ public sealed class OrdinaryClientTests
     public async Task AdmittedConnections_OutlastLargeCalls()
     {
         using var cluster = await StartAsync([128]);
-        var channel = cluster.Connect(0);
+        var channel = cluster.OpenChannel(0);
         var value = Noise(1_000_000);
         for (var key = 0; key < 4; key++)
             await PutAsync(channel, $"k{key}", value);
@@ -59,7 +59,7 @@ public sealed class OrdinaryClientTests
     {
         using var cluster = await StartAsync([64]);
         var value = ByteString.CopyFrom([.. Noise(noiseBytes), .. new byte[500_000 - noiseBytes]]);
-        await PutAsync(cluster.Connect(0), "first", value);
+        await PutAsync(cluster.OpenChannel(0), "first", value);
         var message = Compressed(new PutRequest { Key = Bytes("k"), Value = value });
         using var http = new HttpClient
         {
@@ -90,7 +90,7 @@ public sealed class OrdinaryClientTests
         );
 
         statuses.Should().OnlyContain(static status => status == "0");
-        var stored = (await RangeAsync(cluster.Connect(0), All("k"))).Kvs.Single();
+        var stored = (await RangeAsync(cluster.OpenChannel(0), All("k"))).Kvs.Single();
         (stored.Version, stored.Value.Equals(value)).Should().Be((20, true));
     }
 

@@ -85,18 +85,14 @@ public sealed class PeerAddressClusterTests
     [Fact]
     public async Task ClosedPort_InEtcd_IsNamedByTakeoverCheck()
     {
-        using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Etcd, folder.Path, 3, "http", static _ => []);
-        using ServerProcess first = members[0],
-            second = members[1],
-            third = members[2];
+        using var cluster = await ProcessCluster.StartAsync(new() { Program = Checkout.Etcd });
+        var first = cluster.Members[0];
+        var third = cluster.Members[2];
         Task<ProcessResult> CheckAsync() =>
             ChildProcess.RunAsync(
                 Checkout.Ctl,
                 ["--endpoints", first.Endpoint, "--dial-timeout=30s", "--command-timeout=30s", "takeover", "check"]
             );
-        Array.ForEach(members, static member => member.Start());
-        await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
         (await CheckAsync()).Output.Should().Contain("can be taken over").And.NotContain("peer URL");
 
         await third.TerminateAsync();

@@ -254,40 +254,28 @@ public sealed class FlagEffectTests
     [Fact]
     public async Task ForceNewCluster_LeavesOneMemberWithItsData()
     {
-        using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", _ => []);
-        try
-        {
-            foreach (var member in members)
-                member.Start();
-            foreach (var member in members)
-                await member.UntilReadyAsync(Timeouts.Usual);
-            using var http = new HttpClient();
-            await AskAsync(http, members[0], "kv/put", """{"key":"YQ==","value":"Yg=="}""");
-            await AskAsync(http, members[0], "kv/range", """{"key":"YQ=="}""");
-            foreach (var member in members)
-                await member.KillAsync();
-            using var alone = members[0].With("--force-new-cluster");
-            alone.Start();
-            await alone.UntilReadyAsync(Timeouts.Usual);
-            using var listed = JsonDocument.Parse(await AskAsync(http, alone, "cluster/member/list", "{}"));
-            listed
-                .RootElement.GetProperty("members")
-                .EnumerateArray()
-                .ToArray()
-                .Should()
-                .ContainSingle()
-                .Which.GetProperty("name")
-                .GetString()
-                .Should()
-                .Be("m1");
-            (await AskAsync(http, alone, "kv/range", """{"key":"YQ=="}""")).Should().Contain("\"value\":\"Yg==\"");
-        }
-        finally
-        {
-            foreach (var member in members)
-                member.Dispose();
-        }
+        using var cluster = await ProcessCluster.StartAsync(new());
+        var members = cluster.Members;
+        using var http = new HttpClient();
+        await AskAsync(http, members[0], "kv/put", """{"key":"YQ==","value":"Yg=="}""");
+        await AskAsync(http, members[0], "kv/range", """{"key":"YQ=="}""");
+        foreach (var member in members)
+            await member.KillAsync();
+        using var alone = members[0].With("--force-new-cluster");
+        alone.Start();
+        await alone.UntilReadyAsync(Timeouts.Usual);
+        using var listed = JsonDocument.Parse(await AskAsync(http, alone, "cluster/member/list", "{}"));
+        listed
+            .RootElement.GetProperty("members")
+            .EnumerateArray()
+            .ToArray()
+            .Should()
+            .ContainSingle()
+            .Which.GetProperty("name")
+            .GetString()
+            .Should()
+            .Be("m1");
+        (await AskAsync(http, alone, "kv/range", """{"key":"YQ=="}""")).Should().Contain("\"value\":\"Yg==\"");
     }
 
     /// <summary>Opens a connection, and sends the HTTP/2 preface and an empty SETTINGS frame.</summary>

@@ -59,22 +59,10 @@ public sealed class ListenerFlagTests
     [Fact]
     public async Task PeerAutoTls_JoinsThreeMembers()
     {
-        using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "https", _ =>
-            ["--auto-tls", "--peer-auto-tls"]
+        using var cluster = await ProcessCluster.MakeAsync(
+            new() { HasHttpsUrls = true, Flags = static _ => ["--auto-tls", "--peer-auto-tls"] }
         );
-        try
-        {
-            foreach (var member in members)
-                member.Start();
-            foreach (var member in members)
-                await member.UntilReadyAsync(Timeouts.Usual);
-        }
-        finally
-        {
-            foreach (var member in members)
-                member.Dispose();
-        }
+        await cluster.Awaiting(static all => all.StartAllAsync()).Should().NotThrowAsync();
     }
 
     [Fact]

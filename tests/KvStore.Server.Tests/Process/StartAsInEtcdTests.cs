@@ -166,15 +166,12 @@ public sealed class StartAsInEtcdTests : IDisposable
     [Fact]
     public async Task MemberThatWasRemovedWhileDown_NeverReportsAConnection()
     {
-        var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", static _ =>
-            ["--strict-reconfig-check=false"]
+        using var cluster = await ProcessCluster.StartAsync(
+            new() { Flags = static _ => ["--strict-reconfig-check=false"] }
         );
-        using ServerProcess first = members[0],
-            second = members[1],
-            returned = members[2];
-        foreach (var member in members)
-            member.Start();
-        await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
+        var first = cluster.Members[0];
+        var second = cluster.Members[1];
+        var returned = cluster.Members[2];
         var listed = await CtlInFolder().SucceedAsync("--endpoints", first.Endpoint, "member", "list");
         var id = listed.Split('\n').Single(static line => line.Contains(", m3,", StringComparison.Ordinal)).Split(',')[
             0

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
@@ -25,9 +26,16 @@ public sealed class ProcessCluster : IDisposable
     private readonly Dictionary<string, FaultyLink> _links = [];
     private readonly Dictionary<string, HangingDisk> _disks = [];
     private readonly List<ControlGroup> _groups = [];
+    private readonly ConcurrentQueue<GrpcChannel> _channels = [];
+    private readonly ConcurrentDictionary<string, GrpcChannel> _sharedChannels = [];
+    private readonly MemoryPeak? _peak;
     private int _membersMade;
 
-    private ProcessCluster(ProcessClusterOptions options) => _options = options;
+    private ProcessCluster(ProcessClusterOptions options)
+    {
+        _options = options;
+        _peak = options.BudgetsMebibytes is null ? null : new MemoryPeak(this);
+    }
 
     /// <summary>The current members, whether they run or not.</summary>
     public IReadOnlyList<ServerProcess> Members { get; private set; } = [];
@@ -47,10 +55,14 @@ public sealed class ProcessCluster : IDisposable
             select $"--- {member.Name}\n{member.Process.Errors}"
         );
 
+    /// <summary>The highest anonymous resident memory (RssAnon) that was measured in any member.</summary>
+    public long PeakBytes =>
+        _peak?.Bytes ?? throw new InvalidOperationException("only members with budgets are measured");
+
     public GrpcChannelOptions ChannelOptions =>
         new() { Tls = _options.HasTls ? ClientTls() : null, ConnectTimeout = _connectTimeout };
 
-    private string Scheme => _options.HasTls ? "https" : "http";
+    private string Scheme => _options.HasTls || _options.HasHttpsUrls ? "https" : "http";
 
     /// <summary>Starts all members, and waits until they serve.</summary>
     public static Task<ProcessCluster> StartAsync(ProcessClusterOptions options) => CreateAsync(options, starts: true);
@@ -72,12 +84,19 @@ public sealed class ProcessCluster : IDisposable
     public static Task<ProcessCluster> MakeAsync(ProcessClusterOptions options) => CreateAsync(options, starts: false);
 
     /// <summary>Starts all members, of which none may be running, and waits until they serve.</summary>
-    public async Task StartAllAsync()
+    public Task StartAllAsync() => StartMembersAsync([.. Members]);
+
+    /// <summary>
+    /// Starts these members, waits until they serve, and returns them. A changed copy of a member takes that member's
+    /// place, as with <see cref="Substitute"/>.
+    /// </summary>
+    public async Task<ServerProcess[]> StartMembersAsync(params ServerProcess[] members)
     {
-        foreach (var member in Members)
-            member.Start();
-        foreach (var member in Members)
+        foreach (var member in members)
+            Substitute(member).Start();
+        foreach (var member in members)
             await member.UntilReadyAsync();
+        return members;
     }
 
     /// <summary>
@@ -124,6 +143,18 @@ public sealed class ProcessCluster : IDisposable
     /// <summary>The caller disposes the channel.</summary>
     public GrpcChannel Connect(params IEnumerable<ServerProcess> members) =>
         new([.. members.Select(Url)], ChannelOptions);
+
+    /// <summary>Opens a further connection to the member. The cluster disposes the channel. Any thread.</summary>
+    public GrpcChannel OpenChannel(ServerProcess member, GrpcChannelOptions options)
+    {
+        var channel = new GrpcChannel(Url(member), options with { Tls = ChannelOptions.Tls });
+        _channels.Enqueue(channel);
+        return channel;
+    }
+
+    /// <summary>The cluster's shared channel to the member, which never retries a call. Any thread.</summary>
+    public GrpcChannel ChannelOf(ServerProcess member) =>
+        _sharedChannels.GetOrAdd(member.Name, _ => OpenChannel(member, new() { RepeatsMax = 0 }));
 
     /// <summary>
     /// Returns a kvctl runner for the endpoints of all members, or of the given member. With TLS, kvctl presents the
@@ -221,6 +252,9 @@ public sealed class ProcessCluster : IDisposable
 
     public void Dispose()
     {
+        _peak?.Dispose();
+        foreach (var channel in _channels)
+            channel.Dispose();
         _owned.ForEach(static process => process.Dispose());
         // Task.Run keeps the link's continuations off the test's synchronization context, whose thread is blocked here.
         foreach (var link in _links.Values)
@@ -264,6 +298,7 @@ public sealed class ProcessCluster : IDisposable
         var name = $"m{index + 1}";
         var ports = _options.Ports?[index] ?? FreePorts.TakePair();
         var member = ServerProcess.OnLoopback(_options.Program, name, Folder(name), Scheme, ports);
+        member = member.In(_options.Environment);
         if (_options.HasTls)
             member = await WithTlsAsync(member);
         if (_options.HasLinks)
@@ -311,7 +346,7 @@ public sealed class ProcessCluster : IDisposable
     private async Task<ServerProcess> WithDiskAsync(ServerProcess member)
     {
         _disks[member.Name] = await HangingDisk.CreateAsync();
-        return member.In(DiskOf(member).Environment);
+        return member.In(_options.Environment.Concat(DiskOf(member).Environment).ToDictionary());
     }
 
     /// <summary>The test's own flags come last, so that they can override even --initial-cluster.</summary>

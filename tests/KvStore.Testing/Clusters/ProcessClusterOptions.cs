@@ -16,6 +16,12 @@ public sealed record ProcessClusterOptions
     /// </summary>
     public Func<string, string[]> Flags { get; init; } = static _ => [];
 
+    /// <summary>Further environment variables of each member.</summary>
+    public IReadOnlyDictionary<string, string> Environment { get; init; } = new Dictionary<string, string>();
+
+    /// <summary>The URLs begin with https, but the test's own flags configure TLS.</summary>
+    public bool HasHttpsUrls { get; init; }
+
     /// <summary>Clients and peers use mutual TLS.</summary>
     public bool HasTls { get; init; }
 

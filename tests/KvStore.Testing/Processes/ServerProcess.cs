@@ -57,7 +57,10 @@ public sealed class ServerProcess : IDisposable
         return member.With(["--initial-cluster", $"single=http://127.0.0.1:{member.PeerPort}", .. further]);
     }
 
-    /// <summary>Members of one cluster, not started yet; <paramref name="further"/> adds the flags of each.</summary>
+    /// <summary>
+    /// Members of one cluster, not started yet; <paramref name="further"/> adds the flags of each. Prefer
+    /// <see cref="ProcessCluster"/>, which also starts and disposes the members.
+    /// </summary>
     public static ServerProcess[] Cluster(
         string program,
         string folder,

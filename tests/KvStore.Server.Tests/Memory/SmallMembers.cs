@@ -6,28 +6,12 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A <see cref="ProcessCluster"/> with memory budgets, whose members' memory is measured.</summary>
-internal sealed class SmallCluster : IDisposable
+/// <summary>The flags, calls and checks that the tests of members with little memory share.</summary>
+internal static class SmallMembers
 {
     public const long Mebi = 1 << 20;
 
     private static readonly CallOptions _patient = new() { Timeout = TimeSpan.FromSeconds(60) };
-
-    private readonly ProcessCluster _cluster;
-    private readonly List<GrpcChannel> _channels = [];
-    private readonly CancellationTokenSource _ended = new();
-    private long _peakBytes;
-
-    private SmallCluster(ProcessCluster cluster)
-    {
-        _cluster = cluster;
-        _ = MeasureAsync(_ended.Token);
-    }
-
-    public IReadOnlyList<ServerProcess> Members => _cluster.Members;
-
-    /// <summary>The highest anonymous resident memory (RssAnon) that was measured in any member.</summary>
-    public long PeakBytes => Volatile.Read(ref _peakBytes);
 
     public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
@@ -39,7 +23,7 @@ internal sealed class SmallCluster : IDisposable
     }
 
     /// <summary>The election timeout is long, because other tests keep the machine busy.</summary>
-    public static async Task<SmallCluster> StartAsync(
+    public static Task<ProcessCluster> StartAsync(
         long[] mebibytes,
         bool inGroups = false,
         bool hasTls = false,
@@ -63,7 +47,7 @@ internal sealed class SmallCluster : IDisposable
             SharesCertificate = true,
             Flags = _ => flags,
         };
-        return new SmallCluster(await ProcessCluster.StartAsync(options));
+        return ProcessCluster.StartAsync(options);
     }
 
     public static Task<PutResponse> PutAsync(GrpcChannel channel, string key, ByteString value) =>
@@ -128,28 +112,20 @@ internal sealed class SmallCluster : IDisposable
         }
     }
 
-    public GrpcChannel Connect(int member)
+    public static GrpcChannel OpenChannel(this ProcessCluster cluster, int member) =>
+        cluster.OpenChannel(cluster.Members[member], new() { ConnectTimeout = TimeSpan.FromSeconds(30) });
+
+    public static void AssertAllLive(this ProcessCluster cluster)
     {
-        var options = _cluster.ChannelOptions with { ConnectTimeout = TimeSpan.FromSeconds(30) };
-        var channel = new GrpcChannel(_cluster.Url(Members[member]), options);
-        lock (_channels)
-            _channels.Add(channel);
-        return channel;
-    }
-
-    public string Folder(string name) => _cluster.Folder(name);
-
-    public ServerProcess Substitute(ServerProcess variant) => _cluster.Substitute(variant);
-
-    public void AssertAllLive()
-    {
-        foreach (var member in Members)
+        foreach (var member in cluster.Members)
         {
             var said = member.Process.Errors;
             var last = said[Math.Max(said.Length - 3000, 0)..];
             member
                 .Process.HasExited.Should()
-                .BeFalse($"no load ends a member, but {member.Name} had {PeakBytes / Mebi} MiB and said: {last}");
+                .BeFalse(
+                    $"no load ends a member, but {member.Name} had {cluster.PeakBytes / Mebi} MiB and said: {last}"
+                );
             var failed = said.IndexOf("OutOfMemory", StringComparison.Ordinal);
             failed
                 .Should()
@@ -157,31 +133,6 @@ internal sealed class SmallCluster : IDisposable
                     -1,
                     $"{member.Name} stays within its heap, but said: {said[Math.Max(failed, 0)..Math.Min(failed + 2000, said.Length)]}"
                 );
-        }
-    }
-
-    public void Dispose()
-    {
-        _ended.Cancel();
-        _ended.Dispose();
-        _channels.ForEach(static channel => channel.Dispose());
-        _cluster.Dispose();
-    }
-
-    private async Task MeasureAsync(CancellationToken ended)
-    {
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-        while (!ended.IsCancellationRequested && await poll.WaitForNextTickAsync(CancellationToken.None))
-        {
-            try
-            {
-                foreach (var member in Members)
-                    Volatile.Write(ref _peakBytes, Math.Max(PeakBytes, member.OwnMemoryBytes()));
-            }
-            catch (Exception gone) when (gone is IOException or InvalidOperationException)
-            {
-                // The member is being restarted, or the test will find that it has ended.
-            }
         }
     }
 }
