@@ -92,7 +92,7 @@ internal sealed class PeerSurvey(ServerOptions options)
         catch (Exception failure)
             when (failure is GrpcException or InvalidProtocolBufferException or OperationCanceledException)
         {
-            peer = peer with { Error = failure.Message };
+            peer = peer with { Error = HttpProxies.Explain(failure) };
         }
 
         if (peer.HasLog)

@@ -6,9 +6,10 @@ namespace KvStore.Node;
 /// <summary>Why --initial-cluster-state=existing fails. Scripts look for the start of each text.</summary>
 internal static class JoinErrors
 {
-    public static string NoAnswer(IEnumerable<AskedPeer> peers) =>
+    public static string NoAnswer(IReadOnlyList<AskedPeer> peers) =>
         "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs "
-        + string.Join(',', peers.Select(static peer => peer.Address));
+        + string.Join(',', peers.Select(static peer => peer.Address))
+        + string.Concat(from peer in peers where peer.Error is not null select $"; {peer.Name}: {peer.Error}");
 
     public static string CountDiffers(int members, int given) =>
         $"error validating peerURLs: member count is unequal: the cluster has {members} members, --initial-cluster lists {given}; run `kvctl member add` first and copy the settings it prints";
