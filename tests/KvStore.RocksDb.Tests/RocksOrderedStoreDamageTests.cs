@@ -133,6 +133,18 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
     }
 
     [Fact]
+    public void Provider_DamageFoundAtOpening_IsReportedWithTheDirectory()
+    {
+        File.WriteAllBytes(Directory.GetFiles(_directory, "*.sst")[0], []);
+        var reported = new List<string>();
+        var stores = new RocksOrderedStoreProvider(new()) { ReadFailed = (directory, _) => reported.Add(directory) };
+
+        Invoking(() => stores.Open(_directory)).Should().ThrowExactly<StorageException>();
+
+        reported.Should().Equal(_directory);
+    }
+
+    [Fact]
     public void Open_ParentIsAFile_IsAStorageFailure()
     {
         var file = _scratch.NewPath();

@@ -27,6 +27,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     private readonly LogLane _logHandler;
     private readonly WatchLane _watchLane;
     private readonly BackgroundLane _backgroundLane;
+    private readonly StoreCatalog _catalog;
+    private readonly StoreCheck _storeCheck;
     private readonly StatusPublisher _status;
     private readonly PublishedStore _stores;
     private readonly PeerCodec _codec;
@@ -84,16 +86,26 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         {
             Meter = Vitals.Watch,
         };
-        var catalog = restored.Catalog;
+        _catalog = restored.Catalog;
+        _storeCheck = new StoreCheck(options);
         var firstSnapshotId = prng.NextUInt64() >> 1;
         var room = new SnapshotRoom(options, self, platform.Files, Vitals);
         var jobs = new BackgroundJobs(
-            new SnapshotSender(options, self, catalog, sender, backgroundTo.Consensus, platform.Trace, firstSnapshotId),
-            new SnapshotReceiver(options, room, catalog, sender, backgroundTo.Consensus, platform.Trace),
+            new SnapshotSender(
+                options,
+                self,
+                _catalog,
+                sender,
+                backgroundTo.Consensus,
+                platform.Trace,
+                firstSnapshotId
+            ),
+            new SnapshotReceiver(options, room, _catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(options, platform.Replies),
-            new StoreCopies(options, catalog, platform.Replies)
+            new StoreCopies(options, _catalog, platform.Replies),
+            _storeCheck
         );
-        _backgroundLane = new BackgroundLane(platform, options, catalog, restored.Store, backgroundTo, jobs)
+        _backgroundLane = new BackgroundLane(platform, options, _catalog, restored.Store, backgroundTo, jobs)
         {
             Meter = Vitals.Background,
             BeforeAdopt = platform.BeforePromise + platform.BeforeAdopt,
@@ -250,6 +262,12 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             // closed already.
             _ => _background.TryPost(new BackgroundMessage.Ask(id, request)) || (_isClosed && id.IsNone),
         };
+
+    /// <summary>False for a copy, a snapshot that is still received, and a replaced store. Any thread.</summary>
+    public bool IsOwnStore(string directory) => directory == _catalog.Current;
+
+    /// <summary>Has all of the member's store read in the background, to find any damage. Any thread.</summary>
+    public void CheckStore() => _storeCheck.Request();
 
     public bool TryPost(in WatchMessage message) => _watchLane.TryPost(message);
 

@@ -34,7 +34,7 @@ internal sealed class StoreCatalog
     private readonly IOrderedStoreProvider _stores;
     private readonly string _directory;
     private readonly SortedSet<string> _discard = new(StringComparer.Ordinal);
-    private string _current = "";
+    private volatile string _current = "";
     private ulong _number;
 
     private StoreCatalog(IFileSystem files, IOrderedStoreProvider stores, string directory)
@@ -44,6 +44,7 @@ internal sealed class StoreCatalog
         _directory = directory;
     }
 
+    /// <summary>The path of the member's store. Any thread.</summary>
     public string Current => Path(_current);
 
     /// <summary>True if there was no catalog: the member has no store yet.</summary>

@@ -335,7 +335,25 @@ public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
         _options = options;
     }
 
-    public IOrderedStore Open(string directory) => RocksOrderedStore.Open(directory, _options);
+    /// <summary>
+    /// Hears the directory of a store that cannot be read, or is found damaged when it is opened. Any thread.
+    /// </summary>
+    public Action<string, StorageException>? ReadFailed { get; init; }
+
+    public IOrderedStore Open(string directory)
+    {
+        void Report(StorageException failed) => ReadFailed?.Invoke(directory, failed);
+
+        try
+        {
+            return RocksOrderedStore.Open(directory, _options with { ReadFailed = _options.ReadFailed + Report });
+        }
+        catch (StorageException damage) when (damage.Failure == StorageFailure.Corrupt)
+        {
+            Report(damage);
+            throw;
+        }
+    }
 
     public void Destroy(string directory)
     {

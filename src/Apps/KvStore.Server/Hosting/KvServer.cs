@@ -225,13 +225,22 @@ internal sealed class KvServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Ends the process after a failed read of the store, except during the start (which fails anyway) or for a lack of
-    /// file descriptors (only this read fails).
+    /// Ends the process after a failed read of the member's own store, except during the start (which fails anyway) or
+    /// for a lack of file descriptors (only this read fails).
     /// </summary>
-    private void OnReadFailed(StorageException failed)
+    private void OnReadFailed(string directory, StorageException failed)
     {
-        if (_node is not null && failed.Failure != StorageFailure.TooManyFiles)
+        if (_node is null || failed.Failure == StorageFailure.TooManyFiles)
+            return;
+        if (_node.IsOwnStore(directory))
+        {
             MemberProcess.Crash(Logger, "read", failed);
+        }
+        else
+        {
+            Logger.Warn("failed to read a copy of the store", ("path", directory), ("error", failed.Message));
+            _node.CheckStore();
+        }
     }
 
     /// <summary>Connects the node to the archive, peer transport and services. Nothing listens yet.</summary>

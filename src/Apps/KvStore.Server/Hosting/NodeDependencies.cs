@@ -17,5 +17,5 @@ internal sealed record NodeDependencies
     /// <summary>Null unless this start converted etcd's data directory.</summary>
     public required Takeover? Takeover { get; init; }
 
-    public required Action<StorageException> OnReadFailed { get; init; }
+    public required Action<string, StorageException> OnReadFailed { get; init; }
 }

@@ -26,12 +26,14 @@ internal static class NodeSetup
             Stores = new RocksOrderedStoreProvider(
                 parts.Store with
                 {
-                    ReadFailed = given.OnReadFailed,
                     Written = metrics.OnStoreWritten,
                     Flushed = metrics.OnStoreFlushed,
                     Merged = merge => LogMerge(logger, merge),
                 }
-            ),
+            )
+            {
+                ReadFailed = given.OnReadFailed,
+            },
             Network = given.Network,
             Lanes = parts.Lanes,
             Replies = parts.Calls,

@@ -1,9 +1,10 @@
 namespace KvStore.Node;
 
-/// <summary>The objects that do the Background lane's long-running work. Only that lane uses them.</summary>
+/// <summary>The objects that do the Background lane's long-running work. Only that lane runs them.</summary>
 internal sealed record BackgroundJobs(
     SnapshotSender Sender,
     SnapshotReceiver Receiver,
     KvHashQueue Hashes,
-    StoreCopies Copies
+    StoreCopies Copies,
+    StoreCheck Check
 );

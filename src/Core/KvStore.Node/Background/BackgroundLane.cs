@@ -19,6 +19,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     private readonly SnapshotReceiver _receiver;
     private readonly KvHashQueue _hashes;
     private readonly StoreCopies _copies;
+    private readonly StoreCheck _check;
     private readonly List<(OpenStore Store, int TicksLeft)> _replaced = [];
     private OpenStore _store;
     private ILane<BackgroundMessage>? _self;
@@ -50,6 +51,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _receiver = jobs.Receiver;
         _hashes = jobs.Hashes;
         _copies = jobs.Copies;
+        _check = jobs.Check;
     }
 
     public required WorkMeter Meter { get; init; }
@@ -58,7 +60,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     public Action? BeforeAdopt { get; init; }
 
     /// <summary>The lane has no work before this time, so earlier ticks need not wake it. Any thread.</summary>
-    public Instant IdleUntil => new(Volatile.Read(ref _idleUntil));
+    public Instant IdleUntil => _check.IsRequested ? default : new(Volatile.Read(ref _idleUntil));
 
     /// <summary>
     /// The clock of snapshot transfers, which stands still while the lane handles messages. Without hard links, a copy
@@ -79,7 +81,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _now = handled;
         _sender.Advance(TransferTime);
         _hashes.Advance(_store.Mvcc);
-        if (_hashes.HasWork && !_continues)
+        _check.Advance(_store.Store);
+        if ((_hashes.HasWork || _check.IsRunning) && !_continues)
             _continues = _self!.TryPost(BackgroundMessage.Continue.Next);
         _to.Consensus.Flush();
         _to.Apply.Flush();
@@ -181,7 +184,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     /// <summary>The time of the next tick that will have work in this lane.</summary>
     private Instant NextTick()
     {
-        var hasJob = _sender.HasWork || _receiver.HasWork || _hashes.HasWork;
+        var hasJob = _sender.HasWork || _receiver.HasWork || _hashes.HasWork || _check.IsRunning;
         var hasUnsentMessages = _to.Consensus.Waiting + _to.Apply.Waiting > 0;
         if (hasJob || _replaced.Count > 0 || hasUnsentMessages)
             return _now;

@@ -4,6 +4,7 @@ using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api;
@@ -43,6 +44,10 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             options.Events.OnSnapshotStarted?.Invoke(bytes);
             await SendAsync(call, slot, image, responses).ConfigureAwait(false);
             options.Events.OnSnapshotSent?.Invoke(bytes, options.Time.GetElapsedTime(started));
+        }
+        catch (StorageException unreadable)
+        {
+            throw KvStoreErrors.CopyFailed(unreadable.Message).ToException();
         }
         finally
         {
