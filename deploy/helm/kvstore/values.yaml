@@ -110,7 +110,7 @@ spread:
   # false: a member waits for a node that has no other member. Set that if an autoscaler adds nodes. true: members only prefer such a node.
   # If it is not set, members share nodes if Helm finds too few at the installation, and until an upgrade finds each on its own node.
   # Nodes are not counted for a rendered chart, or in a namespace that has a RoleBinding to a ClusterRole, as a tenant's has.
-  # In an existing namespace other than default, they are counted only when you repeat an installation that has not started.
+  # Nor are they in an existing namespace other than default. If you repeat an installation whose pods wait for nodes, members share nodes.
   # shareNodes: false
   # Members prefer different zones. true: a member waits, rather than going to a zone with more than its share.
   requireZones: false

@@ -161,6 +161,30 @@ public sealed class HelmReleaseTests
         SharesNodes(objects).Should().BeFalse();
     }
 
+    /// <summary>The account may have no right to list nodes, so the single node here must not count.</summary>
+    [Theory]
+    [InlineData("1 node(s) didn't match pod anti-affinity rules", false, true)]
+    [InlineData("1 node(s) didn't match pod topology spread constraints", false, true)]
+    [InlineData("1 Insufficient memory", false, false)]
+    [InlineData("1 node(s) didn't match pod anti-affinity rules", true, false)]
+    public async Task RepeatedInstallation_SharesNodes_OnlyIfAPodWaitsForOne(string cause, bool hasServed, bool shares)
+    {
+        var pending = $$"""
+            {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "kvstore-1"},
+             "status": {"conditions": [{"type": "PodScheduled", "message": "0/1 nodes are available: {{cause}}."}]} }
+            """;
+        // The chart recognizes its present rule for keeping members apart by the name of this label.
+        var set = Set(nodes: "own")
+            .Replace(
+                "\"containers\"",
+                "\"affinity\": \"kvstore/shares-node\", \"containers\"",
+                StringComparison.Ordinal
+            );
+        string[] existing = [set, NodeWith("none", 0), Pod(0, "node0"), pending];
+        var (objects, _) = await InstallAsync($"--set={NoKeys}", hasServed ? [Record, .. existing] : existing);
+        SharesNodes(objects).Should().Be(shares);
+    }
+
     [Fact]
     public async Task NewRelease_OfATenant_DoesNotCountTheNodes()
     {

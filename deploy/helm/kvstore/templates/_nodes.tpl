@@ -17,7 +17,9 @@ its members do not have a node each: local volumes can tie them to their nodes, 
 {{- $shares = $lacksNodes -}}
 {{- else if and (not $set) (lt (len (uniq $nodes)) (len $nodes)) -}}
 {{- $shares = true -}}
-{{- else if and $lacksNodes (include (ternary "kvstore.hasOwnNamespace" "kvstore.hasNeverServed" (not $set)) .) -}}
+{{- else if $set -}}
+{{- $shares = and (include "kvstore.hasNeverServed" .) (include "kvstore.waitsForNode" .) -}}
+{{- else if and $lacksNodes (include "kvstore.hasOwnNamespace" .) -}}
 {{- $shares = include "kvstore.hasTooFewNodes: if this is forbidden, set spread.shareNodes to true or false" . -}}
 {{- end -}}
 {{- end -}}
@@ -37,6 +39,14 @@ neither nodes nor bindings, and whose installation must not fail for that. Kuber
 {{- $name := include "kvstore.name" . -}}
 {{- $ready := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "status" "readyReplicas" 0 -}}
 {{- if not (or $ready (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-members"))) }}true{{ end -}}
+{{- end -}}
+
+{{/* Not empty if the scheduler says that the rules which keep members apart leave no node for a pod. This needs no right to list nodes. */}}
+{{- define "kvstore.waitsForNode" -}}
+{{- range until (int .Values.size) -}}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" (include "kvstore.name" $) .) -}}
+{{- if dig "status" "conditions" list $pod | toJson | regexMatch "anti-affinity rules|topology spread constraints" }}true{{ end -}}
+{{- end -}}
 {{- end -}}
 
 {{/*
