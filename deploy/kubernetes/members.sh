@@ -236,13 +236,18 @@ choose_survivor() {
   done
   [ -n "$ranks$doubt" ] || die "no volume has a member's data; restore a snapshot"
   # Terms and indexes begin anew at a restore or recovery. Data from before one has a lower revision.
-  local cluster revision other_cluster other_revision
-  read -r survivor cluster _ _ revision < <(sort -k3,3nr -k4,4nr <<<"$ranks")
+  local cluster revision other_cluster other_revision ahead=''
+  ranks=$(sort -k3,3nr -k4,4nr <<<"$ranks")
+  read -r survivor cluster _ _ revision <<<"$ranks"
   while read -r n other_cluster _ _ other_revision; do
     [ "$other_cluster" = "$cluster" ] && [ "$other_revision" -le "$revision" ] || doubt="$SET-$n may have writes that $SET-$survivor lacks"
     # A fenced volume can be the newest, because older copies go on serving until they meet a member that knows better.
     [[ "$n" = "$survivor" || "$fenced" != *" $survivor "* ]] || doubt="$SET-$survivor is fenced, so $SET-$n may have writes that it lacks"
-  done < <(printf %s "$ranks")
+    # The survivor may be a second older copy, which has not met that member.
+    if [[ "$fenced" = *" $n "* ]]; then ahead=$n
+    elif [ -n "$ahead" ]; then doubt="$SET-$ahead is fenced, so $SET-$n may have writes that it lacks"
+    fi
+  done < <(grep . <<<"$ranks")
   [ -z "$doubt" ] || die "$doubt. Choose the data to continue with, and run: members.sh recover POD"
 }
 

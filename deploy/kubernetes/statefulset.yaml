@@ -80,6 +80,7 @@ spec:
                 On Kubernetes, members.sh repairs lost or wrong data, and runs kvctl for you.
                 If the other members serve, `KVSTORE_NAMESPACE=$(NAMESPACE) STATEFULSET=kvstore bash deploy/kubernetes/members.sh rejoin $(ETCD_NAME)` deletes this volume, and replaces the member.
                 If a majority is lost, `KVSTORE_NAMESPACE=$(NAMESPACE) STATEFULSET=kvstore bash deploy/kubernetes/members.sh recover` continues with the newest data.
+                To keep writes that only this volume has, add $(ETCD_NAME) to that command.
             - {name: KVCTL_ENDPOINTS, value: "https://127.0.0.1:2379"}
             - {name: KVCTL_CACERT, value: /certs/client/ca.crt}
             - {name: KVCTL_CERT, value: /certs/client/tls.crt}

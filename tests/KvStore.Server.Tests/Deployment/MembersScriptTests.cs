@@ -52,6 +52,8 @@ public sealed class MembersScriptTests : IDisposable
     [InlineData("fenced fenced 'has a 4 10 10'", "kvstore-2 may have writes that it lacks")]
     [InlineData("fenced 'has a 5 30 30' empty", "chose 1")]
     [InlineData("branched 'has a 5 30 30' empty", "kvstore-0 may have writes that the others lack")]
+    [InlineData("'has a 4 10 10' fenced 'has a 5 30 30'", "kvstore-0 may have writes that it lacks")]
+    [InlineData("fenced fenced 'has a 5 30 30'", "chose 2")]
     [InlineData("fenced empty empty", "chose 0")]
     [InlineData("empty empty empty", "restore a snapshot")]
     public async Task Recover_ChoosesTheNewestData_OrLeavesTheChoiceToTheOperator(string volumes, string expected)

@@ -92,6 +92,7 @@ spec:
                 {{- end }}
                 If the other members serve, `{{ $script }} rejoin $(ETCD_NAME)` deletes this volume, and replaces the member.
                 If a majority is lost, `{{ $script }} recover` continues with the newest data.
+                To keep writes that only this volume has, add $(ETCD_NAME) to that command.
             - {name: KVCTL_ENDPOINTS, value: "https://127.0.0.1:2379"}
             {{- if $hasClient }}
             {{- include "kvstore.clientFiles" . | nindent 12 }}
