@@ -356,8 +356,11 @@ public sealed class DoctorClusterTests : IDisposable
         found
             .TextOf("ForeignMember")
             .Should()
-            .Be($"m3: a server of another cluster answers at http://{members[2].Endpoint}.");
-        found.AdviceOf("ForeignMember").Should().Contain("keep a copy of its data");
+            .Be($"m3: the server at http://{members[2].Endpoint} and the other members belong to different clusters.");
+        found
+            .AdviceOf("ForeignMember")
+            .Should()
+            .ContainAll("Either side may have the wrong data", "keep a copy of its data");
 
         await Cluster.Members[2].KillAsync();
         await found.FollowAsync("ForeignMember", members[0].Endpoint, "member");

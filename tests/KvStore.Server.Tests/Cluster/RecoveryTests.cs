@@ -165,7 +165,11 @@ public sealed class RecoveryTests : IDisposable
         await old.Process.WaitForExitAsync(TimeSpan.FromMinutes(1));
         (await RecoverAsync(old, "--dry-run"))
             .Errors.Should()
-            .ContainAll("warning: this data was refused", "can lose acknowledged writes");
+            .ContainAll(
+                "warning: this data was refused",
+                "can lose acknowledged writes",
+                "run \"kvctl member recover\" for"
+            );
         await StartAsync([_members[1]], "opened the member");
         await StartAsync(newest);
         var (value, revision) = await GetAsync(newest);

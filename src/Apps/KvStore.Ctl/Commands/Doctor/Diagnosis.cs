@@ -16,12 +16,12 @@ internal sealed record Diagnosis(string Summary, IReadOnlyList<Finding> Findings
         for (var i = 0; i < Findings.Count; i++)
         {
             var finding = Findings[i];
-            yield return Printable(
+            yield return TopText.Printable(
                 $"{NameOf(finding.Severity).ToUpperInvariant(), -8}  {finding.Name}: {finding.Text}"
             );
             // Members with the same problem get the advice once.
             if (i + 1 == Findings.Count || Findings[i + 1].Advice != finding.Advice)
-                yield return Printable($"{"", -8}  {finding.Advice} Manual: {finding.Page}");
+                yield return TopText.Printable($"{"", -8}  {finding.Advice} Manual: {finding.Page}");
         }
 
         var count = Findings.Count switch
@@ -30,7 +30,7 @@ internal sealed record Diagnosis(string Summary, IReadOnlyList<Finding> Findings
             1 => "1 finding",
             var many => $"{many} findings",
         };
-        yield return Printable(
+        yield return TopText.Printable(
             $"{count}: {Summary}." + (Unchecked.Count > 0 ? $" Not checked: {string.Join("; ", Unchecked)}." : "")
         );
     }
@@ -75,8 +75,6 @@ internal sealed record Diagnosis(string Summary, IReadOnlyList<Finding> Findings
             Severity.Notice => "notice",
             _ => "sound",
         };
-
-    private static string Printable(string line) => string.Join('"', line.Split('"').Select(TopText.Escaped));
 }
 
 /// <summary>

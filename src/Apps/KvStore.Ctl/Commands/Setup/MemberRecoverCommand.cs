@@ -224,12 +224,12 @@ internal static class MemberRecoverCommand
             null =>
                 $"warning: {NameOf(member)} serves another history, which was founded or restored without this member; stop it, and keep its data\n",
             { IsTlsFailure: true } =>
-                $"warning: {NameOf(member)} may still serve, but TLS prevents asking it ({TopText.Escaped(reason.Text)}); make sure that it is stopped\n",
-            _ => $"not serving:   {NameOf(member)} ({TopText.Escaped(reason.Text)})\n",
+                $"warning: {NameOf(member)} may still serve, but TLS prevents asking it ({TopText.Printable(reason.Text)}); make sure that it is stopped\n",
+            _ => $"not serving:   {NameOf(member)} ({TopText.Printable(reason.Text)})\n",
         };
 
     private static string Describe(Fence fence) =>
-        $"warning: this data was refused: {TopText.Escaped(fence.Reason)}\n"
+        $"warning: this data was refused: {TopText.Printable(fence.Reason)}\n"
         + "warning: a recovery from refused data can lose acknowledged writes that another member has, even one with a lower term\n";
 
     private static string Describe(RecoveredData data)

@@ -36,7 +36,7 @@ internal static class MemberTrustCommand
         if ((identity?.Fence ?? withoutLog.Read()?.Fence) is not { } fence)
             return Outcome.Unchanged($"{given.DataDirectory} is not fenced");
 
-        call.Errors.Write(GoText.Of($"refused because: {TopText.Escaped(fence.Reason)}\n"));
+        call.Errors.Write(GoText.Of($"refused because: {TopText.Printable(fence.Reason)}\n"));
         call.Errors.Write("warning: if this member takes part, the cluster can lose acknowledged writes\n");
         if (!Outcome.IsDryRun(call))
         {

@@ -71,6 +71,9 @@ internal static class TopText
 
     public static string Escaped(string text) => Escaped(ByteString.CopyFromUtf8(text));
 
+    /// <summary>Escapes a message like a name, but leaves its quotation marks alone.</summary>
+    public static string Printable(string message) => string.Join('"', message.Split('"').Select(Escaped));
+
     private static string Title(TopReport report)
     {
         var windows = report
@@ -86,7 +89,7 @@ internal static class TopText
     private static IEnumerable<string> Notes(TopReport report)
     {
         foreach (var member in report.Members.Where(static member => member.Answer is not { Counting: true }))
-            yield return Escaped(
+            yield return Printable(
                 $"Calls to {member.Name} are missing: {member.Failure?.Message ?? "it runs with --top-buffer-bytes=0"}"
             );
         if (report.IsTruncated)

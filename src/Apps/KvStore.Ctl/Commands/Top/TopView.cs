@@ -63,7 +63,7 @@ internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport f
         catch (Exception failed) when (failed is GrpcException or CtlException or OperationCanceledException)
         {
             if (!outdated.IsCancellationRequested)
-                _problem = "These figures are old: " + TopText.Escaped(failed.Message);
+                _problem = "These figures are old: " + TopText.Printable(failed.Message);
         }
     }
 

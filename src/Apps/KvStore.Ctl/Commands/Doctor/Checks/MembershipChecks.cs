@@ -169,9 +169,11 @@ internal static class MembershipChecks
                 Ailment.ForeignMember,
                 Severity.Critical,
                 name,
-                $"a server of another cluster answers at {absent.Reading!.Name.Text}.",
+                $"the server at {absent.Reading!.Name.Text} and the other members belong to different clusters.",
                 IsDown(cluster, absent)
-                    ? $"Stop that server, because clients see other data there, and keep a copy of its data. Then {cluster.Advice.Replace(member)}"
+                    ? "Either side may have the wrong data. If the other members lack your keys, stop them, and put their own "
+                        + $"data directories back; if those are lost, {cluster.Advice.Recover} If the other members have your keys, "
+                        + $"stop that server, because clients see other data there, and keep a copy of its data. Then {cluster.Advice.Replace(member)}"
                     : OtherData
             );
         }
