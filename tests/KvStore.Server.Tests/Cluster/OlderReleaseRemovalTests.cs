@@ -35,7 +35,7 @@ public sealed class OlderReleaseRemovalTests
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
         );
 
-        member.Process.Errors.Should().Contain("keep its data directory").And.NotContain("you can delete");
+        member.Process.Errors.Should().Contain("keep its data directory").And.NotContain("to use it again");
         member.Process.Errors.Should().Contain("or was recovered or forced into a new cluster");
     }
 

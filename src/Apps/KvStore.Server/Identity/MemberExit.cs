@@ -51,7 +51,7 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
         await WaitUntilRemovalIsKnownAsync(stopping);
         var isConfirmed = await member.Gate.TryFenceAsRemovedAsync();
         var advice = isConfirmed
-            ? "you can delete its data directory"
+            ? Remedies.AfterRemoval
             : "keep its data directory unless you removed the member yourself, because members of an older release also say this after a recovery";
         parts.Logger.Warn(
             $"the member has been permanently removed from the cluster; {advice}",

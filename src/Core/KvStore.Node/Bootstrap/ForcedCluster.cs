@@ -108,7 +108,7 @@ internal static class ForcedCluster
         if (members.Find(self) is not { } own)
             throw new StorageException(
                 StorageFailure.Corrupt,
-                $"member {self} was removed from the cluster or never joined it, so its data cannot begin a new one; use another member's"
+                $"member {self} was removed from the cluster or never joined it, so its data cannot begin a new one; use another member's, or restore a backup"
             );
         var change = new MembershipCommand { Forced = true };
         if (own.IsLearner)

@@ -11,6 +11,9 @@ public static class Remedies
         "remove the member from the cluster and add it again with an empty data directory, but keep the old one. If the other members have no majority, "
         + "stop all, and run \"kvctl member recover\" for the one with the newest data (--dry-run shows what each has), or restore a backup";
 
+    /// <summary>A removed member's data may be the only copy of writes that its cluster has lost.</summary>
+    public const string AfterRemoval = "to use it again, add it with an empty data directory, but keep the old one";
+
     /// <summary>
     /// Appends the advice to a message about damage found at startup, unless it mentions a restore already. The log and
     /// the store know nothing of clusters, so they cannot give this advice.
