@@ -48,14 +48,16 @@ internal sealed class TermRuns
     /// <summary>
     /// The term at an index that is not above the last one. Zero for an index whose term was removed.
     /// </summary>
-    public Term At(LogIndex index)
+    public Term At(LogIndex index) => RunAt(index).Term;
+
+    public (LogIndex First, Term Term) RunAt(LogIndex index)
     {
         for (var i = _runs.Count - 1; i >= 0; i--)
         {
             if (_runs[i].First <= index)
-                return _runs[i].Term;
+                return _runs[i];
         }
 
-        return Term.Zero;
+        return (LogIndex.Zero, Term.Zero);
     }
 }

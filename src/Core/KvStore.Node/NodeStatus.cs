@@ -26,6 +26,9 @@ public sealed record NodeStatus
 
     public LogIndex CommitIndex { get; init; }
 
+    /// <inheritdoc cref="RaftCore.CommitTerm"/>
+    public (LogIndex First, Term Term) CommitTerm { get; init; }
+
     public LogIndex AppliedIndex { get; init; }
 
     /// <summary>The members, sorted by id, as of <see cref="AppliedIndex"/>.</summary>

@@ -22,7 +22,9 @@ public enum PeerRefusal
     /// <summary>The two members were not founded or restored together.</summary>
     OtherHistory = 4,
 
-    /// <summary>The peer's data directory is not the one that it ran with before, or is an older copy.</summary>
+    /// <summary>
+    /// The peer's data directory is not the one that it ran with before, is an older copy, or has a branched log.
+    /// </summary>
     WrongDirectory = 5,
 
     /// <summary>The peer's own cluster has removed the peer.</summary>

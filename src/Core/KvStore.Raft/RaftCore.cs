@@ -103,6 +103,9 @@ public sealed class RaftCore
         : Leader.IsNone ? MemberHealth.Sick
         : _follower.HealthOfOthers;
 
+    /// <summary>The term of the last committed entry, and the first index that is known to have that term.</summary>
+    public (LogIndex First, Term Term) CommitTerm => Log.CommitTerm;
+
     /// <summary>True if entries or a vote went out in a Ready, and are not reported as persisted yet.</summary>
     public bool IsPersisting => Log.Tail.HasOutstanding;
 

@@ -37,6 +37,7 @@ public sealed class ProcedureRunTests
                 "a directory was refused again: Wiped",
                 "a directory was refused again: Swapped",
                 "a directory was refused again: Cloned",
+                "a directory was refused again: Overtaken",
                 "a stranger ran at a member's address",
                 "state Auto: Wait",
             ]);

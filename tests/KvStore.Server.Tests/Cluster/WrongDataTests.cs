@@ -1,6 +1,8 @@
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Node;
+using KvStore.Platform.Linux;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 
@@ -95,11 +97,52 @@ public sealed class WrongDataTests : IDisposable
 
         await _members[2].KillAsync();
         await AssertFencedAsync(copied, "is an older copy that lacks acknowledged entries");
-        await CtlAt(copied).SucceedAsync("member", "trust", "--data-dir", DirectoryOf(copied), "--dry-run");
+        var shown = await CtlAt(copied).RunAsync("member", "trust", "--data-dir", DirectoryOf(copied), "--dry-run");
+        shown.ExitCode.Should().Be(0);
+        shown.Errors.Should().Contain("run \"kvctl member recover\" for");
         await AssertFencedAsync(copied, "is an older copy that lacks acknowledged entries");
         await CtlAt(copied).SucceedAsync("member", "trust", "--data-dir", DirectoryOf(copied));
         copied.Start();
         await copied.UntilLoggedAsync("opened the client ports");
+    }
+
+    /// <summary>Both branches begin with an election on the same data, so they usually have the same term.</summary>
+    [Fact]
+    public async Task Member_ThatOlderCopiesHaveOvertaken_KeepsItsData_AndTheCopiesServe()
+    {
+        var sound = _members[0];
+        var copied = _members[1..];
+        await StartAsync(_members);
+        foreach (var member in _members)
+            await member.UntilKnownAsync(peers: 2, () => PutAsync(member, "common"));
+        await KillAsync(_members);
+        foreach (var directory in copied.Select(DirectoryOf))
+            (await ChildProcess.RunAsync("cp", ["-a", directory, directory + ".copy"])).ExitCode.Should().Be(0);
+        await StartAsync(_members);
+        await PutAsync(sound, "acknowledged");
+        await UntilLeaderIsStoredAsync(sound);
+        var end = (await StatusAsync(sound)).RaftIndex;
+        await KillAsync(_members);
+        foreach (var directory in copied.Select(DirectoryOf))
+        {
+            Directory.Delete(directory, recursive: true);
+            Directory.Move(directory + ".copy", directory);
+        }
+
+        await StartAsync(copied);
+        while ((await StatusAsync(copied[0])).RaftIndex < end + 20)
+            await PutAsync(copied[0], "of the copies");
+        await Task.WhenAll(copied.Select(UntilLeaderIsStoredAsync));
+        await KillAsync(copied);
+        await StartAsync(copied);
+
+        await AssertFencedAsync(sound, "(a majority has run on older copies");
+        (await GetAsync(copied[0])).Should().Be("of the copies");
+        await KillAsync(copied);
+        await AssertFencedAsync(sound, "(a majority has run on older copies");
+        await CtlAt(sound).SucceedAsync("member", "recover", "--data-dir", DirectoryOf(sound));
+        await StartAsync(sound);
+        (await GetAsync(sound)).Should().Be("acknowledged");
     }
 
     [Fact]
@@ -165,6 +208,7 @@ public sealed class WrongDataTests : IDisposable
         await RemoveAsync(id);
         removed.Start();
         await removed.Process.WaitForExitAsync(Timeouts.Usual);
+        removed.Process.Errors.Should().Contain(Remedies.AfterRemoval);
         await KillAsync(_members[..2]);
 
         await AssertRemovedAsync(removed);
@@ -421,6 +465,14 @@ public sealed class WrongDataTests : IDisposable
             member.Start();
         foreach (var member in members)
             await member.UntilReadyAsync();
+    }
+
+    /// <summary>Waits until the member's identity file names the leader of its present term, or a later one.</summary>
+    private static async Task UntilLeaderIsStoredAsync(ServerProcess member)
+    {
+        var term = (await StatusAsync(member)).RaftTerm;
+        var file = new IdentityFile(new OsFileSystem(), new NodeOptions { DataDirectory = DirectoryOf(member) });
+        await Until.TrueAsync(() => file.Read()!.Lineage is [.., { LeaderRun: not 0 } last] && last.Term >= term);
     }
 
     private static Task KillAsync(params ServerProcess[] members) =>

@@ -35,7 +35,7 @@ internal sealed class DirectoryFaults(ProcedureRun run, MemberAdditions addition
     /// </summary>
     public static bool MayMeet(InstalledMember? member, InstalledMember? peer)
     {
-        if (member?.Wrong is not { MayRun: true } wrong)
+        if (member?.Wrong is not { MayRun: true, Kind: not WrongKind.Overtaken } wrong)
             return true;
         if (peer is not { IsUp: true, Wrong: null, Gate: { } gate } || peer.Cluster != member.Cluster)
             return false;

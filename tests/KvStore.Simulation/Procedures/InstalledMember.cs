@@ -132,6 +132,10 @@ internal sealed class InstalledMember : IReplies<Reply>, ITraceSink
         Machine.Member = null;
     }
 
+    /// <summary>Installs a member with the same ID and flags on this member's machine.</summary>
+    public InstalledMember ReplaceBy(TrueCluster cluster, DataDirectory data) =>
+        new(_run, cluster, Machine, data, _plan);
+
     public void Heal()
     {
         Data.Disk.Faults = static (_, _) => DiskFault.None;

@@ -65,6 +65,7 @@ public static class ProcedureMinimums
         ["a directory was refused again: Wiped"] = 100,
         ["a directory was refused again: Swapped"] = 150,
         ["a directory was refused again: Cloned"] = 50,
+        ["a directory was refused again: Overtaken"] = 4,
         ["a member was added again in its fenced directory"] = 1,
         ["a member of another cluster was refused: OtherCluster"] = 100,
         ["a member of another cluster was refused: OtherHistory"] = 200,

@@ -162,6 +162,8 @@ public sealed class ProcedureRun
         }
     }
 
+    internal void Must(Func<bool> condition, string otherwise) => Must(condition, () => otherwise, _lookInterval);
+
     /// <summary>Does something at random times, until everything heals. A null interval means never.</summary>
     internal void Repeat(TimeSpan? meanInterval, Action act)
     {
@@ -199,6 +201,12 @@ public sealed class ProcedureRun
         catch (ArchiveException fault)
         {
             World.Fail($"the archive cannot be read: {fault.Message}");
+        }
+
+        if (HasDirectoryFaults && World.Failure is null && World.Chance.Chance(1, 4))
+        {
+            _writes.Resume();
+            new OvertakingCopies(this, _clusters[^1]).Run();
         }
 
         return new RunResult(
@@ -314,8 +322,6 @@ public sealed class ProcedureRun
 
         return cluster.History != 0;
     }
-
-    private void Must(Func<bool> condition, string otherwise) => Must(condition, () => otherwise, _lookInterval);
 
     private void MustInWorkingClusters(Func<TrueCluster, bool> condition, string otherwise) =>
         Must(() => _clusters.TrueForAll(cluster => !cluster.HasMajority || condition(cluster)), otherwise);

@@ -93,11 +93,10 @@ internal sealed class SimulatedGate
 
     public void OnTick(Instant now)
     {
-        var history = _known.History;
         _known.Update(_node.Status);
         _known.HasKeys = _node.Applied.RetainedBytes > 0;
         HaltIfFenced();
-        if (now >= _saveDue || _known.History != history)
+        if (now >= _saveDue || _known.LastNewId > _saved)
         {
             _saveDue = now + _saveInterval;
             TrySaveUpTo(_known.Changes);

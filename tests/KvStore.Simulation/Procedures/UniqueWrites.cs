@@ -35,6 +35,12 @@ internal sealed class UniqueWrites(ProcedureRun run)
 
     public void Stop() => _isStopped = true;
 
+    public void Resume()
+    {
+        _isStopped = false;
+        Begin();
+    }
+
     private void Put(InstalledMember member)
     {
         var key = ByteString.CopyFromUtf8(FormattableString.Invariant($"k{++Asked}"));

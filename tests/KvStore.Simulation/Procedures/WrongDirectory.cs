@@ -11,10 +11,10 @@ internal sealed class WrongDirectory(WrongKind kind, DataDirectory data)
     public int Refusals { get; set; }
 
     /// <summary>
-    /// True if a process may still run on this data directory: it is rolled back or wiped, which only a peer can
-    /// detect, and no peer has refused it yet.
+    /// True if a process may still run on this data directory: it is rolled back, wiped or overtaken, which only a
+    /// peer can detect, and no peer has refused it yet.
     /// </summary>
-    public bool MayRun => Refusals == 0 && kind is WrongKind.RolledBack or WrongKind.Wiped;
+    public bool MayRun => Refusals == 0 && kind is WrongKind.RolledBack or WrongKind.Wiped or WrongKind.Overtaken;
 }
 
 internal enum WrongKind
@@ -23,4 +23,7 @@ internal enum WrongKind
     Wiped,
     Swapped,
     Cloned,
+
+    /// <summary>The member's own directory, after <see cref="OvertakingCopies"/> have gone on without it.</summary>
+    Overtaken,
 }

@@ -43,6 +43,7 @@ internal sealed class HistoryGate : IPeerGate
     private readonly Acquaintances _known;
     private Task<bool> _saving = Task.FromResult(true);
     private long _saved;
+    private long _lastNewId;
     private ulong _loggedHistory;
     private (ulong History, string? Text) _brief;
     private Instant _saveDue;
@@ -251,8 +252,9 @@ internal sealed class HistoryGate : IPeerGate
                 _loggedHistory = learned;
             }
 
-            if (_known.Changes > _saved && (now >= _saveDue || learned != 0))
+            if (_known.Changes > _saved && (now >= _saveDue || _known.LastNewId > _lastNewId))
             {
+                _lastNewId = _known.LastNewId;
                 unsaved = _known.Changes;
                 _saveDue = now + _saveInterval;
             }
@@ -374,6 +376,11 @@ internal sealed class HistoryGate : IPeerGate
             PeerVerdict.DirectoryIsOld => Refuse(RefusalTexts.DirectoryIsOld(from)),
             PeerVerdict.OwnDirectoryIsNew => Refuse(RefusalTexts.DirectoryIsNew(self)),
             PeerVerdict.OwnDirectoryIsOld => Refuse(RefusalTexts.DirectoryIsOld(self)),
+            PeerVerdict.Branched => Refuse(
+                $"the logs of members {from} and {self} have branched, because a majority has run on older copies of its data "
+                    + "directories. Keep the data of both, since each may have writes that the other lacks. Replace the member whose "
+                    + "data you do not want; if that leaves no majority, stop all, and run \"kvctl member recover\" for the other"
+            ),
             PeerVerdict.LeftBehind => Refuse(
                 $"{RefusalTexts.OtherHistory}: member {self} was recovered or forced into a new cluster without member {from}, "
                     + "which may have later writes; stop the one whose data you do not want"

@@ -77,6 +77,7 @@ internal sealed class StatusPublisher
             Term = raft.Term,
             LastIndex = raft.LastIndex,
             CommitIndex = raft.CommitIndex,
+            CommitTerm = raft.CommitTerm,
             AppliedIndex = raft.AppliedIndex,
             Members = cluster.Members.Members,
             RemovedMembers = cluster.Members.Removed,

@@ -24,6 +24,7 @@ public sealed class Acquaintances
     private const int OthersMax = 32;
 
     private readonly Introduction _own;
+    private readonly Lineage _lineage;
     private readonly OpenedData _opened;
     private readonly ulong _run;
 
@@ -56,6 +57,9 @@ public sealed class Acquaintances
         _own = opened.IsDescribedBy(stored) ? stored!.Clone() : Begin(opened, prng);
         // A start gets this far only if a stored fence has fallen (see DirectoryFence).
         _own.Fence = null;
+        _lineage = new Lineage(_own.Lineage);
+        // The file may be newer than the log, or left over from an earlier conversion of etcd's directory.
+        _lineage.ForgetBeyond(opened.MembersOfEtcd.Count == 0 ? opened.LogEnd : LogIndex.Zero);
         // Clear IsFounded (the directory began empty) if the directory was converted from etcd, even if an older
         // identity file in it has the flag set.
         _own.IsFounded &= opened.MembersOfEtcd.Count == 0;
@@ -92,7 +96,10 @@ public sealed class Acquaintances
     /// <summary>A version number that rises with each change of the data to be stored.</summary>
     public long Changes { get; private set; }
 
-    /// <summary>The value of <see cref="Changes"/> when a history or directory ID was last learned.</summary>
+    /// <summary>
+    /// The value of <see cref="Changes"/> when a history ID, a directory ID, a term or its leader was last learned. The
+    /// caller stores such a change at once.
+    /// </summary>
     public long LastNewId { get; private set; }
 
     /// <summary>
@@ -162,6 +169,7 @@ public sealed class Acquaintances
         introduction.Applied = status.AppliedIndex.Value;
         introduction.LogEnd = LogEnd(status);
         introduction.HasLeader = status.HasLeader;
+        introduction.Lineage.Add(_own.Lineage.Clone());
         foreach (var known in _own.Others)
         {
             if (!IsRemoved(status, known.Member))
@@ -187,17 +195,17 @@ public sealed class Acquaintances
             PeerVerdict.OtherHistory => PeerRefusal.OtherHistory,
             PeerVerdict.LeftBehind => PeerRefusal.LeftBehind,
             PeerVerdict.DirectoryIsNew or PeerVerdict.DirectoryIsOld => PeerRefusal.WrongDirectory,
+            PeerVerdict.Branched => PeerRefusal.WrongDirectory,
             _ => PeerRefusal.Other,
         };
 
-    /// <summary>Takes the history ID from the log, unless one is known. Fences a member in quarantine.</summary>
+    /// <summary>Takes the history ID and the committed term from the log. Fences a member in quarantine.</summary>
     public void Update(NodeStatus status)
     {
         LearnHistory(status.History);
+        RecordTerm(status);
         if (status.Quarantine is { } why)
-            Raise(
-                new Fence { Reason = FenceReasons.LogDiffers(_opened.Self, why), LogEnd = status.LastIndex.Next.Value }
-            );
+            FenceLog(why, status);
     }
 
     /// <summary>
@@ -255,11 +263,12 @@ public sealed class Acquaintances
     ///    9  this member knows it with another directory           DirectoryIsNew
     ///   10  its introduction is brief, so it has no indexes       Admitted
     ///   11  its log lacks entries that it applied in another run  DirectoryIsOld
-    ///   12  it is joining, and this member does not list it       NotYet
-    ///   13  this member is joining, and the peer does not list it NotYet
-    ///   14  only the peer has a history ID, and this member
+    ///   12  its committed log contradicts ours                    Branched
+    ///   13  it is joining, and this member does not list it       NotYet
+    ///   14  this member is joining, and the peer does not list it NotYet
+    ///   15  only the peer has a history ID, and this member
     ///       lists itself but not the peer                         NotYet
-    ///   15  otherwise                                             Admitted
+    ///   16  otherwise                                             Admitted
     /// </code>
     /// </remarks>
     public PeerVerdict Judge(MemberId from, Introduction? peer, NodeStatus status)
@@ -313,6 +322,10 @@ public sealed class Acquaintances
         var peerLogLacksEntries = known is not null && known.Run != peer.Run && known.Applied > peer.LogEnd;
         if (peerLogLacksEntries)
             return PeerVerdict.DirectoryIsOld;
+
+        // The length of its log no longer shows an older copy that has written more entries than it had lost.
+        if (SharesHistory(peer) && _lineage.HasBranchedFrom(peer.Lineage))
+            return PeerVerdict.Branched;
 
         // A joining peer may belong to another cluster with the same IDs. Its stream would stay open after it has
         // learned its history ID, and it could later depose this member's leader and overwrite this member's log.
@@ -448,8 +461,29 @@ public sealed class Acquaintances
         return own;
     }
 
+    private void RecordTerm(NodeStatus status)
+    {
+        var (first, term) = status.CommitTerm;
+        if (term <= FoundingLog.Term)
+            return;
+        var committed = new CommittedTerm
+        {
+            Term = term.Value,
+            First = first.Value,
+            Last = status.CommitIndex.Value,
+            LeaderRun = status.IsLeader && status.Term == term ? _run : 0,
+        };
+        // A member without peers stores its terms when it meets the first peer.
+        if (_lineage.Record(committed) && _own.Others.Count > 0)
+            CountNewId();
+    }
+
     private void FenceIfAtFault(PeerVerdict verdict, Introduction? peer, NodeStatus status)
     {
+        // Of two branches, only one that does not serve yields, and only to one that could overwrite it.
+        var isOvertaken = !status.HasLeader && peer is { HasLeader: true } && peer.Applied > status.CommitIndex.Value;
+        if (verdict == PeerVerdict.Branched && isOvertaken)
+            FenceLog(FenceReasons.Branched, status);
         if (verdict == PeerVerdict.OwnDirectoryIsNew)
             Raise(new Fence { Reason = FenceReasons.OtherDirectory(_opened.Self) });
         if (verdict != PeerVerdict.OwnDirectoryIsOld)
@@ -458,6 +492,9 @@ public sealed class Acquaintances
         var needed = Math.Max(Find(peer!, _own.Member)!.Applied, status.LastIndex.Next.Value);
         Raise(new Fence { Reason = FenceReasons.OlderCopy(_opened.Self), LogEnd = needed });
     }
+
+    private void FenceLog(string why, NodeStatus status) =>
+        Raise(new Fence { Reason = FenceReasons.LogDiffers(_opened.Self, why), LogEnd = status.LastIndex.Next.Value });
 
     private void Raise(Fence fence)
     {
@@ -474,7 +511,7 @@ public sealed class Acquaintances
     /// </summary>
     private bool IsOwnDirectoryAtFault(Introduction peer)
     {
-        if (History != 0 && History == peer.History)
+        if (SharesHistory(peer))
             return true;
         if (_own.RestoredAt != 0)
             return false;
@@ -515,7 +552,9 @@ public sealed class Acquaintances
     /// cluster from before the restore.
     /// </summary>
     private bool IsStrangerToRestore(Introduction peer, NodeStatus status) =>
-        _own.RestoredAt != 0 && !IsListed(status, peer.Member) && (History == 0 || peer.History != History);
+        _own.RestoredAt != 0 && !IsListed(status, peer.Member) && !SharesHistory(peer);
+
+    private bool SharesHistory(Introduction peer) => History != 0 && History == peer.History;
 
     private void Learn(Introduction peer, NodeStatus status)
     {
@@ -538,6 +577,8 @@ public sealed class Acquaintances
         );
         foreach (var other in peer.Others)
             Learn(other, status);
+        if (SharesHistory(peer) && _lineage.Learn(peer.Lineage))
+            CountNewId();
     }
 
     /// <summary>
@@ -562,9 +603,14 @@ public sealed class Acquaintances
         if (History != 0 || history == 0)
             return;
         _own.History = history;
+        CountNewId();
+        _historyChange = Changes;
+    }
+
+    private void CountNewId()
+    {
         Changes++;
         LastNewId = Changes;
-        _historyChange = Changes;
     }
 
     private void Learn(Acquaintance news, NodeStatus status)
@@ -575,8 +621,7 @@ public sealed class Acquaintances
         if (known.Directory == 0)
         {
             known.Directory = news.Directory;
-            Changes++;
-            LastNewId = Changes;
+            CountNewId();
             _directoryChanges[news.Member] = Changes;
         }
 
@@ -695,6 +740,9 @@ public enum PeerVerdict
     /// The peer knows that this member had applied entries that its log lacks. This member must stop.
     /// </summary>
     OwnDirectoryIsOld,
+
+    /// <summary>Each of the two members has committed entries that the other lacks (<see cref="Lineage"/>).</summary>
+    Branched,
 }
 
 public enum Removal
@@ -707,6 +755,6 @@ public enum Removal
     /// </summary>
     Reported,
 
-    /// <summary>This member's own cluster has removed it, and so has every write that was acknowledged.</summary>
+    /// <summary>This member's own cluster has removed it.</summary>
     Confirmed,
 }

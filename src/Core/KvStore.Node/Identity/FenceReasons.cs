@@ -7,8 +7,9 @@ namespace KvStore.Node;
 /// <summary>Why a directory is fenced, and the remedy. The manual quotes a part of each text.</summary>
 internal static class FenceReasons
 {
-    public const string Removed =
-        "the member has been permanently removed from the cluster; to use it again, add it with an empty data directory, but keep the old one";
+    public const string Removed = $"the member has been permanently removed from the cluster; {Remedies.AfterRemoval}";
+
+    public const string Branched = "a majority has run on older copies of its data directories";
 
     public static string Describe(Fence fence, string directory)
     {

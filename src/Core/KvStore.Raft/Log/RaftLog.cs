@@ -51,6 +51,8 @@ internal sealed class RaftLog
 
     public LogIndex Committed { get; private set; }
 
+    public (LogIndex First, Term Term) CommitTerm => _terms.RunAt(Committed);
+
     /// <summary>The last entry handed out to the state machine.</summary>
     public LogIndex Applying { get; private set; }
 
