@@ -96,12 +96,12 @@ public sealed class MvccWriterTests
         var events = _store.Writer.Commit().Events.ToArray();
         var first = new ItemRevision(new Revision(2), 0);
         ItemRevision?[] expected = [null, first, null, first, null];
-        events.Select(one => one.Previous).Should().Equal(expected);
+        events.Select(one => one.Previous?.Revision).Should().Equal(expected);
 
         using var view = _store.OpenView();
         var history = new List<KeyEvent>();
         view.ReadEvents(WantedKeys.All, new Revision(2), new Revision(3), 10, 1000, withPrevious: true, history);
-        history.Select(one => one.Previous).Should().Equal(expected);
+        history.Select(one => one.Previous?.Revision).Should().Equal(expected);
     }
 
     /// <summary>

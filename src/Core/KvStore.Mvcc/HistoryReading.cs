@@ -105,7 +105,7 @@ internal sealed class HistoryReading(
         return true;
     }
 
-    private KeyEvent EventOf(ItemRevision revision, ReadOnlySpan<byte> stored, ItemRevision? previous)
+    private KeyEvent EventOf(ItemRevision revision, ReadOnlySpan<byte> stored, PairAddress? previous)
     {
         var keyRange = KeyValueWire.KeyOf(stored, out var isTombstone);
         var key = stored[keyRange];
@@ -129,7 +129,7 @@ internal sealed class HistoryReading(
     /// The key's live version before an event. Null for an event at the compacted revision, whose predecessor is or
     /// will soon be removed.
     /// </summary>
-    private ItemRevision? PreviousOf(ReadOnlySpan<byte> key, ItemRevision revision)
+    private PairAddress? PreviousOf(ReadOnlySpan<byte> key, ItemRevision revision)
     {
         if (revision.Main <= version.Compacted)
             return null;

@@ -19,7 +19,7 @@ public readonly record struct KeyEvent(
     ItemRevision Revision,
     ReadOnlyMemory<byte> Key,
     ReadOnlyMemory<byte> KeyValue,
-    ItemRevision? Previous
+    PairAddress? Previous
 );
 
 /// <summary>The values match <c>mvccpb.Event.EventType</c>.</summary>

@@ -84,21 +84,22 @@ public abstract class MvccReader
     /// Appends the stored <c>mvccpb.KeyValue</c> of a version that this reader returned:
     /// <see cref="KeyVersion.StoredBytes"/> bytes, without tag and length.
     /// </summary>
-    public virtual void CopyKeyValue(in KeyVersion version, ByteWriter destination)
+    public void CopyKeyValue(in KeyVersion version, ByteWriter destination) => CopyPair(version.Address, destination);
+
+    /// <summary>
+    /// Appends the stored pair of a revision. If compaction has removed it, returns false and appends nothing.
+    /// </summary>
+    public abstract bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
+
+    internal virtual void CopyPair(PairAddress pair, ByteWriter destination)
     {
         var start = destination.WrittenCount;
-        Check.That(TryCopyKeyValue(version.Modified, destination), "every version that a reader can reach is stored");
+        Check.That(TryCopyKeyValue(pair.Revision, destination), "every version that a reader can reach is stored");
         Check.That(
-            destination.WrittenCount - start == version.StoredBytes,
+            destination.WrittenCount - start == pair.Bytes,
             "the index has the correct length of the stored pair"
         );
     }
-
-    /// <summary>
-    /// Appends the stored pair of a revision, for <c>prev_kv</c>. If compaction has removed it, returns false and
-    /// appends nothing.
-    /// </summary>
-    public abstract bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
 
     internal static KeyVersion MetaOf(in VersionRecord record) =>
         new(
@@ -144,4 +145,7 @@ public readonly record struct KeyVersion(
     long Version,
     LeaseId Lease,
     int StoredBytes
-);
+)
+{
+    public PairAddress Address => new(Modified, StoredBytes);
+}

@@ -57,16 +57,16 @@ public sealed class MvccView : MvccReader, IDisposable
     /// Only a view's first read uses the cache of frequent pairs, so that a large range cannot evict keys that clients
     /// read singly.
     /// </summary>
-    public override void CopyKeyValue(in KeyVersion version, ByteWriter destination)
+    internal override void CopyPair(PairAddress pair, ByteWriter destination)
     {
-        Check.That(version.Modified.Main <= Current, "a view reads only revisions up to its own");
+        Check.That(pair.Revision.Main <= Current, "a view reads only revisions up to its own");
         var frequent = _frequent;
         _frequent = null;
-        if (frequent?.TryCopy(version.Modified, destination) == true)
+        if (frequent?.TryCopy(pair.Revision, destination) == true)
             return;
         var start = destination.WrittenCount;
-        base.CopyKeyValue(version, destination);
-        frequent?.OnMissed(version.Modified, destination.WrittenSpan[start..]);
+        base.CopyPair(pair, destination);
+        frequent?.OnMissed(pair.Revision, destination.WrittenSpan[start..]);
     }
 
     public override bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination)
@@ -136,14 +136,14 @@ public sealed class MvccView : MvccReader, IDisposable
     }
 
     /// <summary>Appends the pair if a scan can step to it from the last read. Otherwise appends nothing.</summary>
-    internal bool TryCopyAdjacent(in KeyVersion version, ByteWriter destination)
+    internal bool TryCopyAdjacent(PairAddress pair, ByteWriter destination)
     {
-        Check.That(version.Modified.Main <= Current, "a view reads only revisions up to its own");
+        Check.That(pair.Revision.Main <= Current, "a view reads only revisions up to its own");
         var start = destination.WrittenCount;
-        if (!_reads.TryCopyAdjacent(version.Modified, destination))
+        if (!_reads.TryCopyAdjacent(pair.Revision, destination))
             return false;
         Check.That(
-            destination.WrittenCount - start == version.StoredBytes,
+            destination.WrittenCount - start == pair.Bytes,
             "the index has the correct length of the stored pair"
         );
         return true;

@@ -275,10 +275,10 @@ public sealed class MvccWriter : MvccReader
         return newest;
     }
 
-    private ItemRevision? VersionBeforeTxn(ReadOnlySpan<byte> key, in KeyVersion live)
+    private PairAddress? VersionBeforeTxn(ReadOnlySpan<byte> key, in KeyVersion live)
     {
         if (live.Modified.Main <= _state.Current)
-            return live.Modified;
+            return live.Address;
         // The key was put and then deleted in the same transaction.
         var deletion = new VersionRecord { Main = _state.Current.Next.Value, Previous = NewestOf(key, out _) };
         return IndexSearch.VersionBefore(_slabs, in deletion);

@@ -14,33 +14,31 @@ public struct PairBatch(MvccReader reader, ByteWriter destination)
     /// <summary>
     /// The most pairs that are sorted together. Their revisions, places and keys take 5 KiB of stack.
     /// </summary>
-    internal const int PairsMax = 128;
+    public const int PairsMax = 128;
 
     // Null if each pair must be read on its own: an MvccWriter has pairs that are not in the store yet, and a view that
     // stays in memory must not use TryGetMany, which may wait for the disk.
     private readonly MvccView? _view = reader is MvccView { MayUseDisk: true } view ? view : null;
     private Revisions _revisions;
     private Places _places;
-    private KeyVersion _last;
+    private PairAddress _last;
     private int _count;
 
-    /// <summary>
-    /// Appends <see cref="KeyVersion.StoredBytes"/> bytes for the pair of a version that the reader returned.
-    /// </summary>
-    public void Append(in KeyVersion version)
+    /// <summary>Appends the pair of a version that the reader can reach. Each pair may be appended once.</summary>
+    public void Append(PairAddress pair)
     {
         if (_view is null)
         {
-            reader.CopyKeyValue(version, destination);
+            reader.CopyPair(pair, destination);
             return;
         }
 
-        if (_view.TryCopyAdjacent(version, destination))
+        if (_view.TryCopyAdjacent(pair, destination))
             return;
-        _last = version;
-        _revisions[_count] = version.Modified;
-        _places[_count] = new ValuePlace(destination.WrittenCount, version.StoredBytes);
-        _ = destination.Take(version.StoredBytes);
+        _last = pair;
+        _revisions[_count] = pair.Revision;
+        _places[_count] = new ValuePlace(destination.WrittenCount, pair.Bytes);
+        _ = destination.Take(pair.Bytes);
         if (++_count == PairsMax)
             Finish();
     }
@@ -55,7 +53,7 @@ public struct PairBatch(MvccReader reader, ByteWriter destination)
         {
             // Clients often read a single key again, so a lone pair is read with the lookup that fills the caches.
             destination.TruncateTo(only.Start);
-            reader.CopyKeyValue(_last, destination);
+            reader.CopyPair(_last, destination);
         }
         else if (!places.IsEmpty)
         {

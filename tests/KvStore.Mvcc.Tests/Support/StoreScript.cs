@@ -352,8 +352,9 @@ internal sealed class StoreScript
         actual.KeyValue.ToArray().Should().Equal(expected.EventPair());
         Assert.Equal(
             previous is null ? null : new ItemRevision(new Revision(previous.Main), previous.Sub),
-            actual.Previous
+            actual.Previous?.Revision
         );
+        Assert.Equal(previous?.Stored().Length, actual.Previous?.Bytes);
     }
 
     private (byte[] Key, byte[] End) RandomRange()

@@ -41,12 +41,14 @@ internal sealed class ModelItem
 
     public byte[] KeyValue { get; }
 
+    public PairAddress Address => new(Revision, KeyValue.Length);
+
     public KeyEvent ToEvent(bool withPrevious) =>
         new(
             IsDelete ? KeyEventType.Delete : KeyEventType.Put,
             Revision,
             System.Text.Encoding.UTF8.GetBytes(Key),
             KeyValue,
-            withPrevious ? Previous?.Revision : null
+            withPrevious ? Previous?.Address : null
         );
 }

@@ -116,12 +116,13 @@ internal sealed class ModelStore : IWatchHistory
             return next;
         }
 
-        public bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination)
+        public void CopyPairs(ReadOnlySpan<PairAddress> pairs, ByteWriter destination)
         {
-            if (store._removed.Contains(revision))
-                return false;
-            destination.Write(store.Items.Single(item => item.Revision == revision).KeyValue);
-            return true;
+            foreach (var pair in pairs)
+            {
+                Assert.DoesNotContain(pair.Revision, store._removed);
+                destination.Write(store.Items.Single(item => item.Address == pair).KeyValue);
+            }
         }
 
         public void Dispose() => store.OpenViews--;

@@ -15,10 +15,12 @@ internal sealed class RealStore : ITraceSink
 
     public RealStore()
     {
-        var store = new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db");
-        _keys = MvccStore.Open(store, new MvccOptions(), this);
+        Rows = new CountingStore(new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"));
+        _keys = MvccStore.Open(Rows, new MvccOptions(), this);
         History = new MvccWatchHistory(_keys);
     }
+
+    public CountingStore Rows { get; }
 
     public IWatchHistory History { get; }
 

@@ -41,7 +41,7 @@ internal static class IndexSearch
     /// created in that revision (etcd's watchers get the same prev_kv, see v3rpc/watch.go). Earlier changes in the same
     /// revision are skipped.
     /// </summary>
-    public static ItemRevision? VersionBefore(IndexSlabs slabs, in VersionRecord change)
+    public static PairAddress? VersionBefore(IndexSlabs slabs, in VersionRecord change)
     {
         if (change.Created == change.Main)
             return null;
@@ -50,7 +50,7 @@ internal static class IndexSearch
             record = slabs.Records[record].Previous;
         if (record == 0 || slabs.Records[record].IsTombstone)
             return null;
-        return MvccReader.MetaOf(in slabs.Records[record]).Modified;
+        return MvccReader.MetaOf(in slabs.Records[record]).Address;
     }
 
     /// <summary>

@@ -17,6 +17,7 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
 
     private readonly List<WatchedRange> _stabbed = [];
     private readonly List<WatchedRange> _ranges = [];
+    private readonly PreviousPairs _previous = new();
     private long _pass;
     private long _bytesMax;
     private bool _isLive;
@@ -77,11 +78,15 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
         return true;
     }
 
+    /// <summary>Prepares the events for <see cref="TryDeliver"/>. Valid until <see cref="End"/>.</summary>
+    public EventSequence SequenceOf(ReadOnlyMemory<KeyEvent> events, PassHistory past) => new(events, past, _previous);
+
     public void End()
     {
         foreach (var range in _ranges)
             range.EndPass();
         _ranges.Clear();
+        _previous.Clear();
     }
 
     /// <summary>

@@ -53,7 +53,7 @@ internal sealed class EventRun
 
     public static EventRun Of(
         EventSequence events,
-        List<int> positions,
+        ReadOnlySpan<int> positions,
         WatchFilters filters,
         bool withPrevious,
         long bytesMax
@@ -61,7 +61,7 @@ internal sealed class EventRun
     {
         var wanted = 0;
         foreach (var position in positions)
-            wanted += Wants(events[position].Type, filters) ? 1 : 0;
+            wanted += events.Passes(position, filters) ? 1 : 0;
         if (wanted == 0)
             return _empty;
         if (events.EncodedBytes > bytesMax)
@@ -69,13 +69,14 @@ internal sealed class EventRun
 
         var run = new EventRun(new ReadOnlyMemory<byte>[wanted], new Revision[wanted], new long[wanted + 1]);
         var i = 0;
-        foreach (var position in positions)
+        for (var rest = positions; !rest.IsEmpty; rest = rest[1..])
         {
-            if (!Wants(events[position].Type, filters))
+            var position = rest[0];
+            if (!events.Passes(position, filters))
                 continue;
             if (events.EncodedBytes > bytesMax)
                 return run.Before(events[position].Revision.Main, i);
-            run._pieces[i] = events.Encoded(position, withPrevious);
+            run._pieces[i] = withPrevious ? events.EncodedWithPrevious(rest, filters) : events.Encoded(position);
             run._revisions[i] = events[position].Revision.Main;
             run._offsets[i + 1] = run._offsets[i] + run._pieces[i].Length;
             events.CountSlot();
@@ -168,7 +169,4 @@ internal sealed class EventRun
             end++;
         return end;
     }
-
-    private static bool Wants(Mvcc.KeyEventType type, WatchFilters filters) =>
-        (filters & (type == Mvcc.KeyEventType.Put ? WatchFilters.NoPut : WatchFilters.NoDelete)) == 0;
 }

@@ -11,7 +11,7 @@ namespace KvStore.Node;
 /// Each event has its own array. So a frame that waits for a slow client keeps only the bytes in memory that its stream
 /// was charged for.
 /// </remarks>
-internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory history)
+internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory history, PreviousPairs previousPairs)
 {
     private const int EventsField = 11;
     private const int TypeField = 1;
@@ -21,8 +21,8 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
     private const int ArrayHeadBytes = 32;
 
     private readonly ReadOnlyMemory<byte>[] _plain = new ReadOnlyMemory<byte>[events.Length];
-    private ReadOnlyMemory<byte>[]? _withPrevious;
-    private ByteWriter? _previous;
+
+    private ReadOnlyMemory<byte>[] WithPrevious => field ??= new ReadOnlyMemory<byte>[events.Length];
 
     public int Count => events.Length;
 
@@ -36,42 +36,57 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
     /// <summary>Call this for each event that is added to an <see cref="EventRun"/>.</summary>
     public void CountSlot() => EncodedBytes += EventRun.SlotBytes;
 
-    public ReadOnlyMemory<byte> Encoded(int position, bool withPrevious)
+    public bool Passes(int position, WatchFilters filters) =>
+        (filters & (this[position].Type == KeyEventType.Put ? WatchFilters.NoPut : WatchFilters.NoDelete)) == 0;
+
+    public ReadOnlyMemory<byte> Encoded(int position)
     {
-        if (withPrevious && this[position].Previous is not null)
-            return EncodedWithPrevious(position);
         if (_plain[position].IsEmpty)
             _plain[position] = Encode(this[position], default);
         return _plain[position];
     }
 
-    private ReadOnlyMemory<byte> EncodedWithPrevious(int position)
+    /// <summary>
+    /// The event at the first position, with its prev_kv. The caller asks next for those of the other positions that
+    /// pass the filters, so their prev_kvs are read in the same batch.
+    /// </summary>
+    public ReadOnlyMemory<byte> EncodedWithPrevious(ReadOnlySpan<int> positions, WatchFilters filters)
     {
-        _withPrevious ??= new ReadOnlyMemory<byte>[events.Length];
-        if (_withPrevious[position].IsEmpty)
+        var position = positions[0];
+        if (PreviousOf(position) is not { } previous)
+            return Encoded(position);
+        if (WithPrevious[position].IsEmpty)
         {
-            _withPrevious[position] = TryReadPrevious(this[position], out var previous)
-                ? Encode(this[position], previous)
-                : Encoded(position, withPrevious: false);
+            if (!previousPairs.Contains(previous))
+                ReadPrevious(positions, filters);
+            WithPrevious[position] = Encode(this[position], previousPairs[previous]);
         }
 
-        return _withPrevious[position];
+        return WithPrevious[position];
+    }
+
+    private void ReadPrevious(ReadOnlySpan<int> positions, WatchFilters filters)
+    {
+        previousPairs.Clear();
+        foreach (var position in positions)
+        {
+            if (!Passes(position, filters) || !WithPrevious[position].IsEmpty)
+                continue;
+            if (PreviousOf(position) is { } previous && !previousPairs.TryAdd(previous))
+                break;
+        }
+
+        previousPairs.Read(history.View);
     }
 
     /// <summary>
     /// As in etcd, the previous value of an event at revision r can be read unless r - 1 is compacted, whether or not
     /// the sweep has removed that value yet.
     /// </summary>
-    private bool TryReadPrevious(in KeyEvent watchEvent, out ReadOnlySpan<byte> previous)
+    private PairAddress? PreviousOf(int position)
     {
-        previous = default;
-        if (watchEvent.Revision.Main <= history.View.Compacted)
-            return false;
-        _previous ??= new ByteWriter();
-        _previous.Clear();
-        var found = history.View.TryCopyKeyValue(watchEvent.Previous!.Value, _previous);
-        previous = _previous.WrittenSpan;
-        return found;
+        ref readonly var change = ref this[position];
+        return change.Previous is { } previous && change.Revision.Main > history.View.Compacted ? previous : null;
     }
 
     private byte[] Encode(in KeyEvent watchEvent, ReadOnlySpan<byte> previous)

@@ -178,7 +178,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
             _slice.RemoveRange(_slice.Count / 2, _slice.Count - (_slice.Count / 2));
         }
 
-        var sequence = new EventSequence(events, past);
+        var sequence = delivery.SequenceOf(events, past);
         // Check only the first watcher for a revision that is too large to encode, because only that watcher has the
         // whole memory budget to itself. The other watchers are checked in a later read.
         if (delivery.IsCutAtFirst(_slice[0].Range, new Recipient(_slice[0]), sequence))

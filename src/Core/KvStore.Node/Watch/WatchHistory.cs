@@ -44,9 +44,10 @@ public interface IWatchHistoryView : IDisposable
     );
 
     /// <summary>
-    /// Appends the stored KeyValue of a change. If compaction has removed it, returns false and appends nothing.
+    /// Appends stored KeyValues, back to back. Each must be the <see cref="KeyEvent.Previous"/> of an event above
+    /// <see cref="Compacted"/>, and none may be named twice.
     /// </summary>
-    bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
+    void CopyPairs(ReadOnlySpan<PairAddress> pairs, ByteWriter destination);
 }
 
 public sealed class MvccWatchHistory(MvccStore store) : IWatchHistory
@@ -78,8 +79,13 @@ public sealed class MvccWatchHistory(MvccStore store) : IWatchHistory
             List<KeyEvent> events
         ) => view.ReadEvents(keys, from, to, revisionsMax, bytesMax, withPrevious, events);
 
-        public bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination) =>
-            view.TryCopyKeyValue(revision, destination);
+        public void CopyPairs(ReadOnlySpan<PairAddress> pairs, ByteWriter destination)
+        {
+            var batch = new PairBatch(view, destination);
+            foreach (var pair in pairs)
+                batch.Append(pair);
+            batch.Finish();
+        }
 
         public void Dispose() => view.Dispose();
     }

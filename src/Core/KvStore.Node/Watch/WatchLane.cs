@@ -220,7 +220,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
 
         var unsyncedBefore = _unsynced.Count;
         using var past = new PassHistory(_history);
-        var sequence = new EventSequence(batch.Events, past);
+        var sequence = _delivery.SequenceOf(batch.Events, past);
         foreach (var range in _delivery.Ranges)
         {
             // Iterate backwards: a watcher that becomes unsynced is replaced by the last in the list, which has already

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using KvStore.Primitives;
 
 namespace KvStore.Node;
@@ -57,7 +58,7 @@ internal sealed class WatchedRange(KeyInterval range)
     public EventRun Run(EventSequence events, in Recipient watcher, long bytesMax) =>
         _runs[EventRun.Variant(watcher)] ??= EventRun.Of(
             events,
-            Hits,
+            CollectionsMarshal.AsSpan(Hits),
             watcher.Filters,
             watcher.WantsPrevious,
             bytesMax

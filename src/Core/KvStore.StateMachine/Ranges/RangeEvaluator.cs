@@ -128,7 +128,7 @@ public static class RangeEvaluator
 
         body.WriteTag(PairField, Wire.WireType.LengthDelimited);
         body.WriteVarint((ulong)version.StoredBytes);
-        batch.Append(version);
+        batch.Append(version.Address);
     }
 
     /// <summary>
