@@ -22,9 +22,8 @@ internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopp
     private const int MergedMax = 12;
 
     /// <summary>
-    /// Writes slow down when a second merge is due, or with RocksDB's default margin of 16 tables. A longer backlog
-    /// would only keep deleted data on disk. They stop at 32 tables above the merge threshold, so they go on during a
-    /// long merge. If many recent tables (<paramref name="largeTables"/>) have large values,
+    /// As with RocksDB's default margins, writes slow down at 16 tables above the merge threshold and stop at 32 above
+    /// it, so they go on during a long merge. If many recent tables (<paramref name="largeTables"/>) have large values,
     /// writes stop at <paramref name="tablesMax"/> tables at the latest
     /// (<see cref="RocksStoreOptions.WaitingTablesMax"/>).
     /// <paramref name="tableBytes"/> is the size of a memory table.
@@ -32,8 +31,7 @@ internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopp
     public static WaitingTables For(long tableBytes, int tablesMax, int largeTables)
     {
         var merged = Math.Min((int)Math.Clamp(MergedBytes / tableBytes, MergedMin, MergedMax), tablesMax / 2);
-        var slowing = merged + (int)Math.Clamp(MergedBytes / tableBytes, MergedMin, 16);
         var stopping = Math.Min(merged + 32, largeTables >= tablesMax / 2 ? tablesMax : int.MaxValue);
-        return new WaitingTables(merged, Math.Min(slowing, stopping - 1), stopping);
+        return new WaitingTables(merged, Math.Min(merged + 16, stopping - 1), stopping);
     }
 }

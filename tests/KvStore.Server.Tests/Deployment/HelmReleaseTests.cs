@@ -166,6 +166,7 @@ public sealed class HelmReleaseTests
     [InlineData("1 node(s) didn't match pod anti-affinity rules", false, true)]
     [InlineData("1 node(s) didn't match pod topology spread constraints", false, true)]
     [InlineData("1 Insufficient memory", false, false)]
+    [InlineData("1 node(s) didn't match pod anti-affinity rules, 2 Insufficient memory", false, false)]
     [InlineData("1 node(s) didn't match pod anti-affinity rules", true, false)]
     public async Task RepeatedInstallation_SharesNodes_OnlyIfAPodWaitsForOne(string cause, bool hasServed, bool shares)
     {

@@ -41,11 +41,14 @@ neither nodes nor bindings, and whose installation must not fail for that. Kuber
 {{- if not (or $ready (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-members"))) }}true{{ end -}}
 {{- end -}}
 
-{{/* Not empty if the scheduler says that the rules which keep members apart leave no node for a pod. This needs no right to list nodes. */}}
+{{/* Not empty if the scheduler says that only the rules which keep members apart leave no node for a pod. This needs no right to list nodes. */}}
 {{- define "kvstore.waitsForNode" -}}
 {{- range until (int .Values.size) -}}
 {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" (include "kvstore.name" $) .) -}}
-{{- if dig "status" "conditions" list $pod | toJson | regexMatch "anti-affinity rules|topology spread constraints" }}true{{ end -}}
+{{- $causes := dig "status" "conditions" list $pod | toJson -}}
+{{- $rules := ternary "anti-affinity rules" "anti-affinity rules|topology spread constraints" (not (empty ($.Values.spread).requireZones)) -}}
+{{- $hasBusyNodes := regexMatch "Insufficient|Too many pods|were unschedulable|node[.](cloudprovider[.])?kubernetes[.]io/" $causes -}}
+{{- if and (regexMatch $rules $causes) (not $hasBusyNodes) }}true{{ end -}}
 {{- end -}}
 {{- end -}}
 
