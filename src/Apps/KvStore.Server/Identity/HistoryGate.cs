@@ -252,7 +252,9 @@ internal sealed class HistoryGate : IPeerGate
                 _loggedHistory = learned;
             }
 
-            if (_known.Changes > _saved && (now >= _saveDue || _known.LastNewId > _lastNewId))
+            // A write in progress may lack the latest changes, so they stay due until it has ended.
+            var isSaveDue = now >= _saveDue || _known.LastNewId > _lastNewId;
+            if (_known.Changes > _saved && isSaveDue && _saving.IsCompleted)
             {
                 _lastNewId = _known.LastNewId;
                 unsaved = _known.Changes;

@@ -43,7 +43,12 @@ internal sealed class Lineage(IList<CommittedTerm> terms)
         return hasLearned;
     }
 
-    public void ForgetBeyond(LogIndex end) => Forget(known => known.Last > end.Value);
+    public void ForgetBeyond(LogIndex end)
+    {
+        Forget(known => known.First > end.Value);
+        foreach (var known in terms)
+            known.Last = Math.Min(known.Last, end.Value);
+    }
 
     private static bool EndsApart(IList<CommittedTerm> lineage, IList<CommittedTerm> others) =>
         lineage is [.., var newest] && others.Any(other => Contradict(newest, other));
