@@ -24,6 +24,13 @@ public sealed class GrowingStoreTests : IDisposable
             .Should()
             .Be(new TableSizes(table << 20, file << 20, level << 20));
 
+    [Fact]
+    public void Files_WithFewDescriptors_AreLargeEnoughToStayOpen()
+    {
+        var options = new RocksStoreOptions { FirstTableBytes = 4 << 20, OpenFilesMax = 173 };
+        TableSizes.For(2L << 30, options).TableFileBytes.Should().Be(32 << 20);
+    }
+
     [Theory]
     [InlineData(30, 70, true)]
     [InlineData(300, 600, true)]
@@ -43,8 +50,8 @@ public sealed class GrowingStoreTests : IDisposable
     [Theory]
     [InlineData(4, int.MaxValue, 64, 12, 28, 44)]
     [InlineData(16, int.MaxValue, 0, 12, 28, 44)]
-    [InlineData(32, int.MaxValue, 0, 8, 16, 40)]
-    [InlineData(64, int.MaxValue, 0, 4, 8, 36)]
+    [InlineData(32, int.MaxValue, 0, 8, 24, 40)]
+    [InlineData(64, int.MaxValue, 0, 4, 20, 36)]
     [InlineData(4, 32, 16, 12, 28, 32)]
     [InlineData(4, 6, 3, 3, 5, 6)]
     [InlineData(4, 6, 2, 3, 19, 35)]

@@ -16,10 +16,10 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
     private const int StoreShare = 8;
 
     /// <summary>
-    /// The store's size is divided by this to size a file. A merge rewrites each file that it touches at all, so files
-    /// should be far smaller than a merge (ADR 0079). Up to twice this many files result, and all can stay open.
+    /// A merge rewrites each file that it touches at all, so files should be small (ADR 0079). But they should stay
+    /// open. So the store is cut into the allowed open files divided by this; rounding can double that number.
     /// </summary>
-    private const int FilesMin = 256;
+    private const int OpenFilesShare = 4;
 
     /// <summary>
     /// The first sorted level holds at least this many of the smallest tables. Otherwise each table would start a
@@ -33,7 +33,7 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
             return new TableSizes(options.WriteBufferBytes, options.TableFileBytes, options.LevelBaseBytes);
         long PartOfStore(int parts) => Math.Max(first, 1L << BitOperations.Log2((ulong)(fileBytes / parts)));
         var step = PartOfStore(StoreShare);
-        var file = Math.Min(PartOfStore(FilesMin), options.TableFileBytes);
+        var file = Math.Min(PartOfStore(options.OpenFilesMax / OpenFilesShare), options.TableFileBytes);
         // Keep the first level a small part of the store: tombstones wait there until it is full, and the data that
         // they delete stays on disk meanwhile.
         var level = Math.Min(Math.Max(step, LevelTablesMin * first), options.LevelBaseBytes);

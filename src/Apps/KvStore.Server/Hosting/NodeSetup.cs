@@ -103,11 +103,11 @@ internal static class NodeSetup
             );
     }
 
-    /// <summary>The directories of the store's tables and the log's segments.</summary>
+    /// <summary>The directories of the log's segments, which are larger, and of the store's tables.</summary>
     public static IReadOnlyList<string> FileDirectories(ServerOptions options)
     {
         var node = DirectoriesInUse(options);
-        return [node.StoreDirectory, node.WalDirectory];
+        return [node.WalDirectory, node.StoreDirectory];
     }
 
     /// <summary>

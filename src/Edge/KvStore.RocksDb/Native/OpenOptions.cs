@@ -23,9 +23,13 @@ internal static class OpenOptions
     /// </summary>
     private const string Uncaching = "uncache_aggressiveness=10000";
 
+    /// <summary>Lets the disk work on a table while the rest of it is still being made.</summary>
+    private const string EarlyWriteback = "bytes_per_sync=1048576";
+
     public static OptionsHandle Create(RocksStoreOptions from, RocksCompression compression)
     {
-        var options = CreateFrom($"{InsertHints};{Uncaching};{Pacing(from.DiskPieceBytes)}");
+        var writing = from.DiskPieceBytes is { } pieceBytes ? Pacing(pieceBytes) : EarlyWriteback;
+        var options = CreateFrom($"{InsertHints};{Uncaching};{writing}");
         RocksDbNative.rocksdb_options_set_create_if_missing(options, 1);
         RocksDbNative.rocksdb_options_set_compression(options, (int)compression);
         SetMemory(options, from);
