@@ -1,5 +1,4 @@
 using System.Text;
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Simulation;
 

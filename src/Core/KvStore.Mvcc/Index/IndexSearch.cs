@@ -1,5 +1,3 @@
-using KvStore.Primitives;
-
 namespace KvStore.Mvcc;
 
 /// <summary>
