@@ -117,18 +117,7 @@ public sealed class DoctorResourceTests : IDisposable
         async Task StallAgainAndAgainAsync()
         {
             while (!stop.IsCancellationRequested)
-            {
-                disk.Hang(DiskCall.Sync, ".sst");
-                var put = Task.CompletedTask;
-                while (await Task.WhenAny(put, Task.Delay(TimeSpan.FromMilliseconds(500))) == put)
-                {
-                    await put;
-                    put = PutAsync(client, bytes: 1_000_000);
-                }
-
-                disk.Release();
-                await put;
-            }
+                await StallStoreAsync(disk, client);
         }
 
         var stalling = StallAgainAndAgainAsync();
@@ -161,22 +150,7 @@ public sealed class DoctorResourceTests : IDisposable
             round++
         )
         {
-            disk.Hang(DiskCall.Sync, ".sst", ".blob");
-            var put = Task.CompletedTask;
-            await Until.TrueAsync(
-                async () =>
-                {
-                    if (await IsStalledAsync(client))
-                        return true;
-                    put = put.IsCompleted ? PutAsync(client, bytes: 1_000_000) : put;
-                    return false;
-                },
-                interval: TimeSpan.FromMilliseconds(50),
-                cancellationToken: _patience.Token
-            );
-            disk.Release();
-            await put;
-            await UntilStatusAsync(client, static status => status.Errors.Count == 0);
+            await StallStoreAsync(disk, client);
         }
 
         var slow = await UntilAsync(["StoreWriteSlow"], member.Endpoint, $"{Open},{Machine},LogSyncSlow");
@@ -228,6 +202,27 @@ public sealed class DoctorResourceTests : IDisposable
         (await client.Maintenance.StatusAsync()).Errors.Any(static error =>
             error.Contains("applying to the store has not advanced", StringComparison.Ordinal)
         );
+
+    /// <summary>Lets the flushes hang and writes until the member is stalled. Returns when it has recovered.</summary>
+    private async Task StallStoreAsync(HangingDisk disk, KvClient client)
+    {
+        disk.Hang(DiskCall.Sync, ".sst", ".blob");
+        var put = Task.CompletedTask;
+        await Until.TrueAsync(
+            async () =>
+            {
+                if (await IsStalledAsync(client))
+                    return true;
+                put = put.IsCompleted ? PutAsync(client, bytes: 1_000_000) : put;
+                return false;
+            },
+            interval: TimeSpan.FromMilliseconds(50),
+            cancellationToken: _patience.Token
+        );
+        disk.Release();
+        await put;
+        await UntilStatusAsync(client, static status => status.Errors.Count == 0);
+    }
 
     private static async Task PutAsync(KvClient client, int bytes)
     {

@@ -28,6 +28,7 @@ public sealed class BranchedLogTests
     [InlineData("5:15-20 @20", "3:10-50 @50 6:51-90")]
     [InlineData("5:15-20", "3:10-15 6:80-90")]
     [InlineData("3:10-20! @20", "3:10-90!")]
+    [InlineData("3:10-20! @19", "3:10-90!")]
     [InlineData("3:10-20! @20", "3:10-50! @50 4:51-90")]
     public void OvertakenMember_IsFenced_AndTheMajorityIsNot(string ofSound, string ofCopy)
     {
