@@ -10,10 +10,7 @@ internal sealed record Bottleneck(string What)
     /// <summary>Half of a put is HTTP/2 (docs/internals/PERFORMANCE.md, "One request").</summary>
     public static readonly Bottleneck Http2 = new("HTTP/2 of Kestrel");
 
-    /// <summary>
-    /// With three members and no TLS: kernel 42 %, most visibly for waking threads; .NET's runtime 20 %; KvStore's own
-    /// code 14 %; libc 11 %; Kestrel and gRPC 8 %; RocksDB 6 %.
-    /// </summary>
+    /// <summary>docs/internals/PERFORMANCE.md has the profile, in "Copies of a value".</summary>
     public static readonly Bottleneck RoundTrip = new("the disk's sync and a round trip of HTTP/2");
 
     public static readonly Bottleneck EmptyCall = new("a call of Kestrel's that does nothing");
@@ -39,11 +36,10 @@ internal sealed record Bottleneck(string What)
     public static readonly Bottleneck Renewals = new("HTTP/2 and TLS");
 
     /// <summary>
-    /// A value is copied once into the answer, and several more times on its way to the client. RocksDB searches for
-    /// each value, because it stores them by revision. For 500 keys: libc, mostly memmove, 24 %; kernel 21 %; TLS 16 %;
-    /// RocksDB 15 %; .NET's runtime and base library 10 %; KvStore's own code 7 %; Kestrel, sockets and gRPC 6 %.
+    /// A value is copied eight times on its way to the client. RocksDB searches for each value, because it stores them
+    /// by revision. docs/internals/PERFORMANCE.md has the profile, in "Copies of a value".
     /// </summary>
-    public static readonly Bottleneck Lists = new("TLS, HTTP/2 and the kernel");
+    public static readonly Bottleneck Lists = new("a search for each value, copies, TLS and the kernel");
 
     /// <summary>Later streams raise the memory no further: a stream holds two pieces of 3 MB at most.</summary>
     public static readonly Bottleneck Buffers = new("what the first large answer leaves behind");
