@@ -16,7 +16,7 @@ compile_ahead() {
 ahead_of_time() {
   local built="src/Apps/$1/bin/$CONFIGURATION/net10.0" sum way log
   need_linker
-  sum=$({ echo "$SYMBOLS${KVSTORE_CURRENT_RUNTIME:-}"; cat "$built"/*.dll "$built"/*.so "$built"/*.json src/Apps/AheadOfTime.props "src/Apps/$1/$1.csproj"; command -v clang gcc; } | sha256sum)
+  sum=$({ echo "$SYMBOLS${KVSTORE_CURRENT_RUNTIME:-}"; cat "$built"/*.dll "$built"/*.so "$built"/*.json src/Apps/AheadOfTime.props "src/Apps/$1/$1.csproj"; cat eng/hot-functions.txt; command -v clang gcc; } | sha256sum)
   if [ -x "$3/$2" ] && [ "$(cat "$3.made" 2>/dev/null)" = "$sum" ]; then touch "$3.made"; return; fi
   for way in Native ReadyToRun; do
     rm -rf "$3" "$3.made"
