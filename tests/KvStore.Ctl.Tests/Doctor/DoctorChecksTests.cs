@@ -402,10 +402,10 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
 
     [Theory]
     [InlineData(0.9, 0, 0, "")]
-    [InlineData(1.1, 0, 0, "DiskBusy")]
+    [InlineData(1.1, 0, 0, "Notice DiskBusy")]
     [InlineData(0, 9.9, 0, "")]
     [InlineData(0, 7.4, 50, "")]
-    [InlineData(0, 7.6, 50, "DiskBusy")]
+    [InlineData(0, 7.6, 50, "Notice DiskBusy")]
     public void Disk_ThatLimitsTheWrites_IsAFinding(
         double stalledSeconds,
         double syncSeconds,
