@@ -29,6 +29,8 @@ add_system() {
     query_packages --status "$package" >"$root/var/lib/dpkg/status.d/${package%:*}"
     install -D -m 644 {"$system","$root"}"/usr/share/doc/${package%:*}/copyright"
   done
+  # The copyright files only refer to the texts of licences such as the GPL.
+  cp -r /usr/share/common-licenses "$root/usr/share/"
   # Only the public CAs: this machine's own bundle may have private ones.
   awk 1 "$system"/usr/share/ca-certificates/mozilla/*.crt >"$root/etc/ssl/certs/ca-certificates.crt"
   ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"

@@ -61,6 +61,13 @@ public sealed class ReleaseFilesTests
         notices.Should().Contain("The AWS SDK for .NET includes");
     }
 
+    [Fact]
+    public async Task Image_HasTheLicencesThatItsSystemPackagesReferTo()
+    {
+        var files = await Host.RunAsync("sh", "-c", $"{ImageLayer} | tar -t", Release.FileOf("kvstore-etcd-*.oci.tar"));
+        files.Should().ContainAll("common-licenses/GPL-3", "common-licenses/LGPL-2.1");
+    }
+
     [Theory]
     [InlineData("kvctl")]
     [InlineData("kvstore")]
