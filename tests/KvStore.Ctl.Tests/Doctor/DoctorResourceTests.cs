@@ -120,20 +120,15 @@ public sealed class DoctorResourceTests : IDisposable
                 await StallStoreAsync(disk, client);
         }
 
+        // A hanging disk also causes other findings, which come and go.
+        var others = string.Join(',', Ailment.All.Except([Ailment.DiskBusy]).Select(static ailment => ailment.Name));
         var stalling = StallAgainAndAgainAsync();
-        var found = await Until.ResultAsync(
-            () => AtAsync(member.Endpoint, Open, "--interval=1s"),
-            static found => found.Names.Contains("DiskBusy"),
-            Timeouts.Longer
-        );
+        var found = await UntilAsync(["DiskBusy"], member.Endpoint, others, "--interval=1s");
         await stop.CancelAsync();
         await stalling;
 
         found.TextOf("DiskBusy").Should().StartWith("single: the disk limits the writes: the store delays them ");
-        await Until.ResultAsync(
-            () => AtAsync(member.Endpoint, Open),
-            static later => !later.Names.Contains("DiskBusy")
-        );
+        await UntilAsync([], member.Endpoint, others);
     }
 
     /// <summary>
