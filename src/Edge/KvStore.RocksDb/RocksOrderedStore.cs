@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Diagnostics;
 using System.Runtime.ExceptionServices;
 using KvStore.Platform;
-using KvStore.Platform.Linux;
 
 namespace KvStore.RocksDb;
 
@@ -301,8 +300,6 @@ public sealed class RocksOrderedStore : IOrderedStore
             WriteBufferBytes = tables.WriteBufferBytes,
             TableFileBytes = tables.TableFileBytes,
             LevelBaseBytes = tables.LevelBaseBytes,
-            // Without sync_file_range, as on ZFS, RocksDB would sync the whole file for each piece (env/io_posix.cc).
-            DiskPieceBytes = MountFacts.WritesBackRanges(directory) ? options.DiskPieceBytes : null,
         };
         using var native = OpenOptions.Create(sized, compression);
         OpenOptions.SetOpeningThreads(

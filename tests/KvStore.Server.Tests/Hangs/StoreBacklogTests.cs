@@ -36,20 +36,4 @@ public sealed class StoreBacklogTests
         await channel.PutAsync("key", value, Timeouts.Shortest);
         (await MetricAsync(Stalls)).Should().Be(stalled);
     }
-
-    [Fact]
-    public async Task Member_AwaitsEachPieceOfATable_BeforeItWritesTheNext()
-    {
-        using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
-        member.Start();
-        await member.UntilReadyAsync();
-        await member.TerminateAsync();
-
-        var file = Directory.GetFiles(folder.Path, "OPTIONS-*", SearchOption.AllDirectories)[0];
-        var options = File.ReadLines(file).Select(static line => line.Trim());
-        options
-            .Should()
-            .Contain(["strict_bytes_per_sync=true", "bytes_per_sync=196608", "writable_file_max_buffer_size=196608"]);
-    }
 }

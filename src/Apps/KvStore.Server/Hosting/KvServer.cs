@@ -219,8 +219,7 @@ internal sealed class KvServer : IAsyncDisposable
     private async Task ConvertEtcdDirectoryAsync(Takeover takeover, CancellationToken stop)
     {
         await _parts.Probes.StartAsync("converting the data directory of etcd");
-        // No log is written yet, so the store may take the whole disk.
-        var stores = new RocksOrderedStoreProvider(_parts.Store with { DiskPieceBytes = null });
+        var stores = new RocksOrderedStoreProvider(_parts.Store);
         await _parts.Probes.DuringAsync(takeover.ConvertAsync(stores, stop));
         _ = takeover.ReleaseRemovedFilesAsync(_stopping.Token);
     }
