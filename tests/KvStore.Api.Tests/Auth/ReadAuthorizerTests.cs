@@ -2,7 +2,9 @@ using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Lock;
 using KvStore.StateMachine;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
@@ -59,6 +61,23 @@ public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
         (await _host.RefusalAsync("KV/Range", Range, As("token.1")))
             .Should()
             .Be("PermissionDenied: etcdserver: permission denied");
+    }
+
+    [Fact]
+    public async Task Lock_RolesChangeWhileItReadsTheQueue_IsGranted()
+    {
+        Enable();
+        var member = _host.Member;
+        var before = member.Auth.Revision;
+        member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 600 }, Root);
+        void AddRole() => member.Apply(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "other" }, Root);
+        member.AtNextProposal = () => member.BeforeNextView = AddRole;
+        var request = new LockRequest { Name = Key, Lease = 7 };
+
+        var granted = await _host.CallAsync<LockResponse>(GrpcPaths.Lock, request, As("token.1"));
+
+        granted.Key.ToStringUtf8().Should().EndWith("/7");
+        member.Auth.Revision.Should().NotBe(before);
     }
 
     [Fact]

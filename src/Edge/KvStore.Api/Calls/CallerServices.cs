@@ -53,8 +53,25 @@ internal sealed class CallerServices(GrpcCall call)
         }
     }
 
-    public Task<RangeResponse> RangeAsync(RangeRequest request) =>
-        AskAsync(services => new KV.KVClient(services).RangeAsync(request));
+    /// <summary>
+    /// Reads again if users or roles change during the read, so that a waiter keeps its place. While the token still
+    /// identifies the user, the refusal goes to the caller, whose token may be outdated.
+    /// </summary>
+    public async Task<RangeResponse> RangeAsync(RangeRequest request)
+    {
+        var isUserKnown = EtcdCall.Of(call).NestedUser is not null;
+        while (true)
+        {
+            try
+            {
+                return await AskAsync(services => new KV.KVClient(services).RangeAsync(request)).ConfigureAwait(false);
+            }
+            catch (RpcException refused) when (isUserKnown && refused.Status.Detail == EtcdErrors.AuthOldRevision.Text)
+            {
+                Caller.ThrowIfCancellationRequested();
+            }
+        }
+    }
 
     public Task<DeleteRangeResponse> DeleteAsync(DeleteRangeRequest request) =>
         ChangeAsync(services => new KV.KVClient(services).DeleteRangeAsync(request));
