@@ -61,6 +61,37 @@ public sealed class BackgroundWorkTests : IDisposable
     }
 
     [Theory]
+    [InlineData(1.5, 4, null)]
+    [InlineData(0, 8, 128)]
+    [InlineData(0, 28, 4)]
+    [InlineData(2.25, 8, 23)]
+    [InlineData(3, 0, 2)]
+    [InlineData(5, 100, 2)]
+    public void Limit_FallsWithTheLongerBacklog(double memoryTables, int tablesToMerge, int? mebibytesPerSecond)
+    {
+        var limit = BacklogLimit.For(memoryTables, tablesToMerge, new WaitingTables(4, 32, 36));
+
+        int? rounded = limit is { } bytes ? (int)Math.Round((double)bytes / (1 << 20)) : null;
+        rounded.Should().Be(mebibytesPerSecond);
+    }
+
+    [Fact]
+    public void Limit_AfterARestart_DoesNotWaitForMergesThatHaveNotBegun()
+    {
+        var directory = _scratch.NewPath();
+        using (var earlier = RocksOrderedStore.Open(directory, new RocksStoreOptions()))
+        {
+            for (var i = 0; i < 3; i++)
+                FlushTable(earlier);
+        }
+
+        using var store = RocksOrderedStore.Open(directory, new RocksStoreOptions { WaitingTablesMax = 4 });
+
+        store.Backlog.TablesToMerge.Should().Be(3, "a merge is due at two");
+        store.BytesPerSecondMax.Should().BeNull();
+    }
+
+    [Theory]
     [InlineData("MB/s\nCumulative stall: 00:00:0.000 H:M:S, 0.0 percent\n", 0)]
     [InlineData("MB/s\nCumulative stall: 100:01:2.500 H:M:S, 9.0 percent\nInterval stall: 00:00:1.000", 360_062.5)]
     [InlineData("Cumulative stall: long", 0)]

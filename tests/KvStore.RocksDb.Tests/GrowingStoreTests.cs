@@ -48,13 +48,13 @@ public sealed class GrowingStoreTests : IDisposable
     }
 
     [Theory]
-    [InlineData(4, int.MaxValue, 64, 12, 28, 44)]
-    [InlineData(16, int.MaxValue, 0, 12, 28, 44)]
-    [InlineData(32, int.MaxValue, 0, 8, 24, 40)]
-    [InlineData(64, int.MaxValue, 0, 4, 20, 36)]
-    [InlineData(4, 32, 16, 12, 28, 32)]
+    [InlineData(4, int.MaxValue, 64, 12, 40, 44)]
+    [InlineData(16, int.MaxValue, 0, 12, 40, 44)]
+    [InlineData(32, int.MaxValue, 0, 8, 36, 40)]
+    [InlineData(64, int.MaxValue, 0, 4, 32, 36)]
+    [InlineData(4, 32, 16, 12, 31, 32)]
     [InlineData(4, 6, 3, 3, 5, 6)]
-    [InlineData(4, 6, 2, 3, 19, 35)]
+    [InlineData(4, 6, 2, 3, 31, 35)]
     public void SmallTables_AreMergedInLargerGroups_IfTheMemoryAllows(
         long mebibytes,
         int tablesMax,

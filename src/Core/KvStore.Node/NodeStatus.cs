@@ -205,6 +205,9 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
     /// <summary>The sum of <see cref="WriteCost.OfEntry"/> for all entries applied since the start.</summary>
     public long CostBytes { get; init; }
 
+    /// <inheritdoc cref="Platform.IOrderedStore.BytesPerSecondMax"/>
+    public long? BytesPerSecondMax { get; init; }
+
     public Mvcc.IndexMemory Index { get; init; }
 
     /// <summary>The memory that the leases take.</summary>

@@ -85,6 +85,12 @@ public interface IOrderedStore : IDisposable
 
     /// <summary>The default suits stores that do no work in the background.</summary>
     StoreBacklog Backlog => default;
+
+    /// <summary>
+    /// The rate to which new writes should be held, so that the store's background work catches up before the store
+    /// must delay its writer. Null while that work keeps up. Only the store's writer may ask the store.
+    /// </summary>
+    long? BytesPerSecondMax => null;
 }
 
 /// <summary>

@@ -8,16 +8,19 @@ internal static class BacklogProperties
 {
     private const string StallLabel = "Cumulative stall: ";
 
-    public static StoreBacklog Read(DatabaseHandle database)
-    {
-        var levelZero = database.TextProperty("rocksdb.num-files-at-level0\0"u8);
-        return new StoreBacklog(
-            TablesToFlush: database.Property("rocksdb.num-immutable-mem-table\0"u8),
-            TablesToMerge: long.Parse(levelZero, CultureInfo.InvariantCulture),
+    public static long TablesToFlush(DatabaseHandle database) =>
+        database.Property("rocksdb.num-immutable-mem-table\0"u8);
+
+    public static long TablesToMerge(DatabaseHandle database) =>
+        long.Parse(database.TextProperty("rocksdb.num-files-at-level0\0"u8), CultureInfo.InvariantCulture);
+
+    public static StoreBacklog Read(DatabaseHandle database) =>
+        new(
+            TablesToFlush: TablesToFlush(database),
+            TablesToMerge: TablesToMerge(database),
             BytesToMerge: database.Property("rocksdb.estimate-pending-compaction-bytes\0"u8),
             WriteDelay: StallOf(database.TextProperty("rocksdb.dbstats\0"u8))
         );
-    }
 
     /// <summary>
     /// Parses "Cumulative stall: 00:01:2.345 H:M:S"; zero if a library words it otherwise. The C API gives this time as

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics;
 using System.Runtime.ExceptionServices;
 using KvStore.Platform;
+using KvStore.Platform.Linux;
 
 namespace KvStore.RocksDb;
 
@@ -74,6 +75,20 @@ public sealed class RocksOrderedStore : IOrderedStore
         );
 
     public StoreBacklog Backlog => BacklogProperties.Read(_database);
+
+    public long? BytesPerSecondMax
+    {
+        get
+        {
+            // A limit would only delay the full table that lets the merges begin.
+            if (!_isMerging)
+                return null;
+            var currentBytes = _database.Property("rocksdb.cur-size-active-mem-table\0"u8);
+            var currentPart = Math.Min((double)currentBytes / _tables.WriteBufferBytes, 1);
+            var memoryTables = BacklogProperties.TablesToFlush(_database) + currentPart;
+            return BacklogLimit.For(memoryTables, BacklogProperties.TablesToMerge(_database), _waiting);
+        }
+    }
 
     /// <summary>Opens the store, creating its directory and parents if needed.</summary>
     public static RocksOrderedStore Open(string directory, RocksStoreOptions options)
@@ -300,6 +315,8 @@ public sealed class RocksOrderedStore : IOrderedStore
             WriteBufferBytes = tables.WriteBufferBytes,
             TableFileBytes = tables.TableFileBytes,
             LevelBaseBytes = tables.LevelBaseBytes,
+            // Without sync_file_range, as on ZFS, RocksDB would sync the whole file for each piece (env/io_posix.cc).
+            DiskPieceBytes = MountFacts.WritesBackRanges(directory) ? options.DiskPieceBytes : null,
         };
         using var native = OpenOptions.Create(sized, compression);
         OpenOptions.SetOpeningThreads(

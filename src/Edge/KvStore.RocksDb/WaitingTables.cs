@@ -1,8 +1,8 @@
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// The numbers of unmerged tables in RocksDB's level 0 at which a merge begins, writes slow down, and writes stop (ADR
-/// 0044).
+/// The numbers of unmerged tables in RocksDB's level 0 at which a merge begins, RocksDB slows its writer, and stops it
+/// (ADR 0044).
 /// </summary>
 internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopping)
 {
@@ -22,16 +22,16 @@ internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopp
     private const int MergedMax = 12;
 
     /// <summary>
-    /// As with RocksDB's default margins, writes slow down at 16 tables above the merge threshold and stop at 32 above
-    /// it, so they go on during a long merge. If many recent tables (<paramref name="largeTables"/>) have large values,
-    /// writes stop at <paramref name="tablesMax"/> tables at the latest
-    /// (<see cref="RocksStoreOptions.WaitingTablesMax"/>).
+    /// Writes stop at 32 tables above the merge threshold, as by RocksDB's default, so they go on during a long merge.
+    /// RocksDB slows them only shortly before, because the <see cref="BacklogLimit"/> should act first.
+    /// If many recent tables (<paramref name="largeTables"/>) have large values, writes stop at
+    /// <paramref name="tablesMax"/> tables at the latest (<see cref="RocksStoreOptions.WaitingTablesMax"/>).
     /// <paramref name="tableBytes"/> is the size of a memory table.
     /// </summary>
     public static WaitingTables For(long tableBytes, int tablesMax, int largeTables)
     {
         var merged = Math.Min((int)Math.Clamp(MergedBytes / tableBytes, MergedMin, MergedMax), tablesMax / 2);
         var stopping = Math.Min(merged + 32, largeTables >= tablesMax / 2 ? tablesMax : int.MaxValue);
-        return new WaitingTables(merged, Math.Min(merged + 16, stopping - 1), stopping);
+        return new WaitingTables(merged, Math.Min(merged + 28, stopping - 1), stopping);
     }
 }

@@ -68,6 +68,21 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
         _causes.Should().BeEmpty();
     }
 
+    [Fact]
+    public async Task BacklogOfTheStore_KeepsWritesInTheQueue_UntilTheirTime()
+    {
+        _host.Member.BytesPerSecondMax = 10 * BulkBytes;
+        var bulk = await QueueBulkAsync(calls: 2);
+
+        _host.Member.Release();
+        await bulk[0];
+        Waiting.Should().Be(1);
+
+        _time.Advance(TimeSpan.FromMilliseconds(200));
+        _host.ExpireCalls();
+        await bulk[1];
+    }
+
     [Theory]
     [InlineData("KV/DeleteRange")]
     [InlineData("KV/Txn")]

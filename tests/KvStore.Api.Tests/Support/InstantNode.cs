@@ -70,9 +70,12 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public long RetainedBytes { get; set; }
 
+    public long? BytesPerSecondMax { get; set; }
+
     public AppliedStatus Applied =>
         new(_applier.Alarms.Alarms, RetainedBytes, _applier.Leases.Count)
         {
+            BytesPerSecondMax = BytesPerSecondMax,
             Counts = _applier.Counts,
             Marks = _applier.Marks,
             Digest = _applier.Digest,

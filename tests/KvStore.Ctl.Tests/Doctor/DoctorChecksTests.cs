@@ -406,11 +406,14 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData(0, 9.9, 0, "")]
     [InlineData(0, 7.4, 50, "")]
     [InlineData(0, 7.6, 50, "Notice DiskBusy")]
+    [InlineData(0, 0, 0, "", 4e6)]
+    [InlineData(0, 0, 50, "Notice DiskBusy", 4e6)]
     public void Disk_ThatLimitsTheWrites_IsAFinding(
         double stalledSeconds,
         double syncSeconds,
         int waiting,
-        string expected
+        string expected,
+        double limit = 0
     )
     {
         MemberReading With(double stalled, double syncing) =>
@@ -418,6 +421,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             {
                 Metrics = Page(
                     ("kvstore_store_write_stall_seconds_total", 100 + stalled),
+                    ("kvstore_store_write_limit_bytes_per_second", limit),
                     ("etcd_disk_wal_fsync_duration_seconds_sum", 100 + syncing),
                     ("kvstore_queue_calls{queue=\"writes\"}", waiting)
                 ),

@@ -32,9 +32,11 @@ internal sealed class ModelledLog
 
     public double DiskMegabytesPerSecond { get; set; } = double.PositiveInfinity;
 
+    public long? StoreBytesPerSecondMax { get; set; }
+
     private long SyncingBytes => _syncing.Sum(id => _calls[id].Client.Cost);
 
-    private LogProgress Progress => new(_now, _appliedBytes);
+    private LogProgress Progress => new(_now, _appliedBytes, StoreBytesPerSecondMax);
 
     public ModelledClient Add(ModelledClient client)
     {

@@ -159,6 +159,35 @@ public sealed class WriteWindowTests
         quiet.LatencyMillis.Max().Should().BeLessThan(100);
     }
 
+    [Fact]
+    public void BacklogOfTheStore_SlowsOnlyTheFlooder_AndOnlyWhileItLasts()
+    {
+        var quiet = AddQuiet(member: 0);
+        var flooder = AddFlooder(member: 0, 10_000);
+
+        _log.StoreBytesPerSecondMax = 4_000_000;
+        _log.Run(seconds: 10);
+        flooder.DoneMegabytes.Should().BeApproximately(40, 1);
+        quiet.LatencyMillis.Max().Should().BeLessThan(100);
+
+        _log.StoreBytesPerSecondMax = null;
+        _log.Run(seconds: 2);
+        flooder.DoneMegabytes.Should().BeGreaterThan(0.9 * 2 * _log.MegabytesPerSecond);
+    }
+
+    [Fact]
+    public void BacklogOfTheStore_WithACostlyWrite_DelaysTheNextByHalfASecondAtMost()
+    {
+        _log.MegabytesPerSecond = 1000;
+        _log.StoreBytesPerSecondMax = 2_000_000;
+        var quiet = AddQuiet(member: 0);
+        AddFlooder(member: 0, 10_000_000);
+
+        _log.Run(seconds: 10);
+
+        quiet.LatencyMillis.Max().Should().BeInRange(400, 600);
+    }
+
     private ModelledClient AddQuiet(int member) =>
         _log.Add(new ModelledClient(member, SmallBytes) { CallsPerSecond = 20 });
 

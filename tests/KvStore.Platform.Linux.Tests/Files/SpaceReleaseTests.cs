@@ -102,18 +102,22 @@ public sealed class SpaceReleaseTests : IDisposable
     }
 
     [Theory]
-    [InlineData(254, 0, true)]
-    [InlineData(8, 17, false)]
-    [InlineData(7, 7, false)]
-    public void Discards_IsToldByTheMountOfTheDevice(uint major, uint minor, bool discards)
+    [InlineData(254, 0, true, false)]
+    [InlineData(8, 17, false, false)]
+    [InlineData(7, 7, false, false)]
+    [InlineData(0, 44, false, true)]
+    public void OptionsAndType_AreToldByTheMountOfTheDevice(uint major, uint minor, bool discards, bool isZfs)
     {
         string[] table =
         [
             "26 1 254:0 / / rw,relatime shared:1 - ext4 /dev/vda rw,discard,resv_strict",
             "31 26 8:17 / /with\\040space rw,discard - ext4 /dev/sdb1 rw",
+            "40 26 0:44 / /tank rw shared:9 - zfs tank/data rw,xattr",
         ];
 
-        MountFacts.Discards(table, major, minor).Should().Be(discards);
+        var mount = MountFacts.MountOf(table, major, minor);
+        MountFacts.Discards(mount).Should().Be(discards);
+        MountFacts.IsZfs(mount).Should().Be(isZfs);
     }
 
     [Fact]

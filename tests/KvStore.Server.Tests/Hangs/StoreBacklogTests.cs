@@ -7,6 +7,7 @@ namespace KvStore.Server.Tests;
 public sealed class StoreBacklogTests
 {
     private const string Stalls = "kvstore_store_write_stall_seconds_total";
+    private const string Limit = "kvstore_store_write_limit_bytes_per_second";
     private const string TablesToFlush = "kvstore_store_waiting_tables{work=\"flush\"}";
 
     /// <summary>Each put is awaited while no flush can end, so a store that stops at once fails the test.</summary>
@@ -29,11 +30,29 @@ public sealed class StoreBacklogTests
         while (await MetricAsync(Stalls) == 0)
             await channel.PutAsync("key", value, Timeouts.Shortest);
         (await MetricAsync(TablesToFlush)).Should().Be(3);
+        await Until.TrueAsync(async () => await MetricAsync(Limit) == 2 << 20);
 
         disk.Release();
         await Until.TrueAsync(async () => await MetricAsync(TablesToFlush) == 0);
+        await Until.TrueAsync(async () => await MetricAsync(Limit) == 0);
         var stalled = await MetricAsync(Stalls);
         await channel.PutAsync("key", value, Timeouts.Shortest);
         (await MetricAsync(Stalls)).Should().Be(stalled);
+    }
+
+    [Fact]
+    public async Task Member_AwaitsEachPieceOfATable_BeforeItWritesTheNext()
+    {
+        using var folder = new TestFolder();
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
+        member.Start();
+        await member.UntilReadyAsync();
+        await member.TerminateAsync();
+
+        var file = Directory.GetFiles(folder.Path, "OPTIONS-*", SearchOption.AllDirectories)[0];
+        var options = File.ReadLines(file).Select(static line => line.Trim());
+        options
+            .Should()
+            .Contain(["strict_bytes_per_sync=true", "bytes_per_sync=196608", "writable_file_max_buffer_size=196608"]);
     }
 }

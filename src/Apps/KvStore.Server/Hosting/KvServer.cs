@@ -219,7 +219,8 @@ internal sealed class KvServer : IAsyncDisposable
     private async Task ConvertEtcdDirectoryAsync(Takeover takeover, CancellationToken stop)
     {
         await _parts.Probes.StartAsync("converting the data directory of etcd");
-        var stores = new RocksOrderedStoreProvider(_parts.Store);
+        // No log is written yet, so the store may take the whole disk.
+        var stores = new RocksOrderedStoreProvider(_parts.Store with { DiskPieceBytes = null });
         await _parts.Probes.DuringAsync(takeover.ConvertAsync(stores, stop));
         _ = takeover.ReleaseRemovedFilesAsync(_stopping.Token);
     }

@@ -24,6 +24,12 @@ internal static class MemoryShares
     /// </summary>
     private const long FirstTableBytes = 4 * Mebi;
 
+    /// <summary>
+    /// A piece of a table delays a sync of the log by 1.5 ms on a volume with 125 MB/s. Smaller pieces would starve the
+    /// merges on a disk that takes 10 ms for each (ADR 0079).
+    /// </summary>
+    private const int DiskPieceBytes = 192 << 10;
+
     /// <summary>An estimate for a watcher in the gRPC proxy, with its own stream to a member.</summary>
     private const int ProxyWatcherBytes = 32 << 10;
 
@@ -35,6 +41,7 @@ internal static class MemoryShares
             WriteBufferBytes = budget.WriteBufferBytes,
             WriteBuffersMax = budget.WriteBuffers,
             BackgroundJobsMax = budget.StoreThreads(Environment.ProcessorCount),
+            DiskPieceBytes = DiskPieceBytes,
             FirstTableBytes = FirstTableBytes,
             // Limit RocksDB's level-0 tables, which await a merge: a merge and some scans may hold a 1.5 MiB value in
             // memory for each such table.
@@ -49,7 +56,7 @@ internal static class MemoryShares
 
     /// <summary>
     /// RocksDB's threads: one that flushes, and up to three that merge. They leave half of the cores to the calls. Each
-    /// merge holds blocks in memory, and competes with the log for the disk.
+    /// merge holds blocks in memory, and a piece in the disk's queue.
     /// </summary>
     public static int StoreThreads(this MemoryBudget budget, int cores) =>
         Math.Clamp(Part(cores / 2, budget.Bytes / (512 * Mebi)), 2, 4);

@@ -285,6 +285,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _sweepWaits = false;
         _leases.Tick(_now);
         _leases.RetryWaiting(_now);
+        _store.PublishRate();
         // The Background lane learns the applied index once per tick, not per batch. Commit first, so that its next
         // flush covers that index.
         Commit();

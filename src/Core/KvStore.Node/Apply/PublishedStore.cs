@@ -51,6 +51,14 @@ internal sealed class PublishedStore(OpenStore store)
     /// <summary>Apply lane: counts an entry for <see cref="AppliedStatus.CostBytes"/>.</summary>
     public void CountEntry(int commandBytes) => _costBytes += WriteCost.OfEntry(commandBytes);
 
+    /// <summary>Apply lane, once a tick: publishes the rate of writes that the store asks for.</summary>
+    public void PublishRate()
+    {
+        var rate = _current.Store.BytesPerSecondMax;
+        if (rate != _applied.BytesPerSecondMax)
+            _applied = _applied with { BytesPerSecondMax = rate };
+    }
+
     /// <summary>
     /// Apply lane: announces the new auth state and limits. Call this before readers can open a view of the applier's
     /// new state.
@@ -84,6 +92,7 @@ internal sealed class PublishedStore(OpenStore store)
         {
             Counts = _countsOfReplacedStores.Plus(applier.Counts),
             CostBytes = _costBytes,
+            BytesPerSecondMax = _applied.BytesPerSecondMax,
             Index = writer.Memory,
             LeaseBytes = applier.Leases.MemoryBytes,
             LargestLeaseBytes = applier.Leases.LargestKeyBytes,

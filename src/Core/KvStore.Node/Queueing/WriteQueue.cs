@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Admits the writes of a member's clients to the log: directly while the <see cref="WriteWindow"/> has room, and
-/// otherwise through a <see cref="FairQueue{T}"/>. Not thread-safe.
+/// Admits the writes of a member's clients to the log: directly while the <see cref="WriteWindow"/> has room and
+/// the <see cref="WritePace"/> allows it, and otherwise through a <see cref="FairQueue{T}"/>. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// An admitted write keeps its room even if its caller gives up, because its entry stays in the log. The room is free
@@ -24,6 +24,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     private readonly Dictionary<(Flow Flow, uint KeyHash), int> _waitingKeys = [];
     private readonly LinkedList<Admitted> _inOrder = [];
     private readonly Dictionary<RequestId, LinkedListNode<Admitted>> _admitted = [];
+    private readonly WritePace _pace = new();
     private long _admittedBytes;
     private Instant _silentSince;
     private Instant? _lastAppliedAt;
@@ -128,6 +129,8 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
 
     private bool HasRoom(Instant now)
     {
+        if (!_pace.IsDue(now))
+            return false;
         var silence = now - _silentSince;
         return _admittedBytes < window.BytesAt(now) || (silence >= ProbeIntervalMin && silence >= window.Target);
     }
@@ -140,6 +143,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         _admittedBytes += cost;
         var write = new Admitted(id, cost, log, _admittedBytes, _oldestSince, oldestAge);
         _admitted.Add(id, _inOrder.AddLast(write));
+        _pace.OnAdmitted(cost, log);
         _silentSince = log.Now;
     }
 
@@ -162,8 +166,10 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     );
 }
 
-/// <summary>A moment, and the member's <see cref="AppliedStatus.CostBytes"/> at that moment.</summary>
-public readonly record struct LogProgress(Instant Now, long AppliedBytes);
+/// <summary>
+/// A moment, with the member's <see cref="AppliedStatus.CostBytes"/> and <see cref="AppliedStatus.BytesPerSecondMax"/>.
+/// </summary>
+public readonly record struct LogProgress(Instant Now, long AppliedBytes, long? BytesPerSecondMax = null);
 
 public sealed class QueuedWrite : QueuedCall
 {

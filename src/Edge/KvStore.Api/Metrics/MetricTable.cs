@@ -197,6 +197,7 @@ public static class MetricTable
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
         new("kvstore_store_waiting_tables", Gauge, "Tables of new writes that wait for the disk, by `work`: full ones in memory for a `flush`, and flushed ones for a `merge`. Up to twelve of the latter are normal."),
         new("kvstore_store_pending_merge_bytes", Gauge, "An estimate of what the merges that are due will write."),
+        new("kvstore_store_write_limit_bytes_per_second", Gauge, "The rate at which this member admits its clients' writes while flushes or merges are behind. 0 if there is no limit."),
         new("kvstore_store_write_stall_seconds_total", Counter, "Time for which the store has delayed writes, because too many tables waited."),
     ];
 

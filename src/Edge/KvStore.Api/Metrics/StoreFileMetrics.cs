@@ -29,6 +29,7 @@ internal sealed class StoreFileMetrics(IKvNode node)
         text.Sample("kvstore_store_waiting_tables", "work=\"merge\"", backlog.TablesToMerge);
         text.Only("kvstore_store_pending_merge_bytes", backlog.BytesToMerge);
         text.Only("kvstore_store_write_stall_seconds_total", backlog.WriteDelay.TotalSeconds);
+        text.Only("kvstore_store_write_limit_bytes_per_second", node.Applied.BytesPerSecondMax ?? 0);
     }
 
     private sealed record Reading(StoreSizes Sizes, StoreBacklog Backlog);

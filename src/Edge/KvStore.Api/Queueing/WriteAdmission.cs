@@ -29,7 +29,7 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         }
     }
 
-    private LogProgress Progress => new(options.Now, node.Applied.CostBytes);
+    private LogProgress Progress => new(options.Now, node.Applied.CostBytes, node.Applied.BytesPerSecondMax);
 
     /// <summary>The proposal must already be in <see cref="PendingCalls"/>, which gets any refusal.</summary>
     /// <returns>True if the command waits for its turn.</returns>

@@ -8,9 +8,6 @@ internal static class OpenOptions
     private const int TableFormatVersion = 5;
     private const int BinarySearchAndHash = 1; // rocksdb_block_based_table_data_block_index_type_binary_search_and_hash
 
-    // Write tables to disk gradually, so that an fdatasync of the log does not wait for 64 MiB.
-    private const ulong SyncEveryBytes = 1 << 20;
-
     /// <summary>RocksDB's default.</summary>
     public const int OpeningThreadsMax = 16;
 
@@ -26,9 +23,13 @@ internal static class OpenOptions
     /// </summary>
     private const string Uncaching = "uncache_aggressiveness=10000";
 
+    /// <summary>Lets the disk work on a table while the rest of it is still being made.</summary>
+    private const string EarlyWriteback = "bytes_per_sync=1048576";
+
     public static OptionsHandle Create(RocksStoreOptions from, RocksCompression compression)
     {
-        var options = CreateFrom($"{InsertHints};{Uncaching}");
+        var writing = from.DiskPieceBytes is { } pieceBytes ? Pacing(pieceBytes) : EarlyWriteback;
+        var options = CreateFrom($"{InsertHints};{Uncaching};{writing}");
         RocksDbNative.rocksdb_options_set_create_if_missing(options, 1);
         RocksDbNative.rocksdb_options_set_compression(options, (int)compression);
         SetMemory(options, from);
@@ -44,6 +45,14 @@ internal static class OpenOptions
     /// </summary>
     public static void SetOpeningThreads(OptionsHandle options, int tables) =>
         RocksDbNative.rocksdb_options_set_max_file_opening_threads(options, Math.Clamp(tables, 1, OpeningThreadsMax));
+
+    /// <summary>
+    /// The strict mode awaits each piece; without it, RocksDB only starts the writeback, and a whole table fills the
+    /// disk's queue. RocksDB looks for a due piece only when it empties a file's buffer (writable_file_writer.cc).
+    /// </summary>
+    private static string Pacing(int pieceBytes) =>
+        $"strict_bytes_per_sync=true;bytes_per_sync={pieceBytes};"
+        + $"writable_file_max_buffer_size={pieceBytes};compaction_readahead_size={pieceBytes}";
 
     /// <summary>For settings that have no function in the C API.</summary>
     private static unsafe OptionsHandle CreateFrom(string settings)
@@ -88,7 +97,6 @@ internal static class OpenOptions
     private static void SetHousekeeping(OptionsHandle options, RocksStoreOptions from)
     {
         RocksDbNative.rocksdb_options_set_max_open_files(options, from.OpenFilesMax);
-        RocksDbNative.rocksdb_options_set_bytes_per_sync(options, SyncEveryBytes);
         // A background thread removes unused files, not the request that closes the last scan.
         RocksDbNative.rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1);
         RocksDbNative.rocksdb_options_set_max_log_file_size(options, (nuint)from.InfoLogBytesMax);

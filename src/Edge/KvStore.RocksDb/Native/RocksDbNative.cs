@@ -290,9 +290,6 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_options_set_stats_persist_period_sec(OptionsHandle options, uint value);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_bytes_per_sync(OptionsHandle options, ulong value);
-
-    [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_allow_concurrent_memtable_write(OptionsHandle options, byte value);
 
     [LibraryImport(Library)]

@@ -38,12 +38,18 @@ internal static class DiskLoadChecks
         if (stalled > StalledRatioMax)
             return $"the store delays them {Percent(stalled)} of the time, because its flushes or merges are behind";
 
+        if (IsHeldBack(earlier) && IsHeldBack(now))
+            return "they wait for their turn, because the store's flushes or merges are behind";
+
         // A log also syncs nearly all the time under a moderate load, in small batches. Then no write waits.
         var syncing = RatioOf("etcd_disk_wal_fsync_duration_seconds_sum");
         if (syncing > SyncingRatioMax && HasWaitingWrites(earlier) && HasWaitingWrites(now))
             return $"they wait for their turn, and the log syncs {Percent(syncing)} of the time";
         return null;
     }
+
+    private static bool IsHeldBack(MetricsPage page) =>
+        page.Value("kvstore_store_write_limit_bytes_per_second") > 0 && HasWaitingWrites(page);
 
     private static bool HasWaitingWrites(MetricsPage page) =>
         page.All("kvstore_queue_calls").Any(static calls => calls.Label("queue") == "writes" && calls.Value > 0);

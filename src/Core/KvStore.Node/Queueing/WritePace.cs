@@ -1,0 +1,34 @@
+using KvStore.Primitives;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// A token bucket that holds a member's admissions to <see cref="LogProgress.BytesPerSecondMax"/>. It counts time, not
+/// bytes, because that limit changes. Not thread-safe.
+/// </summary>
+internal sealed class WritePace
+{
+    /// <summary>Unused time is kept this long, because writes that wait for their time leave with a tick.</summary>
+    private static readonly TimeSpan _creditMax = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>No write delays the next one longer, not even the deletion of a million keys.</summary>
+    private static readonly TimeSpan _delayMax = TimeSpan.FromMilliseconds(500);
+
+    private Instant? _nextAt;
+
+    public bool IsDue(Instant now) => _nextAt is null || now >= _nextAt;
+
+    public void OnAdmitted(long cost, LogProgress log)
+    {
+        if (log.BytesPerSecondMax is not { } rate)
+        {
+            _nextAt = null;
+            return;
+        }
+
+        var unused = log.Now - (_nextAt ?? log.Now);
+        var credit = unused < _creditMax ? unused : _creditMax;
+        var delay = TimeSpan.FromSeconds((double)cost / rate) - credit;
+        _nextAt = log.Now + (delay < _delayMax ? delay : _delayMax);
+    }
+}
