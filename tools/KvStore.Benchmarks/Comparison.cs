@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using KvStore.Grpc;
 
 namespace KvStore.Benchmarks;
 
@@ -145,15 +144,7 @@ internal sealed class Comparison(BenchmarkOptions options)
             await measure();
             return true;
         }
-        catch (Exception failed)
-            when (failed
-                    is InvalidOperationException
-                        or GrpcException
-                        or HttpRequestException
-                        or TimeoutException
-                        or IOException
-                        or OperationCanceledException
-            )
+        catch (Exception failed) when (TrialFailure.Is(failed))
         {
             _failed.Add($"{what}: {failed.Message.ReplaceLineEndings(" ").Trim()}");
             return false;

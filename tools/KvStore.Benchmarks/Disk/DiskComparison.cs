@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvStore.Grpc;
 using KvStore.Load;
 using static System.FormattableString;
 
@@ -13,6 +12,11 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
 {
     /// <summary>A cluster of Kubernetes usually has three API servers.</summary>
     private const int Connections = 3;
+
+    /// <summary>
+    /// These keep under 1 MiB in flight. With more, an earlier release may refuse writes when its disk is slow.
+    /// </summary>
+    private const int FillingClients = 4;
 
     /// <summary>The exit code: 1 if a trial broke off.</summary>
     public async Task<int> RunAsync()
@@ -29,7 +33,7 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
                 {
                     trials.Add(await MeasureAsync(side));
                 }
-                catch (Exception failed) when (failed is GrpcException or IOException or OperationCanceledException)
+                catch (Exception failed) when (TrialFailure.Is(failed))
                 {
                     Console.WriteLine($"- broke off: {failed.Message}");
                 }
@@ -51,7 +55,8 @@ internal sealed class DiskComparison(DiskOptions options, VolumeModel volume)
         var program = options.Servers.ProgramOf(side);
         var flags = ServerProgram.Of(program).KubeadmFlags;
         using var cluster = await MeasuredCluster.StartAsync(program, options.Members, further: flags);
-        await cluster.FillInBatchesAsync(keys);
+        var filling = await cluster.FillInBatchesAsync(keys, FillingClients);
+        Console.WriteLine(Invariant($"- filled in {filling.TotalSeconds:N0} s"));
         await cluster.SettleAsync();
 
         var bodies = new PutBodies(keys) { IsScattered = true };

@@ -34,7 +34,10 @@ internal sealed record KubernetesTrial(
         CancellationToken cancellationToken
     )
     {
-        var untilQuiet = await SyncProbe.UntilQuietAsync(cancellationToken);
+        // A new volume has no earlier work, and does not use the machine's disk.
+        var untilQuiet = VolumeModel.OfMembers is null
+            ? await SyncProbe.UntilQuietAsync(cancellationToken)
+            : TimeSpan.Zero;
         var program = options.Servers.ProgramOf(side);
         using var cluster = await MeasuredCluster.StartAsync(
             program,

@@ -16,6 +16,7 @@ internal sealed class OverloadComparison(OverloadOptions options)
 
     private readonly List<QuietStep> _quietSteps = [];
 
+    /// <summary>The exit code: 1 if a trial broke off.</summary>
     public async Task<int> RunAsync()
     {
         var servers = options.Servers;
@@ -27,18 +28,25 @@ internal sealed class OverloadComparison(OverloadOptions options)
             foreach (var side in servers.Turns(round))
             {
                 Console.WriteLine(Invariant($"\n{Lineup.NameOf(side)}, round {round + 1}:\n"));
-                rounds[side].Add(await MeasureAsync(side));
+                try
+                {
+                    rounds[side].Add(await MeasureAsync(side));
+                }
+                catch (Exception failed) when (TrialFailure.Is(failed))
+                {
+                    Console.WriteLine($"- broke off: {failed.Message}");
+                }
             }
         }
 
-        foreach (var side in servers.Sides.Where(_ => options.Rounds > 1))
+        foreach (var side in servers.Sides.Where(side => rounds[side].Count > 1))
         {
-            Console.WriteLine(Invariant($"\n{Lineup.NameOf(side)}, medians of {options.Rounds} rounds:\n"));
+            Console.WriteLine(Invariant($"\n{Lineup.NameOf(side)}, medians of {rounds[side].Count} rounds:\n"));
             Console.WriteLine(OverloadReport.Table(rounds[side]));
         }
 
         Console.WriteLine($"\n{QuietReport.Table(_quietSteps)}\n{QuietReport.Legend}");
-        return 0;
+        return rounds.Values.All(done => done.Count == options.Rounds) ? 0 : 1;
     }
 
     private async Task<StepResult[]> MeasureAsync(Side side)

@@ -160,10 +160,10 @@ internal sealed class MeasuredCluster : IDisposable
     /// <summary>
     /// As <see cref="FillAsync"/>, with many puts in a transaction, where it does not matter how the keys came.
     /// </summary>
-    public Task<TimeSpan> FillInBatchesAsync(KeySpace keys)
+    public Task<TimeSpan> FillInBatchesAsync(KeySpace keys, int clients = 20)
     {
         var batches = new BatchPutWorkload(keys, ClusterLoad.Options);
-        return AllDoneAsync(batches, clients: 20, batches.Calls);
+        return AllDoneAsync(batches, clients, batches.Calls);
     }
 
     /// <summary>Waits until the members have done what a load left them to do, merging above all.</summary>
