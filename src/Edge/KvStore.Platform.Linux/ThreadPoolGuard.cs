@@ -6,7 +6,7 @@ namespace KvStore.Platform.Linux;
 /// Adds threads to the thread pool while all are busy for long. The pool has one thread per core. On two cores, two
 /// blocking disk reads, or two ranges of hundreds of megabytes (a second of computing each), would delay all other
 /// calls, peers and ticks for the half second until the runtime adds a thread. More threads at all times would cost a
-/// busy member a tenth of its range throughput (docs/internals/PERFORMANCE.md).
+/// busy member a tenth of its range throughput (ADR 0027).
 /// </summary>
 public sealed class ThreadPoolGuard : IDisposable
 {

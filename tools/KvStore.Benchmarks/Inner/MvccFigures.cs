@@ -9,7 +9,7 @@ using KvStore.RocksDb;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// The command <c>index</c>: figures of the key index at a million keys, for docs/internals/PERFORMANCE.md.
+/// The command <c>index</c>: figures of the key index at a million keys.
 /// </summary>
 internal sealed class MvccFigures(TextWriter output)
 {

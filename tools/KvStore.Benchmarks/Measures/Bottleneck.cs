@@ -1,16 +1,13 @@
 namespace KvStore.Benchmarks;
 
-/// <summary>
-/// The known reason why a row misses its target on two cores. The profiles are from <c>perf record</c>, for three
-/// seconds under the row's load.
-/// </summary>
+/// <summary>The known reason why a row misses its target on two cores.</summary>
 /// <param name="What">In a few words.</param>
 internal sealed record Bottleneck(string What)
 {
-    /// <summary>Half of a put is HTTP/2 (docs/internals/PERFORMANCE.md, "One request").</summary>
+    /// <summary>See docs/internals/PERFORMANCE.md, "One request".</summary>
     public static readonly Bottleneck Http2 = new("HTTP/2 of Kestrel");
 
-    /// <summary>docs/internals/PERFORMANCE.md has the profile, in "Copies of a value".</summary>
+    /// <summary>See docs/internals/PERFORMANCE.md, "Copies of a value".</summary>
     public static readonly Bottleneck RoundTrip = new("the disk's sync and a round trip of HTTP/2");
 
     public static readonly Bottleneck EmptyCall = new("a call of Kestrel's that does nothing");
@@ -30,14 +27,13 @@ internal sealed record Bottleneck(string What)
 
     /// <summary>
     /// Renewals share the question to the leader (ADR 0046), but each answer needs a frame, a TLS record and often a
-    /// system call. With a stream for each, and with 50 at once: kernel 23 and 35 %; .NET's runtime and base library 33
-    /// and 25 %; Kestrel, sockets and gRPC 22 and 13 %; TLS 8 and 13 %; KvStore's own code 9 and 7 %; libc 6 and 7 %.
+    /// system call.
     /// </summary>
     public static readonly Bottleneck Renewals = new("HTTP/2 and TLS");
 
     /// <summary>
     /// A value is copied eight times on its way to the client. RocksDB searches for each value, because it stores them
-    /// by revision. docs/internals/PERFORMANCE.md has the profile, in "Copies of a value".
+    /// by revision. See docs/internals/PERFORMANCE.md, "Copies of a value".
     /// </summary>
     public static readonly Bottleneck Lists = new("a search for each value, copies, TLS and the kernel");
 
