@@ -449,13 +449,16 @@ public sealed class WrongDataTests : IDisposable
     }
 
     /// <summary>
-    /// Removes a member. A put before the removal waits for a leader. A put afterwards, through the second member,
-    /// ensures that this member has applied the removal.
+    /// Removes a member. An election can lose the request or its answer, so the request is repeated. The put ensures
+    /// that the second member has applied the removal, too.
     /// </summary>
     private async Task RemoveAsync(ulong id)
     {
-        await PutAsync(_members[0], "v");
-        await CtlAt(_members[0]).SucceedAsync("member", "remove", $"{id:x}");
+        await Until.ResultAsync(
+            () => CtlAt(_members[0]).RunAsync("member", "remove", $"{id:x}"),
+            static result =>
+                result.ExitCode == 0 || result.Errors.Contains("member not found", StringComparison.Ordinal)
+        );
         await PutAsync(_members[1], "v");
     }
 
@@ -563,8 +566,7 @@ public sealed class WrongDataTests : IDisposable
         return await channel.UnaryAsync(GrpcPaths.Status, new StatusRequest(), StatusResponse.Parser);
     }
 
-    private static Kvctl CtlAt(ServerProcess member) =>
-        Kvctl.Plain.With("--endpoints", member.Endpoint, "--dial-timeout=1m");
+    private static Kvctl CtlAt(ServerProcess member) => Kvctl.At(member.Endpoint);
 
     private static string FlagOf(ServerProcess member, string flag) =>
         member.Arguments.SkipWhile(word => word != flag).ElementAt(1);
