@@ -62,6 +62,46 @@ public sealed class WaitingChangesTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task RestoreOfTheLastState_WarnsOfWaitingChanges_AndItsAdviceKeepsThem()
+    {
+        const string Warning = "the member's old data";
+        await _member.InitializeAsync();
+        await _member.SucceedAsync("put", "order", "drafted");
+        await _member.SucceedAsync("put", "order", "placed");
+        await Until.TrueAsync("the order is archived", async () =>
+            (await _member.CtlAsync("archive", "get", _member.Url, "order")).Output == "order\nplaced\n"
+        );
+        await _member.Server.TerminateAsync();
+        (await RestoreAsync("--dry-run")).Should().NotContain(Warning);
+        _member.Server.Start();
+        await _member.Server.UntilReadyAsync();
+        await WriteInOutageAsync();
+        await _member.Server.TerminateAsync();
+        EndOutage();
+
+        (await RestoreAsync("--dry-run", "--to-revision", "2")).Should().NotContain(Warning);
+        (await RestoreAsync("--dry-run")).Should().Contain(Warning);
+        (await RestoreAsync("--to-time", "now"))
+            .Should()
+            .Contain($"ends at revision 3, but {Warning} has writes up to revision 5");
+
+        Directory.Delete(Data + "/member", recursive: true);
+        Directory.Move(Directory.GetDirectories(Data, "before-*").Single() + "/member", Data + "/member");
+        await _member.SucceedAsync("member", "recover", "--data-dir", Data);
+        _member.Server.Start();
+        await _member.Server.UntilReadyAsync();
+        (await _member.SucceedAsync("get", "order")).Should().Be("order\nspoiled\n");
+
+        async Task<string> RestoreAsync(params string[] flags)
+        {
+            var target = ArchivingMember.RestoreFlags(_member.Server);
+            var result = await _member.CtlAsync(["archive", "restore", _member.Url, "--replace", .. target, .. flags]);
+            result.ExitCode.Should().Be(0, result.ToString());
+            return result.Errors;
+        }
+    }
+
+    [Fact]
     public async Task RecoveryThatLacksTheWaitingChanges_LeavesAGapThatEveryCommandKnows()
     {
         await _member.InitializeAsync();

@@ -1,5 +1,6 @@
 using KvStore.Node;
 using KvStore.Platform;
+using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
@@ -65,6 +66,27 @@ public sealed class QueueHandover(IFileSystem files, NodeOptions old)
                 files.DeleteDirectory(carried.Directory.Path);
             throw;
         }
+    }
+
+    /// <summary>
+    /// The highest revision of a history (archive folder) in the member's queues; zero if they have none. The member's
+    /// log may reach further.
+    /// </summary>
+    /// <exception cref="StorageException">The disk has failed.</exception>
+    public Revision HighestRevision(ulong history)
+    {
+        var highest = Revision.Zero;
+        foreach (var queue in Waiting().FindAll(queue => queue.History == history))
+        {
+            // A crash may have left the newest files empty.
+            var queued = queue.Directory.FilesUpTo(queue.Committed);
+            var last = Revision.Zero;
+            for (var slot = queued.Count - 1; slot >= 0 && last == Revision.Zero; slot--)
+                last = queue.Directory.LastChangeIn(queued[slot]).Revision;
+            highest = last > highest ? last : highest;
+        }
+
+        return highest;
     }
 
     private List<InheritedQueue> Waiting()

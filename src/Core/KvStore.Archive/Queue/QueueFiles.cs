@@ -45,6 +45,16 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
         return found;
     }
 
+    /// <summary>The last change before the file's end or its first damage; all zeros if there is none.</summary>
+    internal ChangePoint LastChangeIn(QueueFile file)
+    {
+        using var reader = new QueueReader(this);
+        ChangePoint last = default;
+        for (var offset = 0L; reader.HeadAt(file, offset) is { } change; offset += change.Bytes)
+            last = change.Point;
+        return last;
+    }
+
     /// <summary>
     /// Records in an empty marker file which history (archive folder) the queue's changes belong to. Zero means that
     /// they must not be archived.
@@ -155,7 +165,7 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         directory.Files.CreateDirectory(directory.Path);
         var found = directory.FilesUpTo(new LogIndex(ulong.MaxValue));
         if (found is [.., var newest])
-            LastBeforeLoad = LogIndex.Max(LastBeforeLoad, LastChangeIn(newest));
+            LastBeforeLoad = LogIndex.Max(LastBeforeLoad, directory.LastChangeIn(newest).Index);
         foreach (var file in found)
         {
             if (file.First > applied)
@@ -248,15 +258,6 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
     {
         Bytes -= _all[slot].Length;
         _all.RemoveAt(slot);
-    }
-
-    private LogIndex LastChangeIn(QueueFile file)
-    {
-        using var reader = new QueueReader(directory);
-        var last = LogIndex.Zero;
-        for (var offset = 0L; reader.HeadAt(file, offset) is { } change; offset += change.Bytes)
-            last = change.Point.Index;
-        return last;
     }
 
     /// <summary>

@@ -122,10 +122,39 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             givenBump > 0 && call.Line.IsGiven("--to-index")
                 ? SameFlags((ulong)call.Line.GetValue<long>("--to-index"), givenBump.Value)
                 : null;
-        RestoredData Data(Revision revision) => new(revision, _bump > 0 ? SameFlags() : null);
+        RestoredData Data(Revision revision)
+        {
+            WarnOfLaterWrites(replacement.WaitingChanges);
+            return new RestoredData(revision, _bump > 0 ? SameFlags() : null);
+        }
+
         var outcome = replacement.Run(plan, same, () => Data(Verify()), store => Data(Fill(store)));
         call.Output.Write((same ?? SameFlags()) + "\n");
         return outcome;
+    }
+
+    /// <summary>
+    /// Warns if the archive's last state is restored over a member that has later writes. An operator who chooses an
+    /// earlier moment gives those up on purpose.
+    /// </summary>
+    private void WarnOfLaterWrites(QueueHandover waiting)
+    {
+        var restored = _replay.Reached.Revision;
+        if (restored < _replay.SpanEnd.Revision)
+            return;
+        try
+        {
+            var queued = waiting.HighestRevision(archive.Reader.History);
+            if (queued > restored)
+                call.Errors.Write(
+                    $"warning: this restore ends at revision {restored}, but the member's old data has writes up to revision {queued} at least; "
+                        + "to keep them, start no restored member, put the old folder `member` back, and run `kvctl member recover`\n"
+                );
+        }
+        catch (StorageException failed)
+        {
+            call.Errors.Write(GoText.Of($"warning: the member's old data may have later writes: {failed.Message}\n"));
+        }
     }
 
     private Revision Verify()
