@@ -46,6 +46,8 @@ public sealed class CorruptMemberTests : IDisposable
         ).Which;
         refused.Message.Should().Be("etcdserver: corrupt cluster");
         (await members[0].IsHealthyAsync()).Should().BeFalse();
+        await Until.TrueAsync(() => members[0].Process.Errors.Contains("alarm raised", StringComparison.Ordinal));
+        members[0].Process.Errors.Should().Contain("with an empty data directory, but keep the old one");
         // kvctl lists the alarm in etcdctl's format.
         var list = await Kvctl.Plain.RunAsync(
             "--endpoints",
@@ -73,7 +75,8 @@ public sealed class CorruptMemberTests : IDisposable
         members[2]
             .Process.Errors.Should()
             .Contain("found data inconsistency with peers")
-            .And.Contain("key7 at revision 9");
+            .And.Contain("key7 at revision 9")
+            .And.Contain("if only this one still fails, remove the member");
         using var client = Client(members[0]);
         await client.Kv.PutAsync(Put("k", "v"));
     }

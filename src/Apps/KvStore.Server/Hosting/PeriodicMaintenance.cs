@@ -25,7 +25,10 @@ internal sealed class PeriodicMaintenance(
             return;
         logger.Info("starting initial corruption check", ("member-id", node.Status.Self.ToString()));
         if (await _check.CheckSelfAsync(stopping) is { } difference)
-            throw new StartException($"{node.Status.Self} found data inconsistency with peers: {difference}");
+            throw new StartException(
+                $"{node.Status.Self} found data inconsistency with peers: {difference}; "
+                    + $"start all other members, and if only this one still fails, {Remedies.Rejoin}"
+            );
         logger.Info("initial corruption checking passed; no corruption", ("member-id", node.Status.Self.ToString()));
     }
 
