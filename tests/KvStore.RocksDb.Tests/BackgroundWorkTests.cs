@@ -76,6 +76,13 @@ public sealed class BackgroundWorkTests : IDisposable
     }
 
     [Fact]
+    public void Limit_DuringAMergeInASmallBudget_StaysHigh() =>
+        BacklogLimit
+            .For(memoryTables: 1, tablesToMerge: 5, new WaitingTables(3, 5, 6))
+            .Should()
+            .BeGreaterThan(64 << 20);
+
+    [Fact]
     public void Limit_AfterARestart_DoesNotWaitForMergesThatHaveNotBegun()
     {
         var directory = _scratch.NewPath();

@@ -18,6 +18,12 @@ internal static class BacklogLimit
     /// <summary>With this many full memory tables, RocksDB slows writes, or stops them if it has no more.</summary>
     private const double MemoryTablesSlowing = 3;
 
+    /// <summary>
+    /// In a small memory budget, RocksDB slows writes after fewer overdue tables than this. Those gather during any
+    /// merge, which is short there, so they must not bring the lowest limit.
+    /// </summary>
+    private const int MergeMarginMin = 8;
+
     /// <summary>The limit in bytes per second, or null if no work is overdue.</summary>
     /// <param name="memoryTables">The full memory tables, plus the used part of the current one.</param>
     /// <param name="tablesToMerge">The tables in level 0.</param>
@@ -25,7 +31,8 @@ internal static class BacklogLimit
     public static long? For(double memoryTables, long tablesToMerge, WaitingTables waiting)
     {
         var ofFlushes = UsedMargin(memoryTables, MemoryTablesUsual, MemoryTablesSlowing);
-        var ofMerges = UsedMargin(tablesToMerge, waiting.Merged, waiting.Slowing);
+        var slowing = Math.Max(waiting.Slowing, waiting.Merged + MergeMarginMin);
+        var ofMerges = UsedMargin(tablesToMerge, waiting.Merged, slowing);
         var used = Math.Max(ofFlushes, ofMerges);
         if (used <= 0)
             return null;

@@ -59,10 +59,13 @@ public sealed record RocksStoreOptions
     public int BloomBitsPerKey { get; init; } = 10;
 
     /// <summary>
-    /// Threads for flushes and compactions together. With two, a flush does not wait for a compaction, and a machine
-    /// with two cores still has time for requests.
+    /// Flushes that run at once. With several, flushes that are behind get more of the disk. RocksDB still commits
+    /// their tables in order (db/memtable_list.cc), so a crash loses only the last batches.
     /// </summary>
-    public int BackgroundJobsMax { get; init; } = 2;
+    public int FlushesMax { get; init; } = 1;
+
+    /// <summary>Merges that run at once.</summary>
+    public int MergesMax { get; init; } = 1;
 
     /// <summary>
     /// If set, a flush or merge reads and writes its files in pieces of this size, one at a time. So other users of the
@@ -134,7 +137,8 @@ public sealed record RocksStoreOptions
         ArgumentOutOfRangeException.ThrowIfNegative(BlockCacheBytes);
         ArgumentOutOfRangeException.ThrowIfLessThan(BlockBytes, 512);
         ArgumentOutOfRangeException.ThrowIfNegative(BloomBitsPerKey);
-        ArgumentOutOfRangeException.ThrowIfLessThan(BackgroundJobsMax, 1);
+        ArgumentOutOfRangeException.ThrowIfLessThan(FlushesMax, 1);
+        ArgumentOutOfRangeException.ThrowIfLessThan(MergesMax, 1);
         if (DiskPieceBytes is { } pieceBytes)
             ArgumentOutOfRangeException.ThrowIfLessThan(pieceBytes, 64 << 10, nameof(DiskPieceBytes));
         ArgumentOutOfRangeException.ThrowIfLessThan(OpenFilesMax, 16);

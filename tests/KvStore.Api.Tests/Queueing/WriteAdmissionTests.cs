@@ -71,15 +71,18 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
     [Fact]
     public async Task BacklogOfTheStore_KeepsWritesInTheQueue_UntilTheirTime()
     {
-        _host.Member.BytesPerSecondMax = 10 * BulkBytes;
+        _host.Member.BytesPerSecondMax = 4 * BulkBytes;
         var bulk = await QueueBulkAsync(calls: 2);
 
         _host.Member.Release();
         await bulk[0];
         Waiting.Should().Be(1);
 
-        _time.Advance(TimeSpan.FromMilliseconds(200));
-        _host.ExpireCalls();
+        await Until.TrueAsync(() =>
+        {
+            _time.Advance(TimeSpan.FromMilliseconds(50));
+            return Waiting == 0;
+        });
         await bulk[1];
     }
 

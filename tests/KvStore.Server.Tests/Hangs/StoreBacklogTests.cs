@@ -31,6 +31,7 @@ public sealed class StoreBacklogTests
             await channel.PutAsync("key", value, Timeouts.Shortest);
         (await MetricAsync(TablesToFlush)).Should().Be(3);
         await Until.TrueAsync(async () => await MetricAsync(Limit) == 2 << 20);
+        await disk.UntilHeldAsync(threads: 2);
 
         disk.Release();
         await Until.TrueAsync(async () => await MetricAsync(TablesToFlush) == 0);

@@ -26,14 +26,14 @@ public sealed class MemoryBudgetTests
     }
 
     [Theory]
-    [InlineData(65536, 1, 2)]
-    [InlineData(65536, 6, 3)]
-    [InlineData(65536, 64, 4)]
-    [InlineData(1024, 64, 2)]
-    public void StoreThreads_FollowTheCoresAndTheBudget(long mebibytes, int cores, int threads)
+    [InlineData(65536, 1, 1)]
+    [InlineData(65536, 6, 2)]
+    [InlineData(65536, 64, 3)]
+    [InlineData(1024, 64, 1)]
+    public void MergeThreads_FollowTheCoresAndTheBudget(long mebibytes, int cores, int threads)
     {
         var budget = MemoryBudget.Of(mebibytes << 20, containerBytes: null, machineBytes: 1L << 30);
-        budget.StoreThreads(cores).Should().Be(threads);
+        budget.MergeThreads(cores).Should().Be(threads);
     }
 
     /// <summary>

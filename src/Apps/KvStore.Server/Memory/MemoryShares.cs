@@ -40,7 +40,8 @@ internal static class MemoryShares
             SharedCache = cache,
             WriteBufferBytes = budget.WriteBufferBytes,
             WriteBuffersMax = budget.WriteBuffers,
-            BackgroundJobsMax = budget.StoreThreads(Environment.ProcessorCount),
+            FlushesMax = budget.WriteBuffers - 1,
+            MergesMax = budget.MergeThreads(Environment.ProcessorCount),
             DiskPieceBytes = DiskPieceBytes,
             FirstTableBytes = FirstTableBytes,
             // Limit RocksDB's level-0 tables, which await a merge: a merge and some scans may hold a 1.5 MiB value in
@@ -55,11 +56,11 @@ internal static class MemoryShares
     }
 
     /// <summary>
-    /// RocksDB's threads: one that flushes, and up to three that merge. They leave half of the cores to the calls. Each
+    /// RocksDB's threads that merge. Together with a flush, they leave half of the cores to the calls. Each
     /// merge holds blocks in memory, and a piece in the disk's queue.
     /// </summary>
-    public static int StoreThreads(this MemoryBudget budget, int cores) =>
-        Math.Clamp(Part(cores / 2, budget.Bytes / (512 * Mebi)), 2, 4);
+    public static int MergeThreads(this MemoryBudget budget, int cores) =>
+        Math.Clamp(Part(cores / 2, budget.Bytes / (512 * Mebi)) - 1, 1, 3);
 
     public static NodeOptions Limit(this MemoryBudget budget, NodeOptions node, EntryLimits entries)
     {

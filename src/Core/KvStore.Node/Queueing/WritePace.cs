@@ -8,15 +8,16 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class WritePace
 {
-    /// <summary>Unused time is kept this long, because writes that wait for their time leave with a tick.</summary>
-    private static readonly TimeSpan _creditMax = TimeSpan.FromMilliseconds(500);
+    /// <summary>The depth of the bucket: unused time is kept this long, so that short bursts pass.</summary>
+    private static readonly TimeSpan _creditMax = TimeSpan.FromMilliseconds(100);
 
     /// <summary>No write delays the next one longer, not even the deletion of a million keys.</summary>
     private static readonly TimeSpan _delayMax = TimeSpan.FromMilliseconds(500);
 
     private Instant? _nextAt;
 
-    public bool IsDue(Instant now) => _nextAt is null || now >= _nextAt;
+    /// <summary>How long the next write must still wait, or null if it is due.</summary>
+    public TimeSpan? DelayAt(Instant now) => _nextAt > now ? _nextAt - now : null;
 
     public void OnAdmitted(long cost, LogProgress log)
     {
@@ -26,7 +27,7 @@ internal sealed class WritePace
             return;
         }
 
-        var unused = log.Now - (_nextAt ?? log.Now);
+        var unused = (log.Now - _nextAt) ?? _creditMax;
         var credit = unused < _creditMax ? unused : _creditMax;
         var delay = TimeSpan.FromSeconds((double)cost / rate) - credit;
         _nextAt = log.Now + (delay < _delayMax ? delay : _delayMax);

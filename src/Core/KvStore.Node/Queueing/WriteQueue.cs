@@ -68,6 +68,9 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     /// <summary>True if it is the turn of a waiting write. Time alone can make this true.</summary>
     public bool HasNext(Instant now) => _queue.Count > 0 && HasRoom(now);
 
+    /// <summary>How long the <see cref="WritePace"/> still holds back the waiting writes, or null.</summary>
+    public TimeSpan? PaceDelayAt(Instant now) => _queue.Count > 0 ? _pace.DelayAt(now) : null;
+
     /// <summary>Removes the next write from the queue, and admits it unless it is late.</summary>
     public QueuedWrite TakeNext(LogProgress log, out bool isLate)
     {
@@ -129,7 +132,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
 
     private bool HasRoom(Instant now)
     {
-        if (!_pace.IsDue(now))
+        if (_pace.DelayAt(now) is not null)
             return false;
         var silence = now - _silentSince;
         return _admittedBytes < window.BytesAt(now) || (silence >= ProbeIntervalMin && silence >= window.Target);

@@ -20,6 +20,8 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
     // True while the work item is queued or runs. No write is admitted directly then, or it could overtake the group.
     private bool _isReleasing;
 
+    private bool _hasPaceTimer;
+
     public long WindowBytes
     {
         get
@@ -160,10 +162,26 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
     // Call this under the lock.
     private void ScheduleRelease(Instant now)
     {
+        if (!_hasPaceTimer && _queue.PaceDelayAt(now) is { } delay)
+            _ = ReleaseAfterAsync(delay);
         if (_isReleasing || !_queue.HasNext(now))
             return;
         ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
         _isReleasing = true;
+    }
+
+    /// <summary>Call this under the lock. The log may be empty by then, so that no reply releases the writes.</summary>
+    private async Task ReleaseAfterAsync(TimeSpan delay)
+    {
+        // A timer counts whole milliseconds, and rounds down.
+        var timer = Task.Delay(delay + TimeSpan.FromMilliseconds(1), options.Time);
+        _hasPaceTimer = true;
+        await timer.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        lock (_lock)
+        {
+            _hasPaceTimer = false;
+            ScheduleRelease(options.Now);
+        }
     }
 
     private void Release()

@@ -29,7 +29,8 @@ internal static class OpenOptions
     public static OptionsHandle Create(RocksStoreOptions from, RocksCompression compression)
     {
         var writing = from.DiskPieceBytes is { } pieceBytes ? Pacing(pieceBytes) : EarlyWriteback;
-        var options = CreateFrom($"{InsertHints};{Uncaching};{writing}");
+        var threads = $"max_background_flushes={from.FlushesMax};max_background_compactions={from.MergesMax}";
+        var options = CreateFrom($"{InsertHints};{Uncaching};{writing};{threads}");
         RocksDbNative.rocksdb_options_set_create_if_missing(options, 1);
         RocksDbNative.rocksdb_options_set_compression(options, (int)compression);
         SetMemory(options, from);
@@ -85,7 +86,6 @@ internal static class OpenOptions
         RocksDbNative.rocksdb_options_set_level0_stop_writes_trigger(options, waiting.Stopping);
         // Derives the size of each level from the last one. So the files are only about 1.1 times as large as the data.
         RocksDbNative.rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
-        RocksDbNative.rocksdb_options_set_max_background_jobs(options, from.BackgroundJobsMax);
         // Compactions stay off until the first table is written, so that they do not slow the start; see
         // RocksOrderedStore.
         RocksDbNative.rocksdb_options_set_disable_auto_compactions(options, 1);

@@ -263,9 +263,6 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_options_set_max_write_buffer_number(OptionsHandle options, int value);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_max_background_jobs(OptionsHandle options, int value);
-
-    [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_level0_file_num_compaction_trigger(
         OptionsHandle options,
         int value
