@@ -133,6 +133,10 @@ public sealed class HelmNodesTests : IAsyncDisposable
     /// </summary>
     private async Task FailAnUpgradeAsync()
     {
+        // A restore can move the pods, so another node may still have the image from an earlier upgrade.
+        foreach (var node in _cluster.Nodes)
+            await node.ShellAsync("ctr -n k8s.io images remove localhost/kvstore:rare");
+
         var last = await ShellAsync(NodeOf + "node_of 2");
         await _cluster
             .Nodes.Single(node => node.Name == last)
