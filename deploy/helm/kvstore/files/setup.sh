@@ -133,7 +133,8 @@ make_users() {
 }
 
 is_serving() { list_members "$size" && kvctl get health >/dev/null; }
-have_all_started() { is_serving && [ "$members" = "${members#*, unstarted, }" ]; }
+# A founding member is listed as "started" before it has ever run. Only its empty client URLs show that it has not.
+have_all_started() { is_serving && [ "$members" = "${members#*, , }" ]; }
 
 wait_until() {
   attempt=0
