@@ -24,13 +24,34 @@ public sealed class SetupScriptTests
         larger.Errors.Should().Contain("the cluster has 1 members, but size is 2");
     }
 
+    /// <summary>A `sleep` that fails ends the script at its first wait.</summary>
+    [Fact]
+    public async Task Start_WaitsForAFounder_ThatHasNeverRun()
+    {
+        using var programs = new TestFolder();
+        File.CreateSymbolicLink(programs.Combine("sleep"), "/bin/false");
+        using var cluster = await ProcessCluster.MakeAsync(new ProcessClusterOptions());
+        var members = cluster.Members;
+        Task<ProcessResult> StartAsync() => SetupAsync(members[0], ["start", "3"], programs.Path + ":");
+
+        await cluster.StartMembersAsync(members[0], members[1]);
+        (await StartAsync()).Output.Should().NotContain("have started");
+
+        await cluster.StartMembersAsync(members[2]);
+        await Until.TrueAsync(async () => (await StartAsync()).ExitCode == 0);
+    }
+
     private static Task<ProcessResult> BeforeUpgradeAsync(ServerProcess member, string size) =>
+        SetupAsync(member, ["before-upgrade", size]);
+
+    private static Task<ProcessResult> SetupAsync(ServerProcess member, string[] arguments, string pathPrefix = "") =>
         ChildProcess.RunAsync(
             "sh",
-            [Path.Combine(Checkout.Root, "deploy/helm/kvstore/files/setup.sh"), "before-upgrade", size],
+            [Path.Combine(Checkout.Root, "deploy/helm/kvstore/files/setup.sh"), .. arguments],
             environment: new Dictionary<string, string>
             {
-                ["PATH"] = $"{Path.GetDirectoryName(Checkout.Ctl)}:{Environment.GetEnvironmentVariable("PATH")}",
+                ["PATH"] =
+                    $"{pathPrefix}{Path.GetDirectoryName(Checkout.Ctl)}:{Environment.GetEnvironmentVariable("PATH")}",
                 ["KVCTL_ENDPOINTS"] = member.Endpoint,
                 // Without a certificate, setup.sh skips its check of the server's settings.
                 ["KVCTL_CERT"] = "",
