@@ -127,7 +127,8 @@ public sealed class DoctorResourceTests : IDisposable
         await stop.CancelAsync();
         await stalling;
 
-        found.TextOf("DiskBusy").Should().StartWith("single: the disk limits the writes: the store delays them ");
+        // The writes first wait for their admission, and then in the store. Doctor may see either.
+        found.TextOf("DiskBusy").Should().Match("single: the disk limits the writes: * flushes or merges are behind.");
         await UntilAsync([], member.Endpoint, others);
     }
 
