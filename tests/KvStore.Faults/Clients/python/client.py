@@ -60,7 +60,8 @@ async def call(channel: Any, call_id: str, method: str, seconds: float, request:
         code, text = grpc.StatusCode.UNAVAILABLE, "the stream has ended"
     except grpc.RpcError as error:
         code, text = error.code(), error.details() or ""
-    except asyncio.CancelledError:
+    # grpcio raises UnboundLocalError if a read is cancelled after its stream has ended with OK.
+    except (asyncio.CancelledError, UnboundLocalError):
         code, text = grpc.StatusCode.CANCELLED, "cancelled"
     print(call_id, "error", code.value[0], text.replace("\n", " "), flush=True)
 
