@@ -106,7 +106,7 @@ internal static class FindingsPage
         [Ailment.DiskBusy] = (
             "notice",
             $"The store delays writes more than {Percent(Of("DiskLoadChecks.StalledRatioMax"))} of the time, "
-                + $"or writes wait while the log syncs more than {Percent(Of("DiskLoadChecks.SyncingRatioMax"))} of the time."
+                + $"or writes wait while the store is behind or the log syncs more than {Percent(Of("DiskLoadChecks.SyncingRatioMax"))} of the time."
         ),
         [Ailment.CallsWait] = ("notice", $"A call has waited for its turn for {Time(Of("QueueChecks._waitMax"))}."),
         [Ailment.NoCompaction] = (
