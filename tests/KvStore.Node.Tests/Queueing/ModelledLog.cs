@@ -74,10 +74,11 @@ internal sealed class ModelledLog
         var id = new RequestId(++_lastId);
         _calls.Add(id, (client, _now));
         var queue = _queues[client.Member];
-        if (queue.TryAdmit(id, client.Cost, Progress))
+        var write = Queued.Write(id.Value, client.Cost, requestBytes: client.ValueBytes);
+        if (queue.TryAdmit(id, write.Cost, write.RequestBytes, Progress))
             Send(id);
         else
-            queue.Add(Queued.Flow("client", _clients.IndexOf(client)), Queued.Write(id.Value, client.Cost));
+            queue.Add(Queued.Flow("client", _clients.IndexOf(client)), write);
     }
 
     private void Send(RequestId id)
@@ -117,6 +118,8 @@ internal sealed class ModelledClient(int member, int valueBytes)
     private int _open;
 
     public int Member => member;
+
+    public int ValueBytes => valueBytes;
 
     public long Cost => WriteCost.OfEntry(valueBytes);
 

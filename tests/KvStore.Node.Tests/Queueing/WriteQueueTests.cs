@@ -16,7 +16,7 @@ public sealed class WriteQueueTests
 
     public WriteQueueTests()
     {
-        _queue.TryAdmit(_first, WriteWindow.BytesMin, default).Should().BeTrue();
+        _queue.TryAdmit(_first, WriteWindow.BytesMin, requestBytes: 0, default).Should().BeTrue();
         _queue.Add(Queued.Flow("a"), Queued.Write(id: 2, latestTurn: default(Instant)));
         _queue.Add(Queued.Flow("a"), Queued.Write(id: 3));
     }
@@ -30,7 +30,23 @@ public sealed class WriteQueueTests
         _queue.OnRefused(_first);
 
         _queue.HasNext(default).Should().BeTrue();
-        _queue.TryAdmit(new RequestId(4), cost: 1, default).Should().BeFalse("the waiting writes come first");
+        _queue
+            .TryAdmit(new RequestId(4), cost: 1, requestBytes: 0, default)
+            .Should()
+            .BeFalse("the waiting writes come first");
+    }
+
+    [Theory]
+    [InlineData(100, true)]
+    [InlineData(1 << 20, false)]
+    public void StoresLimit_CountsTheBytesOfAWrite_NotTheKeysThatItReads(int requestBytes, bool admitsNext)
+    {
+        var queue = new WriteQueue(_queue.Window, long.MaxValue);
+        var limited = new LogProgress(default, AppliedBytes: 0, BytesPerSecondMax: 2 << 20);
+        queue.TryAdmit(_first, cost: 1 << 20, requestBytes, limited).Should().BeTrue();
+        queue.OnApplied(_first, limited, members: 3);
+
+        queue.TryAdmit(new RequestId(2), cost: 1, requestBytes: 1, limited).Should().Be(admitsNext);
     }
 
     [Fact]

@@ -24,7 +24,7 @@ internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMa
     public void Propose(string client, Proposal proposal, TimeSpan timeout)
     {
         var progress = Progress;
-        if (_queue.TryAdmit(proposal.Id, EntryCost, progress))
+        if (_queue.TryAdmit(proposal.Id, EntryCost, requestBytes: 0, progress))
         {
             Send(proposal);
             return;

@@ -11,7 +11,7 @@ internal sealed class WritePace
     /// <summary>The depth of the bucket: unused time is kept this long, so that short bursts pass.</summary>
     private static readonly TimeSpan _creditMax = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>No write delays the next one longer, not even the deletion of a million keys.</summary>
+    /// <summary>No write delays the next one longer, not even the largest at the lowest rate.</summary>
     private static readonly TimeSpan _delayMax = TimeSpan.FromMilliseconds(500);
 
     private Instant? _nextAt;

@@ -35,11 +35,11 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     public WriteWindow Window => window;
 
     /// <summary>Admits a write without a wait. False if the caller must <see cref="Add"/> it.</summary>
-    public bool TryAdmit(RequestId id, long cost, LogProgress log)
+    public bool TryAdmit(RequestId id, long cost, int requestBytes, LogProgress log)
     {
         if (_queue.Count > 0 || !HasRoom(log.Now))
             return false;
-        Admit(id, cost, log);
+        Admit(id, cost, requestBytes, log);
         return true;
     }
 
@@ -79,7 +79,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         Withdraw(write.Proposal.Id);
         isLate &= HasMovedSince(write.Since);
         if (!isLate)
-            Admit(write.Proposal.Id, write.Cost, log);
+            Admit(write.Proposal.Id, write.Cost, write.RequestBytes, log);
         return write;
     }
 
@@ -138,7 +138,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         return _admittedBytes < window.BytesAt(now) || (silence >= ProbeIntervalMin && silence >= window.Target);
     }
 
-    private void Admit(RequestId id, long cost, LogProgress log)
+    private void Admit(RequestId id, long cost, int requestBytes, LogProgress log)
     {
         if (_admitted.Count == 0)
             _oldestSince = log.Now;
@@ -146,7 +146,9 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         _admittedBytes += cost;
         var write = new Admitted(id, cost, log, _admittedBytes, _oldestSince, oldestAge);
         _admitted.Add(id, _inOrder.AddLast(write));
-        _pace.OnAdmitted(cost, log);
+        // The keys in a write's ranges are not paced. Reading them stores nothing, and deleting them stores less than
+        // their puts did.
+        _pace.OnAdmitted(WriteCost.OfEntry(requestBytes), log);
         _silentSince = log.Now;
     }
 

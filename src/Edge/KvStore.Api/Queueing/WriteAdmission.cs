@@ -20,7 +20,7 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
     // True while the work item is queued or runs. No write is admitted directly then, or it could overtake the group.
     private bool _isReleasing;
 
-    private bool _hasPaceTimer;
+    private Task _paceTimer = Task.CompletedTask;
 
     public long WindowBytes
     {
@@ -46,7 +46,7 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         var cost = WriteCost.OfEntry(proposal.Command.Length) + WriteCost.OfRanges(node, kind, request);
         bool isAdmitted;
         lock (_lock)
-            isAdmitted = !_isReleasing && _queue.TryAdmit(proposal.Id, cost, Progress);
+            isAdmitted = !_isReleasing && _queue.TryAdmit(proposal.Id, cost, proposal.Command.Length, Progress);
         if (isAdmitted)
             _proposals.Propose(proposal);
         else
@@ -162,7 +162,7 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
     // Call this under the lock.
     private void ScheduleRelease(Instant now)
     {
-        if (!_hasPaceTimer && _queue.PaceDelayAt(now) is { } delay)
+        if (_paceTimer.IsCompleted && _queue.PaceDelayAt(now) is { } delay)
             _ = ReleaseAfterAsync(delay);
         if (_isReleasing || !_queue.HasNext(now))
             return;
@@ -174,14 +174,10 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
     private async Task ReleaseAfterAsync(TimeSpan delay)
     {
         // A timer counts whole milliseconds, and rounds down.
-        var timer = Task.Delay(delay + TimeSpan.FromMilliseconds(1), options.Time);
-        _hasPaceTimer = true;
-        await timer.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        _paceTimer = Task.Delay(delay + TimeSpan.FromMilliseconds(1), options.Time);
+        await _paceTimer.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         lock (_lock)
-        {
-            _hasPaceTimer = false;
             ScheduleRelease(options.Now);
-        }
     }
 
     private void Release()
