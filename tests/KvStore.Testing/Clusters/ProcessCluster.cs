@@ -23,6 +23,7 @@ public sealed class ProcessCluster : IDisposable
     private readonly ProcessClusterOptions _options;
     private readonly TestFolder _folder = new();
     private readonly List<ServerProcess> _owned = [];
+    private readonly Lock _lock = new();
     private readonly Dictionary<string, FaultyLink> _links = [];
     private readonly Dictionary<string, HangingDisk> _disks = [];
     private readonly List<ControlGroup> _groups = [];
@@ -199,11 +200,12 @@ public sealed class ProcessCluster : IDisposable
 
     /// <summary>
     /// Replaces the member of the same name in <c>Members</c> with a changed copy, such as <c>member.With(flags)</c>,
-    /// and returns the copy. No process is started or ended.
+    /// and returns the copy. No process is started or ended. Several members may be replaced at once.
     /// </summary>
     public ServerProcess Substitute(ServerProcess variant)
     {
-        Members = [.. Members.Select(member => member.Name == variant.Name ? variant : member)];
+        lock (_lock)
+            Members = [.. Members.Select(member => member.Name == variant.Name ? variant : member)];
         return Own(variant);
     }
 
@@ -212,8 +214,12 @@ public sealed class ProcessCluster : IDisposable
     /// </summary>
     public ServerProcess Own(ServerProcess process)
     {
-        if (!_owned.Contains(process))
-            _owned.Add(process);
+        lock (_lock)
+        {
+            if (!_owned.Contains(process))
+                _owned.Add(process);
+        }
+
         return process;
     }
 
