@@ -23,9 +23,48 @@ public sealed class HeapGuardTests
         guard.BeforeAllocation(ArrayBytes);
         guard.BeforeAllocation(ArrayBytes);
         guard.OnTick();
+        _heap.FreeRegions = heapBytes + 1;
         guard.GiveBackBorrowed();
 
         string.Join(' ', _heap.Asked).Should().Be(expected);
+    }
+
+    [Theory]
+    [InlineData(512, 0, "")]
+    [InlineData(512, 1, "compact compact")]
+    [InlineData(4096, 1, "")]
+    public void FreeRegions_BeyondTheShareOfASmallHeap_AreReleasedEachTime(long mebibytes, long excess, string expected)
+    {
+        var (guard, heapBytes) = Guard(mebibytes);
+        _heap.Used = heapBytes / 2;
+        _heap.Unreleasable = heapBytes / 2;
+
+        for (var burst = 0; burst < 2; burst++)
+        {
+            _heap.FreeRegions = (heapBytes / 2) + excess;
+            guard.BeforeAllocation(0);
+            guard.BeforeAllocation(0);
+        }
+
+        string.Join(' ', _heap.Asked).Should().Be(expected);
+    }
+
+    [Fact]
+    public void Compaction_ThatReleasesNothing_IsRepeatedOnlyAfterTheHeapHasShrunk()
+    {
+        var (guard, heapBytes) = Guard(512);
+        _heap.Unreleasable = heapBytes + 1;
+
+        guard.BeforeAllocation(0);
+        guard.OnTick();
+        guard.BeforeAllocation(0);
+        _heap.Asked.Should().Equal("compact");
+
+        _heap.Unreleasable = 0;
+        guard.OnTick();
+        _heap.FreeRegions = heapBytes + 1;
+        guard.BeforeAllocation(0);
+        _heap.Asked.Should().Equal("compact", "compact");
     }
 
     [Fact]
@@ -65,11 +104,15 @@ public sealed class HeapGuardTests
 
         public long Used { get; set; }
 
+        public long Unreleasable { get; set; }
+
+        public long FreeRegions { get; set; }
+
         public override long UsedBytes => Used;
 
         public override long FragmentedBytes => 0;
 
-        public override long CommittedBytes => long.MaxValue;
+        public override long CommittedBytes => Unreleasable + FreeRegions;
 
         public override long LastCollection => Asked.Count;
 
@@ -80,6 +123,7 @@ public sealed class HeapGuardTests
         public override TimeSpan Compact()
         {
             Asked.Add("compact");
+            FreeRegions = 0;
             return TimeSpan.Zero;
         }
     }

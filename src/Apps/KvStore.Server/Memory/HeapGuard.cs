@@ -31,6 +31,7 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
 
     private readonly Lock _lock = new();
     private long _collectAbove = heapBytes / 16 * 11;
+    private long _committedAfterCompaction;
     private TimeSpan _lastCompactionTime;
     private long _rounds;
     private long _closedAt;
@@ -40,6 +41,16 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
 
     /// <summary>The limit for live objects. The rest of the heap is for garbage and the collector's tables.</summary>
     private long LiveBytesMax => heapBytes / 16 * 13;
+
+    /// <summary>
+    /// Whether a small heap has committed more than its share. The runtime keeps regions that small objects have left,
+    /// and counts them toward its limit. So it may refuse a large array although most of the heap is free.
+    /// </summary>
+    private bool IsOvercommitted => !IsLarge && heap.CommittedBytes > CommittedBytesMax;
+
+    /// <summary>Memory that one compaction could not release must not cause the next compaction.</summary>
+    private long CommittedBytesMax =>
+        Math.Max(heapBytes, Volatile.Read(ref _committedAfterCompaction) + (heapBytes / 32));
 
     /// <summary>
     /// How many bytes to free by closing connections, including those already closing. Given an excess, connections are
@@ -71,12 +82,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
                 return;
             }
 
-            heap.Collect();
+            CollectSmallHeap(bytes);
             var live = heap.UsedBytes + bytes;
-            // Compact if live objects plus fragmentation exceed the limit, because small objects cannot use the gaps
-            // between large arrays.
-            if (live + heap.FragmentedBytes > LiveBytesMax)
-                Compact();
             Volatile.Write(ref _collectAbove, NextThreshold(live));
             excess = live - LiveBytesMax;
         }
@@ -91,7 +98,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     }
 
     /// <summary>
-    /// After a background collection has ended, this may close the connections that hold the most memory.
+    /// Lowers the thresholds as the heap shrinks. After a background collection has ended, this may close the
+    /// connections that hold the most memory.
     /// </summary>
     public void OnTick()
     {
@@ -104,6 +112,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
             if (isCollected)
                 _collectionBeforeBackground = null;
             Volatile.Write(ref _collectAbove, Math.Min(_collectAbove, NextThreshold(heap.UsedBytes)));
+            if (CommittedBytesMax > heapBytes)
+                Volatile.Write(ref _committedAfterCompaction, Math.Min(_committedAfterCompaction, heap.CommittedBytes));
         }
         finally
         {
@@ -181,14 +191,25 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
         return true;
     }
 
+    /// <summary>Collects garbage, and compacts if that cannot make room. The caller must hold the lock.</summary>
+    private void CollectSmallHeap(int bytes)
+    {
+        if (!IsOvercommitted)
+            heap.Collect();
+        // Fragmentation counts, because small objects cannot use the gaps between large arrays.
+        if (IsOvercommitted || heap.UsedBytes + bytes + heap.FragmentedBytes > LiveBytesMax)
+            Compact();
+    }
+
     /// <summary>Compacts the heap, and records how long that took. The caller must hold the lock.</summary>
     private void Compact()
     {
         _lastCompactionTime = heap.Compact();
+        Volatile.Write(ref _committedAfterCompaction, heap.CommittedBytes);
         _rounds++;
     }
 
-    private bool IsDue(int bytes) => heap.UsedBytes + bytes > Volatile.Read(ref _collectAbove);
+    private bool IsDue(int bytes) => heap.UsedBytes + bytes > Volatile.Read(ref _collectAbove) || IsOvercommitted;
 
     /// <summary>
     /// The heap use that triggers the next collection. It rises with use, so that a full heap is not collected at each

@@ -14,7 +14,21 @@ internal class ManagedHeap
 
     public virtual long FragmentedBytes => GC.GetGCMemoryInfo().FragmentedBytes;
 
-    public virtual long CommittedBytes => GC.GetGCMemoryInfo().TotalCommittedBytes;
+    /// <summary>As of the last collection. Zero if the heap has no room for the runtime's report.</summary>
+    public virtual long CommittedBytes
+    {
+        get
+        {
+            try
+            {
+                return GC.GetGCMemoryInfo().TotalCommittedBytes;
+            }
+            catch (OutOfMemoryException)
+            {
+                return 0;
+            }
+        }
+    }
 
     /// <summary>Changes when a collection of the whole heap has ended.</summary>
     public virtual long LastCollection =>
