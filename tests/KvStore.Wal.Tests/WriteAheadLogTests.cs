@@ -364,17 +364,17 @@ public sealed class WriteAheadLogTests
         );
         var batch = new LogEntry[64];
         ulong next = 1;
-        long allocated = 0;
-        for (var round = 0; round < 200; round++)
+
+        var allocated = Allocations.Of(() =>
         {
-            for (var i = 0; i < batch.Length; i++)
-                batch[i] = new LogEntry(new Term(1), new LogIndex(next++), LogEntryKind.Command, _payload);
-            var before = GC.GetAllocatedBytesForCurrentThread();
-            log.Append(new HardState(new Term(1), new MemberId(1), new LogIndex(next - 1)), batch);
-            log.Sync();
-            if (round >= 100)
-                allocated += GC.GetAllocatedBytesForCurrentThread() - before;
-        }
+            for (var round = 0; round < 100; round++)
+            {
+                for (var i = 0; i < batch.Length; i++)
+                    batch[i] = new LogEntry(new Term(1), new LogIndex(next++), LogEntryKind.Command, _payload);
+                log.Append(new HardState(new Term(1), new MemberId(1), new LogIndex(next - 1)), batch);
+                log.Sync();
+            }
+        });
 
         allocated.Should().Be(0);
     }

@@ -122,8 +122,9 @@ public sealed class Http2FilterTests
     [Fact]
     public async Task Frames_ThatPass_StayInTheirBufferAndAllocateNothing()
     {
-        const int Frames = 50_000;
-        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0, minimumSegmentSize: 1 << 20));
+        // One byte for each frame is more than the runtime may allocate for itself meanwhile (see Allocations).
+        const int Frames = 500_000;
+        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0, minimumSegmentSize: 8 << 20));
         var guard = new ClientGuard(_guard, memory: null, _time);
         var filter = new Http2Filter(new Duplex(pipe.Reader, pipe.Writer), guard, Assert.Fail);
         pipe.Writer.Write(Http2Wire.Preface);

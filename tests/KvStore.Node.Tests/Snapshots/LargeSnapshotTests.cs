@@ -4,6 +4,7 @@ using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Mvcc;
 using KvStore.StateMachine;
+using KvStore.Testing;
 
 namespace KvStore.Node.Tests;
 
@@ -50,13 +51,16 @@ public sealed class LargeSnapshotTests
             .Range(0, 20_000)
             .Select(static i => new KeyChange(BitConverter.GetBytes(i), isDeletion: false))
             .ToList();
-        using var counter = new LiveKeyCounter(new KeyCountOptions { KeysMax = 2000, RunChanges = 100 });
-        var before = GC.GetAllocatedBytesForCurrentThread();
+        var count = 0L;
 
-        changes.ForEach(counter.Add);
-        var count = counter.Count(changes);
+        var allocated = Allocations.Of(() =>
+        {
+            using var counter = new LiveKeyCounter(new KeyCountOptions { KeysMax = 2000, RunChanges = 100 });
+            changes.ForEach(counter.Add);
+            count = counter.Count(changes);
+        });
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).Should().BeLessThan(changes.Count * KeyChange.Bytes / 2);
+        allocated.Should().BeLessThan(changes.Count * KeyChange.Bytes / 2);
         count.Should().Be(changes.Count);
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using KvStore.Testing;
 
 namespace KvStore.Platform.Linux.Tests;
 
@@ -470,10 +471,12 @@ public sealed class ThreadLaneTests
         // Warm up every slot of the queue, because a slot is allocated when it is first used.
         for (var posted = 0L; posted < Capacity; posted += lane.TryPost(posted) ? 1 : 0)
             Thread.SpinWait(1);
-        var before = GC.GetAllocatedBytesForCurrentThread();
-        for (var i = 0L; i < 10_000; i++)
-            lane.TryPost(i);
-        (GC.GetAllocatedBytesForCurrentThread() - before).Should().Be(0);
+        var allocated = Allocations.Of(() =>
+        {
+            for (var i = 0L; i < 10_000; i++)
+                lane.TryPost(i);
+        });
+        allocated.Should().Be(0);
     }
 
     private static void NoFatal(string lane, Exception exception) =>

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
+using KvStore.Testing;
 using Type = KvStore.Protocol.Auth.Permission.Types.Type;
 
 namespace KvStore.StateMachine.Tests;
@@ -222,10 +223,12 @@ public sealed class KeyAccessTests : IDisposable
             _state.Done("root", CommandKind.Put, new PutRequest { Key = Machine.Bytes("one/" + i), Lease = 7 });
         var access = _state.Machine.Applier.Auth.AccessOf(_state.Caller("one"));
         access.CheckLeaseWrite(new LeaseId(7), _state.Machine.Leases).Should().BeNull();
-        var before = GC.GetAllocatedBytesForCurrentThread();
-        for (var i = 0; i < 100; i++)
-            Assert.Null(access.CheckLeaseWrite(new LeaseId(7), _state.Machine.Leases));
-        (GC.GetAllocatedBytesForCurrentThread() - before).Should().Be(0);
+        var allocated = Allocations.Of(() =>
+        {
+            for (var i = 0; i < 100; i++)
+                Assert.Null(access.CheckLeaseWrite(new LeaseId(7), _state.Machine.Leases));
+        });
+        allocated.Should().Be(0);
     }
 
     [Fact]
