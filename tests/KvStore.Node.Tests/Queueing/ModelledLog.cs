@@ -7,13 +7,13 @@ namespace KvStore.Node.Tests;
 /// with limited bandwidth and a delay, and a disk whose sync stores all writes that have arrived. Time advances in
 /// milliseconds.
 /// </summary>
-internal sealed class ModelledLog
+internal sealed class ModelledLog(long windowBytesMax)
 {
     public const int Members = 3;
 
     private static readonly TimeSpan _step = TimeSpan.FromMilliseconds(1);
 
-    private readonly WriteQueue[] _queues = [NewQueue(), NewQueue(), NewQueue()];
+    private readonly WriteQueue[] _queues = [.. Enumerable.Range(0, Members).Select(_ => NewQueue(windowBytesMax))];
     private readonly List<ModelledClient> _clients = [];
     private readonly Dictionary<RequestId, (ModelledClient Client, Instant Began)> _calls = [];
     private readonly Queue<(RequestId Id, Instant Arrival)> _sent = [];
@@ -29,6 +29,9 @@ internal sealed class ModelledLog
     public int DistanceMillis { get; set; }
 
     public int SyncMillis { get; set; } = 2;
+
+    /// <summary>If set, this gives the time of each sync, in place of <see cref="SyncMillis"/>.</summary>
+    public Func<int>? NextSyncMillis { get; set; }
 
     public double DiskMegabytesPerSecond { get; set; } = double.PositiveInfinity;
 
@@ -67,7 +70,8 @@ internal sealed class ModelledLog
         }
     }
 
-    private static WriteQueue NewQueue() => new(new WriteWindow(32 << 20, TimeSpan.FromSeconds(7)), long.MaxValue);
+    private static WriteQueue NewQueue(long windowBytesMax) =>
+        new(new WriteWindow(windowBytesMax, TimeSpan.FromSeconds(7)), long.MaxValue);
 
     private void Begin(ModelledClient client)
     {
@@ -103,8 +107,10 @@ internal sealed class ModelledLog
         _syncing.Clear();
         while (_sent.TryPeek(out var entry) && entry.Arrival <= _now)
             _syncing.Add(_sent.Dequeue().Id);
-        if (_syncing.Count > 0)
-            _syncEndsAt = _now + TimeSpan.FromMilliseconds(SyncMillis + (SyncingBytes / DiskMegabytesPerSecond / 1000));
+        if (_syncing.Count == 0)
+            return;
+        var syncMillis = NextSyncMillis?.Invoke() ?? SyncMillis;
+        _syncEndsAt = _now + TimeSpan.FromMilliseconds(syncMillis + (SyncingBytes / DiskMegabytesPerSecond / 1000));
     }
 }
 

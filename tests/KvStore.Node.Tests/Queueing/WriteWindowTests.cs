@@ -1,10 +1,12 @@
+using KvStore.Primitives;
+
 namespace KvStore.Node.Tests;
 
 public sealed class WriteWindowTests
 {
     private const int SmallBytes = 200;
 
-    private readonly ModelledLog _log = new();
+    private ModelledLog _log = new(windowBytesMax: 32 << 20);
 
     [Theory]
     [InlineData(20, 0, 2, 10_000, 1, 100)]
@@ -109,6 +111,119 @@ public sealed class WriteWindowTests
             .BeLessThan(3 * (syncMillis + distanceMillis) + 50);
     }
 
+    /// <summary>The first member's clients keep the log in use, so the second cannot measure a commit.</summary>
+    [Theory]
+    [InlineData(2, 100, 300, 150)]
+    [InlineData(2, 200, 100, 300)]
+    [InlineData(100, 0, 100, 300)]
+    [InlineData(400, 0, 300, 150)]
+    [InlineData(800, 0, 100, 300)]
+    public void BusyCluster_WithSlowCommits_ServesNewClientsAtAnotherMember(
+        int syncMillis,
+        int distanceMillis,
+        int firstCallsPerSecond,
+        int newCallsPerSecond
+    )
+    {
+        _log.SyncMillis = syncMillis;
+        _log.DistanceMillis = distanceMillis;
+        AddSteady(member: 0, firstCallsPerSecond);
+        _log.Run(seconds: 10);
+        var client = AddSteady(member: 1, newCallsPerSecond);
+
+        _log.Run(seconds: 30);
+
+        client.LatencyMillis.Max().Should().BeLessThan(6 * (syncMillis + distanceMillis));
+    }
+
+    [Fact]
+    public void QuietMember_ThatMissedTheSlowingOfCommits_ServesNewClients()
+    {
+        AddSteady(member: 1, callsPerSecond: 1);
+        _log.DistanceMillis = 20;
+        _log.Run(seconds: 2.1);
+        _log.DistanceMillis = 200;
+        AddSteady(member: 0, callsPerSecond: 300);
+        _log.Run(seconds: 40);
+        var client = AddSteady(member: 1, callsPerSecond: 200);
+
+        _log.Run(seconds: 30);
+
+        client.LatencyMillis.Max().Should().BeLessThan(1000);
+    }
+
+    [Theory]
+    [InlineData(1, new[] { 2, 800 })]
+    [InlineData(3, new[] { 2, 400 })]
+    [InlineData(3, new[] { 2, 2, 2, 2, 800 })]
+    [InlineData(3, new[] { 20, 100, 200, 400, 600, 800 })]
+    public void BusyCluster_OnErraticDisks_KeepsUp(int usedMembers, int[] syncMillis)
+    {
+        _log.MegabytesPerSecond = 100;
+        var clients = Enumerable.Range(0, usedMembers).Select(member => AddSteady(member, 420 / usedMembers)).ToList();
+        _log.Run(seconds: 2);
+        var random = new Prng(1);
+        _log.NextSyncMillis = () => syncMillis[random.Below((ulong)syncMillis.Length)];
+
+        _log.Run(seconds: 90);
+
+        clients
+            .Max(static client => client.LatencyMillis.Max())
+            .Should()
+            .BeLessThan(6500, "a write is refused after that time");
+    }
+
+    /// <summary>The large batches all meet the slow sync here, as they would on a narrow disk.</summary>
+    [Fact]
+    public void BusyMember_WhoseEverySecondSyncIsSlow_KeepsUp_AndForgetsThatLater()
+    {
+        _log.MegabytesPerSecond = 100;
+        var client = AddSteady(member: 0, callsPerSecond: 400);
+        _log.Run(seconds: 2);
+        var syncs = 0;
+
+        _log.NextSyncMillis = () => syncs++ % 2 == 0 ? 600 : 2;
+        _log.Run(seconds: 60);
+        client.LatencyMillis.Max().Should().BeLessThan(3000);
+
+        _log.NextSyncMillis = null;
+        _log.Run(seconds: 40);
+        AddFlooder(member: 0, valueBytes: 10_000);
+        _log.Run(seconds: 5);
+        client.LatencyMillis.Max().Should().BeLessThan(100);
+    }
+
+    [Fact]
+    public void Window_WithRecurringPausesInAHeavyFlood_StaysSmall()
+    {
+        var quiet = AddQuiet(member: 0);
+        AddFlooder(member: 0, valueBytes: 10_000);
+        _log.Run(seconds: 5);
+        var syncs = 0;
+        _log.NextSyncMillis = () => ++syncs % 500 == 0 ? 400 : 2;
+
+        _log.Run(seconds: 20);
+
+        quiet.LatencyMillis.Max().Should().BeLessThan(500);
+    }
+
+    [Theory]
+    [InlineData(10_000, 1500)]
+    [InlineData(200_000, 3000)]
+    public void FloodedMembers_OnANarrowLink_DoNotOutbidEachOther(int valueBytes, int quietMillisMax)
+    {
+        _log.MegabytesPerSecond = 2;
+        var quiet = Enumerable.Range(0, ModelledLog.Members).Select(AddQuiet).ToList();
+        for (var member = 0; member < ModelledLog.Members; member++)
+        {
+            AddFlooder(member, valueBytes);
+
+            _log.Run(seconds: 200);
+
+            quiet.Max(static client => client.LatencyMillis.Max()).Should().BeLessThan(quietMillisMax);
+        }
+    }
+
     [Theory]
     [InlineData(4000, SmallBytes)]
     [InlineData(16, 1_000_000)]
@@ -139,6 +254,31 @@ public sealed class WriteWindowTests
         _log.Run(seconds: 5);
 
         quiet.LatencyMillis.Max().Should().BeLessThan(100);
+    }
+
+    /// <summary>
+    /// The window opens during the pauses, so no later write is quick. With the smaller window, none is late either.
+    /// </summary>
+    [Theory]
+    [InlineData(12 << 20)]
+    [InlineData(32 << 20)]
+    public void Window_AfterSeveralPausesInAFlood_ShrinksWithinSeconds(long windowBytesMax)
+    {
+        _log = new ModelledLog(windowBytesMax) { MegabytesPerSecond = 8 };
+        var quiet = AddQuiet(member: 0);
+        AddFlooder(member: 0, valueBytes: 10_000);
+        _log.Run(seconds: 30);
+        _log.SyncMillis = 400;
+        _log.Run(seconds: 3);
+        _log.SyncMillis = 200;
+        _log.Run(seconds: 1);
+        _log.SyncMillis = 2;
+        _log.Run(seconds: 15);
+        quiet.LatencyMillis.Max().Should().BeGreaterThan(1400, "the window has opened");
+
+        _log.Run(seconds: 5);
+
+        quiet.LatencyMillis.Max().Should().BeLessThan(700);
     }
 
     [Fact]
@@ -190,6 +330,9 @@ public sealed class WriteWindowTests
 
     private ModelledClient AddQuiet(int member) =>
         _log.Add(new ModelledClient(member, SmallBytes) { CallsPerSecond = 20 });
+
+    private ModelledClient AddSteady(int member, int callsPerSecond) =>
+        _log.Add(new ModelledClient(member, valueBytes: 10_000) { CallsPerSecond = callsPerSecond });
 
     private ModelledClient AddFlooder(int member, int valueBytes) =>
         _log.Add(new ModelledClient(member, valueBytes) { Callers = 4000 });

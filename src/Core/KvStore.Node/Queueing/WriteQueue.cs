@@ -39,7 +39,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     {
         if (_queue.Count > 0 || !HasRoom(log.Now))
             return false;
-        Admit(id, cost, requestBytes, log);
+        Admit(id, cost, requestBytes, log, hasWaited: false);
         return true;
     }
 
@@ -79,7 +79,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         Withdraw(write.Proposal.Id);
         isLate &= HasMovedSince(write.Since);
         if (!isLate)
-            Admit(write.Proposal.Id, write.Cost, write.RequestBytes, log);
+            Admit(write.Proposal.Id, write.Cost, write.RequestBytes, log, hasWaited: true);
         return write;
     }
 
@@ -111,7 +111,9 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         var unfinishedBytes = _admittedBytes;
         while (node.List is not null)
             Free(_inOrder.First!);
-        var silence = log.Now - _oldestSince;
+        var took = log.Now - write.At.Now;
+        // The oldest write may be one that a former leader has lost.
+        var silence = Durations.Min(log.Now - _oldestSince, took);
         _lastAppliedAt = log.Now;
         _silentSince = log.Now;
         _oldestSince = log.Now;
@@ -119,13 +121,22 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         var clusterBytes = Math.Max(log.AppliedBytes - write.At.AppliedBytes, write.OwnBytes);
         // Later writes may have shared this write's batch, and made it slower.
         var ownBatchBytes = Math.Min(Math.Max(write.OwnBytes, unfinishedBytes), clusterBytes);
-        var took = log.Now - write.At.Now;
         // After a stall, replies come all at once, which would look like a rate above that of the admissions.
         var ownTime = TimeSpan.FromTicks(Math.Max((log.Now - write.OwnSince).Ticks, write.OldestAge.Ticks));
-        window.Update(
-            new WriteSample(write.Cost, took, silence, write.OwnBytes, ownTime, ownBatchBytes, clusterBytes, members),
-            log.Now
-        );
+        var sample = new WriteSample(
+            write.Cost,
+            took,
+            silence,
+            write.OwnBytes,
+            ownTime,
+            ownBatchBytes,
+            clusterBytes,
+            members
+        )
+        {
+            HasWaited = write.HasWaited,
+        };
+        window.Update(sample, log.Now);
     }
 
     public List<WaitingClient> Clients(Instant now) => _queue.Clients(now);
@@ -138,13 +149,13 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         return _admittedBytes < window.BytesAt(now) || (silence >= ProbeIntervalMin && silence >= window.Target);
     }
 
-    private void Admit(RequestId id, long cost, int requestBytes, LogProgress log)
+    private void Admit(RequestId id, long cost, int requestBytes, LogProgress log, bool hasWaited)
     {
         if (_admitted.Count == 0)
             _oldestSince = log.Now;
         var oldestAge = log.Now - (_inOrder.First?.Value.At ?? log).Now;
         _admittedBytes += cost;
-        var write = new Admitted(id, cost, log, _admittedBytes, _oldestSince, oldestAge);
+        var write = new Admitted(id, cost, log, _admittedBytes, _oldestSince, oldestAge, hasWaited);
         _admitted.Add(id, _inOrder.AddLast(write));
         // The keys in a write's ranges are not paced. Reading them stores nothing, and deleting them stores less than
         // their puts did.
@@ -167,7 +178,8 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         LogProgress At,
         long OwnBytes,
         Instant OwnSince,
-        TimeSpan OldestAge
+        TimeSpan OldestAge,
+        bool HasWaited
     );
 }
 

@@ -1,0 +1,59 @@
+namespace KvStore.Node;
+
+/// <summary>
+/// Remembers the recent pauses of the log that its bytes cannot explain. On an erratic disk, quick syncs come between
+/// the slow ones, so the time of one commit says nothing about the next. Pauses under a heavy load are ignored, because
+/// most are those of a garbage collector, and would open the window to the flood that causes them. Not thread-safe.
+/// </summary>
+internal sealed class LogPauses
+{
+    /// <summary>A load is heavy above this rate of the log: half as much again as a busy cluster writes.</summary>
+    private const double HeavyBytesPerSecond = 6 << 20;
+
+    /// <summary>A pause counts if it is this much longer than its bytes need at the best recent rate.</summary>
+    private const double Margin = 1.5;
+
+    /// <summary>The time constant with which pauses and the best rate are forgotten.</summary>
+    private static readonly TimeSpan _memoryTime = TimeSpan.FromSeconds(10);
+
+    /// <summary>The time constant of the load: longer than a pause, but short enough to notice a new flood.</summary>
+    private static readonly TimeSpan _loadTime = TimeSpan.FromSeconds(4);
+
+    private double _bytesPerSecond;
+    private double _bestBytesPerSecond;
+
+    /// <summary>A shorter pause makes no call fail, even if the window misjudges it.</summary>
+    public static TimeSpan TimeMin { get; } = TimeSpan.FromMilliseconds(200);
+
+    public bool IsLoadHeavy => _bytesPerSecond > HeavyBytesPerSecond;
+
+    public TimeSpan Longest { get; private set; }
+
+    /// <summary>The time that at least two recent pauses have lasted. One passing stall leaves it at zero.</summary>
+    public TimeSpan Recurring { get; private set; }
+
+    public void OnApplied(in WriteSample write, TimeSpan sinceLastWrite)
+    {
+        var loadWeight = Math.Min(sinceLastWrite / _loadTime, 1);
+        _bytesPerSecond += (write.ClusterBytesPerSecond - _bytesPerSecond) * loadWeight;
+        Forget(write, weight: Math.Min(sinceLastWrite / _memoryTime, 1));
+        // The write's own time would overrate the log, if the write arrived just before a large batch ended.
+        _bestBytesPerSecond = Math.Max(_bestBytesPerSecond, write.ClusterBytes / write.OwnTime.TotalSeconds);
+
+        var transferSeconds = write.ClusterBytes / _bestBytesPerSecond;
+        var isUnexplained = write.HasStalled || write.Silence.TotalSeconds > Margin * transferSeconds;
+        if (IsLoadHeavy || write.Silence < TimeMin || !isUnexplained)
+            return;
+        Recurring = Durations.Max(Recurring, Durations.Min(Longest, write.Silence));
+        Longest = Durations.Max(Longest, write.Silence);
+    }
+
+    private void Forget(in WriteSample write, double weight)
+    {
+        _bestBytesPerSecond -= _bestBytesPerSecond * weight;
+        Recurring -= Recurring * weight;
+        // The longest pause is kept while similar pauses follow, even under a heavy load.
+        if (write.Silence < Longest / 2)
+            Longest -= Longest * weight;
+    }
+}
