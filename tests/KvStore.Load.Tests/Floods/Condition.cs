@@ -9,10 +9,10 @@ namespace KvStore.Load.Tests;
 internal sealed record Condition(string Name)
 {
     /// <summary>
-    /// The time into a run at which a part of the cluster is stalled. The delay lets a server that adapts to its load
+    /// The time into a run at which a stall or the late groups begin. The delay lets a server that adapts to its load
     /// see normal conditions first.
     /// </summary>
-    private static readonly TimeSpan _stallStart = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _changeStart = TimeSpan.FromSeconds(3);
 
     /// <summary>
     /// How long a part of the cluster is stalled. This is less than the 5 s call timeout of CallerGroup.Quiet.
@@ -20,6 +20,9 @@ internal sealed record Condition(string Name)
     private static readonly TimeSpan _stallLength = TimeSpan.FromSeconds(3);
 
     public required CallerGroup[] Groups { get; init; }
+
+    /// <summary>Groups that start some seconds after the other groups.</summary>
+    public CallerGroup[] LateGroups { get; init; } = [];
 
     public int Members { get; init; } = 3;
 
@@ -30,8 +33,11 @@ internal sealed record Condition(string Name)
     /// <summary>The keys that the store has before the calls begin.</summary>
     public KeySpace? Stored { get; init; }
 
-    /// <summary>The delay that is added to each sync of each member.</summary>
+    /// <summary>The delay that is added to the syncs of each member.</summary>
     public TimeSpan? SyncDelay { get; init; }
+
+    /// <summary>One in this many syncs gets the <see cref="SyncDelay"/>.</summary>
+    public int SlowSyncEvery { get; init; } = 1;
 
     /// <summary>Impairs the links between the members.</summary>
     public Action<FaultyLink>? Links { get; init; }
@@ -52,20 +58,24 @@ internal sealed record Condition(string Name)
         using var cluster = await MeasuredCluster.StartAsync(program, Members, further: Flags, links: links);
         if (Stored is not null)
             await cluster.FillAsync(Stored);
-        using var slowSyncs = SyncDelay is { } delay ? await SlowSyncs.StartAsync(cluster.Processes, delay) : null;
+        using var slowSyncs = SyncDelay is { } delay
+            ? await SlowSyncs.StartAsync(cluster.Processes, delay, SlowSyncEvery)
+            : null;
 
-        var calls = Task.WhenAll(Groups.Select(group => group.RunAsync(cluster, TimeSpan.FromSeconds(Seconds))));
+        var duration = TimeSpan.FromSeconds(Seconds);
+        var runs = Groups.Select(group => group.RunAsync(cluster, duration)).ToList();
+        await Task.Delay(_changeStart);
+        runs.AddRange(LateGroups.Select(group => group.RunAsync(cluster, duration - _changeStart)));
         if (Stall != Stall.None)
             await StallAsync(cluster.Processes);
-        return await calls;
+        return await Task.WhenAll(runs);
     }
 
     private async Task StallAsync(IReadOnlyList<int> members)
     {
-        await Task.Delay(_stallStart);
         if (Stall == Stall.Disks)
         {
-            using var hanging = await SlowSyncs.StartAsync(members, _stallLength);
+            using var hanging = await SlowSyncs.StartAsync(members, _stallLength, everyNth: 1);
             await Task.Delay(_stallLength);
         }
         else

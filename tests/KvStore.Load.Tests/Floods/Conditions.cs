@@ -41,6 +41,15 @@ internal static class Conditions
             LongestMillisMin = 300,
             Groups = [Puts(callers: 300, bytes: 4_000) with { Connections = 3, Through = Route.AllMembers }, Quiet],
         },
+        new("erratic-disk")
+        {
+            Members = 1,
+            Seconds = 25,
+            SyncDelay = TimeSpan.FromMilliseconds(600),
+            SlowSyncEvery = 2,
+            LongestMillisMin = 600,
+            Groups = [Puts(callers: 1_000, bytes: 40_000) with { PerSecond = 100 }],
+        },
         new("stalled-disk")
         {
             Members = 1,
@@ -84,6 +93,15 @@ internal static class Conditions
                     Through = Route.Follower,
                 },
             ],
+        },
+        // The follower gets its first writes while the leader's clients keep the log in use.
+        new("far-sites-new-clients")
+        {
+            Seconds = 20,
+            Links = static link => link.Set(LinkFault.Delays),
+            LongestMillisMin = 200,
+            Groups = [Puts(callers: 1_000, bytes: 10_000) with { PerSecond = 100 }],
+            LateGroups = [Puts(callers: 2_000, bytes: 10_000) with { PerSecond = 200, Through = Route.Follower }],
         },
         OnSlowLinks("bulk-writers", BulkWriters, Quiet),
         OnSlowLinks("bulk-writers-at-the-leader", BulkWriters, Quiet with { Through = Route.Follower }),

@@ -12,14 +12,15 @@ internal static class SlowSyncs
     /// <summary>
     /// Starts delaying the processes' disk syncs. Disposing the result ends all delays, including those in progress.
     /// </summary>
-    public static async Task<IDisposable> StartAsync(IReadOnlyList<int> processes, TimeSpan delay)
+    /// <remarks>strace counts the syncs of each thread, and delays the first and then every nth.</remarks>
+    public static async Task<IDisposable> StartAsync(IReadOnlyList<int> processes, TimeSpan delay, int everyNth)
     {
         string[] words =
         [
             "--follow-forks",
             "--output=/dev/null",
             "--trace=fsync,fdatasync",
-            Invariant($"--inject=fsync,fdatasync:delay_enter={delay.TotalMicroseconds:0}"),
+            Invariant($"--inject=fsync,fdatasync:delay_enter={delay.TotalMicroseconds:0}:when=1+{everyNth}"),
             .. processes.Select(static process => Invariant($"--attach={process}")),
         ];
         var strace = ChildProcess.Start("strace", words);
