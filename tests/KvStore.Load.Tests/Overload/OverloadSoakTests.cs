@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Globalization;
 using KvStore.Benchmarks;
 using KvStore.Grpc;
@@ -69,6 +70,7 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
     };
 
     private readonly PutLedger _ledger = new(_keys);
+    private readonly Stopwatch _sinceOverload = new();
     private readonly List<string> _faults = [];
     private readonly List<Task<GroupResult>> _quietRuns = [];
 
@@ -144,6 +146,7 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         var half = await generator.OfferAndDrainAsync(new StepPlan("half", halfSeconds) { PerSecond = rate / 2 });
 
         beforeOverload();
+        _sinceOverload.Start();
         var flood = new StepPlan("four times", Seconds) { PerSecond = 4 * rate };
         StartQuietClients(cluster, flood.Name, Seconds + DrainSeconds);
         var overload = await generator.OfferAndDrainAsync(flood);
@@ -184,7 +187,7 @@ public sealed class OverloadSoakTests(ITestOutputHelper output)
         output.WriteLine(Invariant($"- a member logged {log.Length} warnings and errors"));
         foreach (var line in log.Take(3))
             output.WriteLine($"    {line}");
-        var linesMax = LogLinesMax + (LogLinesPerMinuteMax * Seconds / 60);
+        var linesMax = LogLinesMax + (int)(LogLinesPerMinuteMax * _sinceOverload.Elapsed.TotalMinutes);
         Check(log.Length <= linesMax, $"a member logged {log.Length} lines, more than {linesMax}");
     }
 
