@@ -5,7 +5,7 @@ namespace KvStore.Node;
 /// <summary>
 /// Estimates how long a commit takes without a backlog, from the times of the member's own writes. Too low an estimate
 /// throttles clients on a slow disk or at a far site, and too high an estimate lets a flood into the log.
-/// Only a write in a short log measures a commit. Otherwise each member would take the backlog of the other members
+/// Only a short log or a pause measures a commit. Otherwise each member would take the backlog of the other members
 /// for a slow disk, and add to that backlog. In doubt, the estimate is high under an ordinary load, and low under a
 /// heavy one. For each write, call the three methods in their order here. Not thread-safe.
 /// </summary>
@@ -23,7 +23,7 @@ internal sealed class CommitTime
     /// <summary>With this share of a write's time as the estimate, the target is twice that time.</summary>
     private const double GuessedShare = 2.0 / WriteWindow.TargetCommits;
 
-    /// <summary>The time constant of the guess, so that a short flood at another member hardly changes it.</summary>
+    /// <summary>The time constant of the guess, which smooths over other members' short floods.</summary>
     private static readonly TimeSpan _guessingTime = TimeSpan.FromSeconds(20);
 
     private readonly LogPauses _pauses = new();
@@ -33,15 +33,15 @@ internal sealed class CommitTime
     private TimeSpan _guess;
     private Instant? _lastWriteAt;
 
-    public TimeSpan Value => Durations.Max(_estimate, _pauses.Recurring);
+    public TimeSpan Value => TimeSpans.Max(_estimate, _pauses.Recurring);
 
-    /// <summary>Records a write. The first write, or the first after a long rest, replaces the history.</summary>
+    /// <summary>Records a write. The first write, or the first after a long rest, replaces the averages.</summary>
     public void OnApplied(in WriteSample write, Instant now)
     {
         var sinceLastWrite = (now - _lastWriteAt) ?? TimeSpan.MaxValue;
         _lastWriteAt = now;
         _pauses.OnApplied(write, sinceLastWrite);
-        var guess = AllowsGuess(write) ? write.Took * GuessedShare : Durations.Min(write.Took, _estimate);
+        var guess = AllowsGuess(write) ? write.Took * GuessedShare : TimeSpans.Min(write.Took, _estimate);
         _guess += (guess - _guess) * Math.Min(sinceLastWrite / _guessingTime, 1);
         if (write.HasStalled)
             _estimate = write.Took;
@@ -53,7 +53,7 @@ internal sealed class CommitTime
     /// </summary>
     public bool TryGuess(in WriteSample write)
     {
-        var guess = Durations.Min(_guess, write.Took);
+        var guess = TimeSpans.Min(_guess, write.Took);
         if (!AllowsGuess(write) || guess <= _estimate)
             return false;
         _estimate = guess;
@@ -97,7 +97,7 @@ internal sealed class CommitTime
     private void Fade(double weight)
     {
         // On a slow disk, a write waits for up to two syncs.
-        var isDoubtful = _pauses.IsLoadHeavy && _estimate > Durations.Max(2 * _pauses.Longest, LogPauses.TimeMin);
+        var isDoubtful = _pauses.IsLoadHeavy && _estimate > TimeSpans.Max(2 * _pauses.Longest, LogPauses.TimeMin);
         _estimate -= _estimate * weight / (isDoubtful ? DoubtfulFadingWindows : FadingWindows);
     }
 }

@@ -22,7 +22,7 @@ internal sealed class LogPauses
     private double _bytesPerSecond;
     private double _bestBytesPerSecond;
 
-    /// <summary>A shorter pause makes no call fail, even if the window misjudges it.</summary>
+    /// <summary>The shortest pause that counts. A shorter one makes no call fail, even if it is misjudged.</summary>
     public static TimeSpan TimeMin { get; } = TimeSpan.FromMilliseconds(200);
 
     public bool IsLoadHeavy => _bytesPerSecond > HeavyBytesPerSecond;
@@ -34,26 +34,34 @@ internal sealed class LogPauses
 
     public void OnApplied(in WriteSample write, TimeSpan sinceLastWrite)
     {
-        var loadWeight = Math.Min(sinceLastWrite / _loadTime, 1);
-        _bytesPerSecond += (write.ClusterBytesPerSecond - _bytesPerSecond) * loadWeight;
+        // The load before the pause counts, because the pause itself lowers the rate.
+        var wasLoadHeavy = IsLoadHeavy;
+        UpdateLoad(write, sinceLastWrite);
         Forget(write, weight: Math.Min(sinceLastWrite / _memoryTime, 1));
         // The write's own time would overrate the log, if the write arrived just before a large batch ended.
         _bestBytesPerSecond = Math.Max(_bestBytesPerSecond, write.ClusterBytes / write.OwnTime.TotalSeconds);
 
         var transferSeconds = write.ClusterBytes / _bestBytesPerSecond;
         var isUnexplained = write.HasStalled || write.Silence.TotalSeconds > Margin * transferSeconds;
-        if (IsLoadHeavy || write.Silence < TimeMin || !isUnexplained)
+        if (wasLoadHeavy || write.Silence < TimeMin || !isUnexplained)
             return;
-        Recurring = Durations.Max(Recurring, Durations.Min(Longest, write.Silence));
-        Longest = Durations.Max(Longest, write.Silence);
+        Recurring = TimeSpans.Max(Recurring, TimeSpans.Min(Longest, write.Silence));
+        Longest = TimeSpans.Max(Longest, write.Silence);
+    }
+
+    private void UpdateLoad(in WriteSample write, TimeSpan sinceLastWrite)
+    {
+        // Idle time counts, or a rare large write on a quick disk would look like a heavy load.
+        var bytesPerSecond = write.ClusterBytes / TimeSpans.Max(write.Took, sinceLastWrite).TotalSeconds;
+        _bytesPerSecond += (bytesPerSecond - _bytesPerSecond) * Math.Min(sinceLastWrite / _loadTime, 1);
     }
 
     private void Forget(in WriteSample write, double weight)
     {
         _bestBytesPerSecond -= _bestBytesPerSecond * weight;
         Recurring -= Recurring * weight;
-        // The longest pause is kept while similar pauses follow, even under a heavy load.
-        if (write.Silence < Longest / 2)
+        // The longest pause is kept while similar pauses follow soon, even under a heavy load.
+        if (write.Silence < Longest / 2 || weight == 1)
             Longest -= Longest * weight;
     }
 }

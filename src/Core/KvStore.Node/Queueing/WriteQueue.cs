@@ -113,7 +113,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
             Free(_inOrder.First!);
         var took = log.Now - write.At.Now;
         // The oldest write may be one that a former leader has lost.
-        var silence = Durations.Min(log.Now - _oldestSince, took);
+        var silence = TimeSpans.Min(log.Now - _oldestSince, took);
         _lastAppliedAt = log.Now;
         _silentSince = log.Now;
         _oldestSince = log.Now;
