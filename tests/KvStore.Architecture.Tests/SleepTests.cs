@@ -27,7 +27,7 @@ public sealed partial class SleepTests
         ["tests/KvStore.Server.Tests/AutoStart/WipeRounds.cs"] = (1, "when each fault begins is the input of the test"),
         ["tests/KvStore.Load.Tests/Floods/Condition.cs"] = (
             3,
-            "when a stall begins and how long it lasts are the input of the test"
+            "when a stall or the late groups begin, and how long a stall lasts, are the input of the test"
         ),
         ["tests/KvStore.Faults/Waits.cs"] = (
             1,

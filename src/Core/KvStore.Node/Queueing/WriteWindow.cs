@@ -61,14 +61,23 @@ public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
         if (write.Took <= TimeSpan.Zero)
             return;
         _commitTime.OnApplied(write, now);
-        // A guess may stem from another member's backlog on a narrow link, which the assumed rate would swamp.
         if (_commitTime.TryGuess(write))
-            _bytesPerSecond = Math.Min(_bytesPerSecond, write.ClusterBytesPerSecond);
+            LimitRateAfterGuess(write);
         var isLate = write.Took > Target;
         UpdateRate(write, isLate);
         // The largest window can be too small to make the writes of a flood late.
         var isFlooded = isLate || (write.HasWaited && _lastUpdate.Bytes == bytesMax);
         _commitTime.Correct(write, isLate, isFlooded, _lastUpdate.Bytes);
+    }
+
+    /// <summary>
+    /// A guess may stem from another member's backlog on a narrow link, which the assumed rate would swamp. All other
+    /// members may guess at once, so together they start with at most twice the log's rate.
+    /// </summary>
+    private void LimitRateAfterGuess(in WriteSample write)
+    {
+        var share = 2.0 / Math.Max(write.Members - 1, 2);
+        _bytesPerSecond = Math.Min(_bytesPerSecond, share * write.ClusterBytesPerSecond);
     }
 
     /// <summary>
