@@ -31,7 +31,8 @@ public sealed class ManySeedsTests
     public void Seeds_WithAnOverload_KeepTheRateAndBoundTheLatency()
     {
         // The last four seeds fail if the limit on writes in flight (the write window) shrinks too far on a slow disk.
-        int[] seeds = [.. Enumerable.Range(1, 10), 748, 1789, 8141, 8253];
+        // Seed 2024 fails if five members open their windows too far at once.
+        int[] seeds = [.. Enumerable.Range(1, 10), 2024, 748, 1789, 8141, 8253];
 
         var results = seeds.Select(static seed => NodeRun.RunOverloaded((ulong)seed));
 
