@@ -25,6 +25,10 @@ public sealed partial class SleepTests
             "when a fault begins and how long it lasts are the input of the test"
         ),
         ["tests/KvStore.Server.Tests/AutoStart/WipeRounds.cs"] = (1, "when each fault begins is the input of the test"),
+        ["tests/KvStore.Load.Tests/Floods/DrawnCondition.cs"] = (
+            1,
+            "when the setting changes is the input of the test"
+        ),
         ["tests/KvStore.Load.Tests/Floods/Condition.cs"] = (
             3,
             "when a stall or the late groups begin, and how long a stall lasts, are the input of the test"
@@ -33,7 +37,7 @@ public sealed partial class SleepTests
             1,
             "how long a fault lasts, and the rate of calls, are the input of the run"
         ),
-        ["tests/KvStore.Testing/Network/FaultyLink.cs"] = (2, "the delay of bytes is the fault that the link makes"),
+        ["tests/KvStore.Testing/Network/FaultyLink.cs"] = (3, "the delay of bytes is the fault that the link makes"),
         ["tests/KvStore.Testing/Time/Until.cs"] = (1, "the interval between two checks of a condition"),
         ["tests/KvStore.Client.Tests/Connection/SecurityTests.cs"] = (
             2,

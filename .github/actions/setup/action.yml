@@ -12,7 +12,7 @@ runs:
     - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       shell: bash
     # A test may be skipped because nobody has asked for its long run, or because the machine is too slow for its figure.
-    - run: echo 'KVSTORE_EXPECTED_SKIPS=KVSTORE_[A-Z]|kubernetes-table|this machine reached only|on the earlier release' >>"$GITHUB_ENV"
+    - run: echo 'KVSTORE_EXPECTED_SKIPS=KVSTORE_[A-Z]|kubernetes-table|this machine reached only|on the earlier release|this draw compares nothing' >>"$GITHUB_ENV"
       shell: bash
     # The test of the unit needs systemd-analyze.
     - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends systemd

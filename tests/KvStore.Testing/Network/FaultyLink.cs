@@ -25,7 +25,7 @@ public enum LinkFault
     /// <summary>All open and new connections are reset.</summary>
     Resets,
 
-    /// <summary>All bytes are delayed by 100 ms.</summary>
+    /// <summary>All bytes are delayed by <see cref="FaultyLink.Delay"/>.</summary>
     Delays,
 
     /// <summary>Each connection carries 100 kB a second.</summary>
@@ -38,8 +38,6 @@ public enum LinkFault
 /// </summary>
 public sealed class FaultyLink : IAsyncDisposable
 {
-    private static readonly TimeSpan _delay = TimeSpan.FromMilliseconds(100);
-
     /// <summary>
     /// When a frozen link resumes, it pauses this long between the chunks that it held back. The member thus starts on
     /// a request before it reads the request's cancellation.
@@ -90,6 +88,9 @@ public sealed class FaultyLink : IAsyncDisposable
 
     /// <summary>Gives each connection the whole speed of <see cref="Limit"/>, instead of a share.</summary>
     public bool LimitsEachConnection { get; init; }
+
+    /// <summary>The time that <see cref="LinkFault.Delays"/> adds in each direction.</summary>
+    public TimeSpan Delay { get; set; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The number of chunks that the link has read but not yet delivered.</summary>
     public int Held => Volatile.Read(ref _held);
@@ -221,12 +222,15 @@ public sealed class FaultyLink : IAsyncDisposable
             {
                 var phase = _phase is var current && current.Affects(line) ? current : new Phase(LinkFault.None);
                 var limitDelay = Reserve(LimitsEachConnection ? line.Booking : _sharedBooking, length);
-                var delay = (limitDelay ?? TimeSpan.Zero) + (phase.Fault == LinkFault.Delays ? _delay : TimeSpan.Zero);
+                var delay = (limitDelay ?? TimeSpan.Zero) + (phase.Fault == LinkFault.Delays ? Delay : TimeSpan.Zero);
                 var piece = new Piece(buffer[..length], phase, Task.Delay(delay));
                 Interlocked.Increment(ref _held);
                 pieces.TryWrite(piece);
-                if (limitDelay is not null)
-                    await piece.Handled.Task.ConfigureAwait(false);
+                if (limitDelay is not { } sendingTime)
+                    continue;
+                // A long link carries further bytes while these bytes are still on their way.
+                var sent = phase.Fault == LinkFault.Delays ? Task.Delay(sendingTime) : piece.Handled.Task;
+                await sent.ConfigureAwait(false);
             }
         }
         catch (Exception ended) when (IsEnd(ended))

@@ -46,7 +46,9 @@ internal sealed record CallerGroup(string Name, IWorkload Workload, int Callers)
     /// <summary>If set, the group makes this many calls, however long they take.</summary>
     public long? Total { get; init; }
 
-    public static CallerGroup Puts(int callers, int bytes)
+    public static CallerGroup Puts(int callers, int bytes) => Puts(callers, bytes, Patient);
+
+    public static CallerGroup Puts(int callers, int bytes, CallOptions options)
     {
         var keys = new KeySpace
         {
@@ -54,7 +56,7 @@ internal sealed record CallerGroup(string Name, IWorkload Workload, int Callers)
             Count = callers,
             ValueBytes = bytes,
         };
-        return new CallerGroup(Invariant($"puts of {bytes:N0} bytes"), new PutWorkload(keys, Patient), callers);
+        return new CallerGroup(Invariant($"puts of {bytes:N0} bytes"), new PutWorkload(keys, options), callers);
     }
 
     public static CallerGroup Reads(int callers) =>

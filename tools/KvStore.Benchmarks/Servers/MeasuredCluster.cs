@@ -112,7 +112,8 @@ internal sealed class MeasuredCluster : IDisposable
         long? memoryBytes = null,
         string[]? further = null,
         bool usesTls = false,
-        PeerLinks? links = null
+        PeerLinks? links = null,
+        Func<ServerProcess, ServerProcess>? confine = null
     )
     {
         var folder = new TestFolder();
@@ -131,6 +132,8 @@ internal sealed class MeasuredCluster : IDisposable
                 await cluster.MountVolumesAsync(volume);
             if (links is not null)
                 cluster._members = links.Connect(cluster._members, cluster.Scheme);
+            if (confine is not null)
+                cluster._members = [.. cluster._members.Select(confine)];
             foreach (var member in cluster._members)
                 member.Start();
             foreach (var member in cluster._members)

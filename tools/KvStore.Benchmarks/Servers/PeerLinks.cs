@@ -23,6 +23,8 @@ internal sealed class PeerLinks(Action<FaultyLink> impair) : IAsyncDisposable
         return [.. members.Zip(urls, Advertising)];
     }
 
+    public void Change(Action<FaultyLink> change) => Array.ForEach(_links, change);
+
     public async ValueTask DisposeAsync()
     {
         foreach (var link in _links)
