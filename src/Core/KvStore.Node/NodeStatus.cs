@@ -202,9 +202,6 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
     /// <summary>The number of operations since the store was opened; for metrics.</summary>
     public ApplyCounts Counts { get; init; }
 
-    /// <summary>The sum of <see cref="WriteCost.OfEntry"/> for all entries applied since the start.</summary>
-    public long CostBytes { get; init; }
-
     /// <inheritdoc cref="Platform.IOrderedStore.BytesPerSecondMax"/>
     public long? BytesPerSecondMax { get; init; }
 

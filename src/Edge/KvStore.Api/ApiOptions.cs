@@ -59,10 +59,12 @@ public sealed record ApiOptions
     public int DiskReadsMax { get; init; } = Environment.ProcessorCount + 48;
 
     /// <summary>
-    /// How many large lists run at once (<see cref="ListPermit"/>). Each mostly waits for its client, so several are
-    /// needed to keep a processor busy.
+    /// A large list begins only while fewer lists than this have work for the member (<see cref="CallQueues.Lists"/>).
     /// </summary>
     public int ListsMax { get; init; } = 8 * Environment.ProcessorCount;
+
+    /// <summary>--write-window-floor-bytes: see <see cref="WriteWindow"/>.</summary>
+    public long WindowFloorBytes { get; init; } = WriteWindow.FloorBytesDefault;
 
     /// <summary>--heartbeat-interval: the time between two ticks of the node.</summary>
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);

@@ -63,6 +63,7 @@ public sealed class EtcdServices : IDisposable
         Refusals = options.Refusals;
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
         var queues = new CallQueues(nodeCalls.Writes, options, security);
+        RequestTurnstile = new RequestTurnstile(queues.LargeRequests);
         var reads = new KvReads(node, nodeCalls, queues, headers, measures, options);
         var streams = new RangeStreams(node, reads, headers, measures, options);
         var kv = new KvService(
@@ -130,6 +131,8 @@ public sealed class EtcdServices : IDisposable
     public GrpcServiceTable Table { get; }
 
     public NodeCalls Calls { get; }
+
+    public IRequestTurnstile RequestTurnstile { get; }
 
     public PeerCalls PeerCalls { get; }
 

@@ -18,6 +18,9 @@ public sealed class MethodCounters(RpcMethod method)
 
     public long MessagesSent => Interlocked.Read(ref _messagesSent);
 
+    /// <summary>True if a call has started and not ended.</summary>
+    public bool HasOpenCalls => Enumerable.Range(0, CodeCount).Sum(code => Handled((StatusCode)code)) < Started;
+
     public long Handled(StatusCode code) => Interlocked.Read(ref _handled[(int)code]);
 
     internal void OnStarted() => Interlocked.Increment(ref _started);

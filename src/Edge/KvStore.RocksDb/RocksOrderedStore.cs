@@ -315,8 +315,6 @@ public sealed class RocksOrderedStore : IOrderedStore
             WriteBufferBytes = tables.WriteBufferBytes,
             TableFileBytes = tables.TableFileBytes,
             LevelBaseBytes = tables.LevelBaseBytes,
-            // Without sync_file_range, as on ZFS, RocksDB would sync the whole file for each piece (env/io_posix.cc).
-            DiskPieceBytes = MountFacts.WritesBackRanges(directory) ? options.DiskPieceBytes : null,
         };
         using var native = OpenOptions.Create(sized, compression);
         OpenOptions.SetOpeningThreads(

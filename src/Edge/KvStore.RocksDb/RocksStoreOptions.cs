@@ -68,12 +68,6 @@ public sealed record RocksStoreOptions
     public int MergesMax { get; init; } = 1;
 
     /// <summary>
-    /// If set, a flush or merge reads and writes its files in pieces of this size, one at a time. So other users of the
-    /// disk wait little, and the pace follows the disk's speed. Only a file's last mebibyte is written at once.
-    /// </summary>
-    public int? DiskPieceBytes { get; init; }
-
-    /// <summary>
     /// Maximum number of open table files, each with a descriptor. 1024 files of 64 MiB are 64 GiB; beyond that, the
     /// least used are closed and reopened.
     /// </summary>
@@ -139,8 +133,6 @@ public sealed record RocksStoreOptions
         ArgumentOutOfRangeException.ThrowIfNegative(BloomBitsPerKey);
         ArgumentOutOfRangeException.ThrowIfLessThan(FlushesMax, 1);
         ArgumentOutOfRangeException.ThrowIfLessThan(MergesMax, 1);
-        if (DiskPieceBytes is { } pieceBytes)
-            ArgumentOutOfRangeException.ThrowIfLessThan(pieceBytes, 64 << 10, nameof(DiskPieceBytes));
         ArgumentOutOfRangeException.ThrowIfLessThan(OpenFilesMax, 16);
         ArgumentOutOfRangeException.ThrowIfLessThan(TableFileBytes, 64L << 10);
         ArgumentOutOfRangeException.ThrowIfLessThan(LevelBaseBytes, TableFileBytes);

@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// The member is limited to one large range response at a time. Each test begins with a client that has stopped reading
-/// in the middle of such a response.
+/// The member has one permit for large lists, and its clock stands still. Each test begins with a client that has
+/// stopped reading in the middle of such a list.
 /// </summary>
 public sealed class ListPermitTests : IAsyncLifetime
 {
@@ -38,56 +38,27 @@ public sealed class ListPermitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task LargeList_WaitsUntilTheBegunListHasEnded()
-    {
-        var next = await QueueListAsync();
-
-        (await _begun.FinishAsync()).Should().NotBeNull();
-
-        (await next).Kvs.Should().HaveCount(Keys);
-    }
-
-    [Fact]
     public async Task LargeList_DoesNotWaitForASlowClient()
     {
-        var next = await QueueListAsync();
+        var next = _host.CallAsync<RangeResponse>("KV/Range", _list);
 
-        _time.Advance(TimeSpan.FromMilliseconds(100));
-
-        (await next).Kvs.Should().HaveCount(Keys);
+        (await next.WaitAsync(Timeouts.Shortest)).Kvs.Should().HaveCount(Keys);
         (await _begun.FinishAsync()).Should().NotBeNull();
     }
 
     [Fact]
-    public async Task SmallPage_DoesNotWait()
-    {
-        var page = await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest(_list) { Limit = 20 });
-
-        page.Kvs.Should().HaveCount(20);
-    }
-
-    [Fact]
-    public void List_OfASteadyReader_LosesItsPermitAfterTwoSeconds()
+    public async Task WaitingCall_GetsItsPermit_AfterAllWorkThatWasOutOfTurn()
     {
         var permits = new FairPermits(count: 1, Node.Overload.Reads, new ApiOptions { Time = _time });
-        permits.TryTake().Should().BeTrue();
-        using var permit = new ListPermit(permits, _time);
-        var millis = 0;
+        permits.TakeOutOfTurn();
+        permits.TakeOutOfTurn();
+        var waiting = permits.TakeAsync(flow: default, cost: 1, CancellationToken.None).AsTask();
 
-        for (; permits.AreAllTaken && millis < 10_000; millis += 50)
-        {
-            permit.OnProgress();
-            _time.Advance(TimeSpan.FromMilliseconds(50));
-        }
+        permits.Release();
+        permits.AreAllTaken.Should().BeTrue();
+        waiting.IsCompleted.Should().BeFalse();
 
-        millis.Should().Be(2050);
-    }
-
-    private async Task<Task<RangeResponse>> QueueListAsync()
-    {
-        var call = _host.CallAsync<RangeResponse>("KV/Range", _list);
-        await Until.TrueAsync(() => call.IsCompleted || _host.Metric("kvstore_queue_calls{queue=\"lists\"}") == 1);
-        call.IsCompleted.Should().BeFalse();
-        return call;
+        permits.Release();
+        (await waiting).Should().BeNull();
     }
 }

@@ -36,6 +36,8 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
             Time = _time,
             SweepInterval = Timeout.InfiniteTimeSpan,
             Refusals = new LoadRefusals(_time, (overload, _) => OnFirstRefusal(overload)),
+            // The reserve of this floor is too small for any write.
+            WindowFloorBytes = 64 << 10,
             Memory = new() { QueueBytesMax = QueueBytes },
         };
         _host = await ApiHost.StartAsync(options);
@@ -117,21 +119,41 @@ public sealed class WriteAdmissionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Deletion_OfManyKeys_CostsMoreThanALargerPut()
+    public async Task Put_DoesNotOvertakeTheRemovalOfItsKey()
     {
-        for (var key = 0; key < 100; key++)
-            _host.Member.Apply(CommandKind.Put, Put($"k{key}", 1));
-        var all = new DeleteRangeRequest
+        var removals = new List<Task<long>>();
+        for (var key = 0; key < 10; key++)
         {
-            Key = ByteString.CopyFromUtf8("k"),
-            RangeEnd = ByteString.CopyFromUtf8("l"),
-        };
-        var deletion = await QueueAsync(_host.Channel, "KV/DeleteRange", all);
-        var put = await QueueAsync(_quiet, "KV/Put", Put("small", 1000));
+            _host.Member.Apply(CommandKind.Put, Put($"k{key}", 1));
+            var delete = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8($"k{key}") };
+            removals.Add(await QueueAsync(_host.Channel, "KV/DeleteRange", delete));
+        }
+
+        var put = await QueueAsync(_host.Channel, "KV/Put", Put("k9", 1));
 
         _host.Member.Release();
 
-        (await put).Should().BeLessThan(await deletion);
+        (await put).Should().BeGreaterThan((await Task.WhenAll(removals))[^1]);
+    }
+
+    [Fact]
+    public async Task Transactions_ThatNameManyKeys_TakeOnlyTheirBytesOfTheWindow()
+    {
+        _host.Member.Release();
+        await _first;
+        for (var key = 0; key < 1000; key++)
+            _host.Member.Apply(CommandKind.Put, Put($"k{key}", 1));
+        var all = new RangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") };
+        var claim = Txn("first", new RequestOp { RequestPut = Put("claim", 1) });
+        claim.Failure.Add(new RequestOp { RequestRange = all });
+        _host.Member.HoldsReplies = true;
+
+        var claims = Enumerable.Range(0, 50).Select(_ => WriteAsync(_quiet, "KV/Txn", claim)).ToList();
+
+        await Until.TrueAsync(() => _host.Member.HeldReplies + Waiting == claims.Count);
+        Waiting.Should().Be(0);
+        _host.Member.Release();
+        await Task.WhenAll(claims);
     }
 
     [Fact]

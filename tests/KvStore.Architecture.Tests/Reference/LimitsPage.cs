@@ -94,7 +94,7 @@ internal static class LimitsPage
                 Time(_api.RequestTimeout * QueuedWrite.TimeoutShare)
             ),
             (
-                $"Lists above {Bytes(Constant("Api.ListPermit.BytesMin"))} that run at once, for each processor; further ones wait",
+                $"Lists that wait for the store, for each processor, at which no list above {Bytes(Constant("Api.KvReads.LargeListBytes"))} begins",
                 Count(_api.ListsMax / Environment.ProcessorCount)
             ),
             ("Snapshots that clients read from one member at once", Count(_node.StoreCopiesMax)),
@@ -154,10 +154,7 @@ internal static class LimitsPage
                 Row("Heap", static budget => budget.HeapBytes),
                 Row("Part of the heap for keys and leases", static budget => budget.KeyBytes),
                 Row("Largest request, whatever `--max-request-bytes` allows", static budget =>
-                    Math.Min(
-                        budget.Requests(new LoadRefusals(TimeProvider.System, onRefused: null)).RequestBytesMax,
-                        RequestSizes.RequestBytesMax
-                    )
+                    Math.Min(budget.RequestBytesMax(), RequestSizes.RequestBytesMax)
                 ),
                 Row("Largest response that is built in memory", static budget =>
                     budget.Limit(_node, new EntryLimits()).Applier.ResponseBytesMax

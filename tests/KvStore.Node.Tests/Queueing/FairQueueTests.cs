@@ -10,10 +10,12 @@ public sealed class FairQueueTests
     private readonly Dictionary<QueuedWrite, string> _users = [];
 
     [Fact]
-    public void Clients_GetEqualCost()
+    public void Clients_InAFlood_GetEqualCost()
     {
+        var doomed = AddDoomed();
         Add("L", calls: 10, cost: 3);
         Add("s", calls: 10, cost: 1);
+        _queue.Remove(doomed);
 
         Take(12).Should().Be("ssLsssLsssLs");
     }
@@ -30,11 +32,13 @@ public sealed class FairQueueTests
     }
 
     [Fact]
-    public void Client_WithManyConnections_GetsOneShare()
+    public void Client_WithManyConnections_InAFlood_GetsOneShare()
     {
+        var doomed = AddDoomed();
         for (var connection = 0; connection < 5; connection++)
             Add("a", calls: 10, cost: 1, connection);
         Add("b", calls: 50, cost: 1);
+        _queue.Remove(doomed);
 
         Take(40).Count('b').Should().Be(20);
     }
@@ -51,18 +55,67 @@ public sealed class FairQueueTests
             order += Take(1);
         }
 
-        order.Should().Be("nnnL");
+        order.Should().Be("nLnn");
     }
 
     [Fact]
-    public void OvertakenCalls_AfterHalfOfTheirTime_GetThreeTurnsOfFour()
+    public void OvertakenCalls_GetThreeTurnsOfFour()
     {
-        Add("O", calls: 7, cost: 1, latestTurn: new Instant(100));
+        Add("O", calls: 10, cost: 1);
+        var doomed = AddDoomed();
         foreach (var user in "abcdefghijkl")
             Add($"{user}", calls: 1, cost: 1);
+        _queue.Remove(doomed);
 
-        Take(8, new Instant(49)).Should().Be("Oabcdefg");
-        Take(9, new Instant(50)).Should().Be("OOOhOOOij");
+        Take(13).Should().Be("OaOOObOOOcOOO");
+    }
+
+    /// <summary>Each busy connection has one call, and makes its next call as soon as that is served.</summary>
+    [Theory]
+    [InlineData(100, "busy")]
+    [InlineData(1000, "busy")]
+    [InlineData(1000, "quiet")]
+    public void CostlyCall_OfAnIdleFlow_WaitsNoLongerThanInTheOrderOfArrival(int connections, string user)
+    {
+        var flows = new Dictionary<QueuedWrite, int>();
+        void Call(int connection) => flows.Add(Add("busy", calls: 1, cost: 600, connection)[0], connection);
+        for (var connection = 0; connection < connections; connection++)
+            Call(connection);
+        for (var turn = 0; turn < 2.5 * connections; turn++)
+            Call(flows[_queue.Take(default, out _)]);
+
+        Add(user, calls: 1, cost: 1_000_000, connection: -1);
+
+        var turnsBefore = 0;
+        for (; flows.TryGetValue(_queue.Take(default, out _), out var connection); turnsBefore++)
+            Call(connection);
+        turnsBefore.Should().BeLessThanOrEqualTo(connections + 1);
+    }
+
+    [Fact]
+    public void CostlyCall_OfAnIdleFlow_WaitsForOneCallOfEachBusyFlow()
+    {
+        Add("a", calls: 40, cost: 1);
+        Add("b", calls: 40, cost: 1);
+        Take(4);
+
+        Add("L", calls: 1, cost: 1000);
+
+        Take(8).Should().Contain("L");
+    }
+
+    [Fact]
+    public void FullQueue_EvictsFromTheLargestClient_HoweverManyConnectionsItHas()
+    {
+        for (var connection = 0; connection < CallsMax; connection++)
+            Add("flooder", calls: 1, cost: 1, connection);
+        Add("honest", calls: 5, cost: 1);
+
+        var losers = new List<string>();
+        while (_queue.TryEvict(out var evicted))
+            losers.Add(_users[evicted]);
+
+        losers.Should().Equal(Enumerable.Repeat("flooder", 5));
     }
 
     [Fact]
@@ -105,9 +158,12 @@ public sealed class FairQueueTests
         _queue.Clients(default).Should().BeEmpty();
     }
 
-    private List<QueuedWrite> Add(string user, int calls, long cost, int connection = 0, Instant? latestTurn = null)
+    /// <summary>Stands for a flood's calls that will time out. The calls behind them never become due.</summary>
+    private QueuedWrite AddDoomed() => Add("doomed", calls: 1, cost: 1_000_000)[0];
+
+    private List<QueuedWrite> Add(string user, int calls, long cost, int connection = 0)
     {
-        var added = Enumerable.Range(0, calls).Select(_ => Queued.Write(id: 1, cost, latestTurn)).ToList();
+        var added = Enumerable.Range(0, calls).Select(_ => Queued.Write(id: 1, cost)).ToList();
         foreach (var call in added)
         {
             _users.Add(call, user);
@@ -118,6 +174,6 @@ public sealed class FairQueueTests
     }
 
     /// <summary>Dequeues this many calls, and returns the one-letter names of their users in order.</summary>
-    private string Take(int calls, Instant now = default) =>
-        string.Concat(Enumerable.Range(0, calls).Select(turn => _users[_queue.Take(now, out _)]));
+    private string Take(int calls) =>
+        string.Concat(Enumerable.Range(0, calls).Select(turn => _users[_queue.Take(default, out _)]));
 }

@@ -3,17 +3,19 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Simulates the <see cref="WriteQueue"/>s of three members in front of a replicated log. The log is modelled as a link
+/// Simulates the <see cref="WriteQueue"/>s of the members in front of a replicated log. The log is modelled as a link
 /// with limited bandwidth and a delay, and a disk whose sync stores all writes that have arrived. Time advances in
 /// milliseconds.
 /// </summary>
-internal sealed class ModelledLog(long windowBytesMax)
+internal sealed class ModelledLog(int members, long floorBytes = WriteWindow.FloorBytesDefault)
 {
-    public const int Members = 3;
-
     private static readonly TimeSpan _step = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(7) * QueuedWrite.TimeoutShare;
 
-    private readonly WriteQueue[] _queues = [.. Enumerable.Range(0, Members).Select(_ => NewQueue(windowBytesMax))];
+    private readonly WriteQueue[] _queues =
+    [
+        .. Enumerable.Range(0, members).Select(_ => NewQueue(members, floorBytes)),
+    ];
     private readonly List<ModelledClient> _clients = [];
     private readonly Dictionary<RequestId, (ModelledClient Client, Instant Began)> _calls = [];
     private readonly Queue<(RequestId Id, Instant Arrival)> _sent = [];
@@ -21,7 +23,6 @@ internal sealed class ModelledLog(long windowBytesMax)
     private Instant _now;
     private Instant _linkFreeAt;
     private Instant _syncEndsAt;
-    private long _appliedBytes;
     private ulong _lastId;
 
     public double MegabytesPerSecond { get; set; } = 20;
@@ -39,7 +40,7 @@ internal sealed class ModelledLog(long windowBytesMax)
 
     private long SyncingBytes => _syncing.Sum(id => _calls[id].Client.Cost);
 
-    private LogProgress Progress => new(_now, _appliedBytes, StoreBytesPerSecondMax);
+    private LogProgress Progress => new(_now, StoreBytesPerSecondMax);
 
     public ModelledClient Add(ModelledClient client)
     {
@@ -47,9 +48,7 @@ internal sealed class ModelledLog(long windowBytesMax)
         return client;
     }
 
-    /// <summary>
-    /// Clears the clients' latencies, and runs the model. Calls never time out, so a slow call shows as high latency.
-    /// </summary>
+    /// <summary>Clears the clients' latencies, and runs the model.</summary>
     public void Run(double seconds)
     {
         _clients.ForEach(static client => client.LatencyMillis.Clear());
@@ -59,7 +58,7 @@ internal sealed class ModelledLog(long windowBytesMax)
             foreach (var queue in _queues)
             {
                 while (queue.HasNext(_now))
-                    Send(queue.TakeNext(Progress, out _).Proposal.Id);
+                    Release(queue);
             }
 
             foreach (var client in _clients)
@@ -70,19 +69,28 @@ internal sealed class ModelledLog(long windowBytesMax)
         }
     }
 
-    private static WriteQueue NewQueue(long windowBytesMax) =>
-        new(new WriteWindow(windowBytesMax, TimeSpan.FromSeconds(7)), long.MaxValue);
+    private static WriteQueue NewQueue(int voters, long floorBytes) =>
+        new(new WriteWindow(floorBytes, bytesMax: 32 << 20) { Voters = voters }, long.MaxValue);
 
     private void Begin(ModelledClient client)
     {
         var id = new RequestId(++_lastId);
         _calls.Add(id, (client, _now));
         var queue = _queues[client.Member];
-        var write = Queued.Write(id.Value, client.Cost, requestBytes: client.ValueBytes);
-        if (queue.TryAdmit(id, write.Cost, write.RequestBytes, Progress))
+        var write = Queued.Write(id.Value, client.Cost, latestTurn: _now + _waitMax, since: _now);
+        if (queue.TryAdmit(id, write.Cost, Progress))
             Send(id);
         else
             queue.Add(Queued.Flow("client", _clients.IndexOf(client)), write);
+    }
+
+    private void Release(WriteQueue queue)
+    {
+        var id = queue.TakeNext(Progress, out var isLate).Proposal.Id;
+        if (!isLate)
+            Send(id);
+        else if (_calls.Remove(id, out var call))
+            call.Client.OnRefused();
     }
 
     private void Send(RequestId id)
@@ -96,11 +104,10 @@ internal sealed class ModelledLog(long windowBytesMax)
     {
         if (_now < _syncEndsAt)
             return;
-        _appliedBytes += SyncingBytes;
         foreach (var id in _syncing)
         {
             _calls.Remove(id, out var call);
-            _queues[call.Client.Member].OnApplied(id, Progress, Members);
+            _queues[call.Client.Member].OnApplied(id, _now);
             call.Client.OnAnswer(_now - call.Began);
         }
 
@@ -125,15 +132,15 @@ internal sealed class ModelledClient(int member, int valueBytes)
 
     public int Member => member;
 
-    public int ValueBytes => valueBytes;
-
-    public long Cost => WriteCost.OfEntry(valueBytes);
+    public long Cost => WriteWindow.CostOf(valueBytes);
 
     public int Callers { get; init; }
 
     public int CallsPerSecond { get; init; }
 
     public List<double> LatencyMillis { get; } = [];
+
+    public int Refused { get; private set; }
 
     public double DoneMegabytes => LatencyMillis.Count * Cost / 1e6;
 
@@ -144,6 +151,12 @@ internal sealed class ModelledClient(int member, int valueBytes)
         _scheduled %= 1;
         _open += calls;
         return calls;
+    }
+
+    public void OnRefused()
+    {
+        _open--;
+        Refused++;
     }
 
     public void OnAnswer(TimeSpan took)

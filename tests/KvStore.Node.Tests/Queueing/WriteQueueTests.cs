@@ -8,16 +8,15 @@ namespace KvStore.Node.Tests;
 /// </summary>
 public sealed class WriteQueueTests
 {
-    private readonly WriteQueue _queue = new(
-        new WriteWindow(WriteWindow.BytesMin, TimeSpan.FromSeconds(7)),
-        long.MaxValue
-    );
+    private const int WindowBytes = 64 << 10;
+
+    private readonly WriteQueue _queue = new(new WriteWindow(WindowBytes, WindowBytes), long.MaxValue);
     private readonly RequestId _first = new(1);
 
     public WriteQueueTests()
     {
-        _queue.TryAdmit(_first, WriteWindow.BytesMin, requestBytes: 0, default).Should().BeTrue();
-        _queue.Add(Queued.Flow("a"), Queued.Write(id: 2, latestTurn: default(Instant)));
+        _queue.TryAdmit(_first, WindowBytes + 1, default).Should().BeTrue();
+        _queue.Add(Queued.Flow("a"), Queued.Write(id: 2, cost: 1000, latestTurn: default(Instant)));
         _queue.Add(Queued.Flow("a"), Queued.Write(id: 3));
     }
 
@@ -30,34 +29,34 @@ public sealed class WriteQueueTests
         _queue.OnRefused(_first);
 
         _queue.HasNext(default).Should().BeTrue();
-        _queue
-            .TryAdmit(new RequestId(4), cost: 1, requestBytes: 0, default)
-            .Should()
-            .BeFalse("the waiting writes come first");
+        _queue.TryAdmit(new RequestId(4), cost: 1, default).Should().BeFalse("the waiting writes come first");
     }
 
-    [Theory]
-    [InlineData(100, true)]
-    [InlineData(1 << 20, false)]
-    public void StoresLimit_CountsTheBytesOfAWrite_NotTheKeysThatItReads(int requestBytes, bool admitsNext)
+    [Fact]
+    public void Reserve_TakesOnlySmallWritesOfIdleConnections_AndIsFreedByReplies()
     {
-        var queue = new WriteQueue(_queue.Window, long.MaxValue);
-        var limited = new LogProgress(default, AppliedBytes: 0, BytesPerSecondMax: 2 << 20);
-        queue.TryAdmit(_first, cost: 1 << 20, requestBytes, limited).Should().BeTrue();
-        queue.OnApplied(_first, limited, members: 3);
+        _queue.Add(Queued.Flow("large"), Queued.Write(id: 4, cost: 513));
+        _queue.HasNext(default).Should().BeFalse();
 
-        queue.TryAdmit(new RequestId(2), cost: 1, requestBytes: 1, limited).Should().Be(admitsNext);
+        _queue.Add(Queued.Flow("small"), Queued.Write(id: 5, cost: 512));
+        _queue.Add(Queued.Flow("too late"), Queued.Write(id: 6, cost: 512));
+        _queue.TakeNext(default, out _).Proposal.Id.Value.Should().Be(5);
+        _queue.HasNext(default).Should().BeFalse();
+
+        _queue.OnRefused(new RequestId(5));
+        _queue.Add(Queued.Flow("small"), Queued.Write(id: 7, cost: 512));
+        _queue.TakeNext(default, out _).Proposal.Id.Value.Should().Be(7);
     }
 
     [Fact]
     public void LostWrite_LosesItsRoom_WhenAProbeIsApplied()
     {
-        var later = new LogProgress(default(Instant) + WriteQueue.ProbeIntervalMin, AppliedBytes: 0);
+        var later = new LogProgress(default(Instant) + WriteQueue.ProbeIntervalMin);
 
         var probe = _queue.TakeNext(later, out var isLate).Proposal;
         isLate.Should().BeFalse("a log that stands still is no overload");
         _queue.HasNext(later.Now).Should().BeFalse();
-        _queue.OnApplied(probe.Id, later, members: 3);
+        _queue.OnApplied(probe.Id, later.Now);
 
         _queue.IsAdmitted(_first).Should().BeFalse();
         _queue.HasNext(later.Now).Should().BeTrue();

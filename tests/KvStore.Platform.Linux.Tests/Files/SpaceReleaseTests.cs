@@ -102,11 +102,11 @@ public sealed class SpaceReleaseTests : IDisposable
     }
 
     [Theory]
-    [InlineData(254, 0, true, false)]
-    [InlineData(8, 17, false, false)]
-    [InlineData(7, 7, false, false)]
-    [InlineData(0, 44, false, true)]
-    public void OptionsAndType_AreToldByTheMountOfTheDevice(uint major, uint minor, bool discards, bool isZfs)
+    [InlineData(254, 0, true)]
+    [InlineData(8, 17, false)]
+    [InlineData(7, 7, false)]
+    [InlineData(0, 44, false)]
+    public void Options_AreToldByTheMountOfTheDevice(uint major, uint minor, bool discards)
     {
         string[] table =
         [
@@ -117,7 +117,6 @@ public sealed class SpaceReleaseTests : IDisposable
 
         var mount = MountFacts.MountOf(table, major, minor);
         MountFacts.Discards(mount).Should().Be(discards);
-        MountFacts.IsZfs(mount).Should().Be(isZfs);
     }
 
     [Fact]

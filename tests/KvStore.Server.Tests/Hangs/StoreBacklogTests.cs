@@ -41,8 +41,9 @@ public sealed class StoreBacklogTests
         (await MetricAsync(Stalls)).Should().Be(stalled);
     }
 
+    /// <summary>Small pieces, one at a time, would leave most of a far disk's throughput unused.</summary>
     [Fact]
-    public async Task Member_AwaitsEachPieceOfATable_BeforeItWritesTheNext()
+    public async Task Member_MovesTablesInLargePieces_WithoutAwaitingEach()
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
@@ -54,6 +55,6 @@ public sealed class StoreBacklogTests
         var options = File.ReadLines(file).Select(static line => line.Trim());
         options
             .Should()
-            .Contain(["strict_bytes_per_sync=true", "bytes_per_sync=196608", "writable_file_max_buffer_size=196608"]);
+            .Contain(["strict_bytes_per_sync=false", "bytes_per_sync=1048576", "compaction_readahead_size=2097152"]);
     }
 }

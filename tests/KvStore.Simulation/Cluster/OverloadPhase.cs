@@ -15,6 +15,9 @@ internal sealed class OverloadPhase
     private const string Flooder = "flooder";
     private const string QuietClient = "quiet client";
 
+    /// <summary>The minimum throughput under overload, as a share of what the members can apply.</summary>
+    private const double RateShareMin = 0.75;
+
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan _quietInterval = TimeSpan.FromMilliseconds(400);
     private static readonly TimeSpan _compactionInterval = TimeSpan.FromSeconds(2);
@@ -53,20 +56,6 @@ internal sealed class OverloadPhase
 
     /// <summary>How long a member needs to apply one entry.</summary>
     private TimeSpan EntryTime { get; }
-
-    /// <summary>
-    /// The client that does not flood may wait for nine commits, each with one entry from every member. The members'
-    /// write windows (their limits on writes in flight) hold three such commits, and a write may wait two windows for
-    /// admission and one in the log. The extra second covers the time until the members have measured their apply rate.
-    /// </summary>
-    private TimeSpan QuietLatencyMax => TimeSpan.FromSeconds(1) + (9 * ((_run.Active.Count * EntryTime) + SlowSync));
-
-    /// <summary>
-    /// The minimum throughput under overload, as a share of what the members can apply. It is lower on slow disks,
-    /// because a member may briefly stop admitting writes in order to time a commit, and throughput is measured only
-    /// for a short time.
-    /// </summary>
-    private double RateShareMin => SlowSync > TimeSpan.Zero ? 0.5 : 0.75;
 
     private SimulatedWorld World => _run.World;
 
@@ -142,7 +131,6 @@ internal sealed class OverloadPhase
     public void OnEntryApplied(MemberId member, RequestId request)
     {
         _entriesOfLastBatch[member] = _entriesOfLastBatch.GetValueOrDefault(member) + 1;
-        _queues.GetValueOrDefault(member)?.OnEntryApplied();
         if (_refused.Contains(request))
             World.Fail($"request {request} was refused, and member {member} has applied it");
     }
@@ -184,7 +172,7 @@ internal sealed class OverloadPhase
         var began = World.Now;
         var open = _calls.Keys.ToList();
         _run.Must(() => !open.Exists(_calls.ContainsKey), "the writes of a flood never end");
-        if (World.Now - began > _timeout + QuietLatencyMax)
+        if (World.Now - began > 2 * _timeout)
             World.Fail($"the writes of a flood lasted for another {World.Now - began}");
     }
 
@@ -224,7 +212,7 @@ internal sealed class OverloadPhase
         if (_stage == Stage.Measured)
             _doneWhileMeasured++;
         var took = World.Now - write.Began;
-        if (write.Client == QuietClient && took > QuietLatencyMax)
+        if (write.Client == QuietClient && took > _timeout)
             World.Fail(
                 $"a write of the {QuietClient} took {took} in the stage {write.Stage}, with syncs of {SlowSync}"
             );

@@ -14,17 +14,16 @@ internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMa
     private const long EntryCost = 200_000;
 
     private readonly WriteQueue _queue = new(
-        new WriteWindow(32 << 20, run.Options.RequestTimeout),
+        new WriteWindow(WriteWindow.FloorBytesDefault, bytesMax: 32 << 20) { Voters = run.Active.Count },
         waitingMax * QueuedCall.OverheadBytes
     );
-    private long _appliedBytes;
 
-    private LogProgress Progress => new(member.Process!.Now, _appliedBytes);
+    private LogProgress Progress => new(member.Process!.Now);
 
     public void Propose(string client, Proposal proposal, TimeSpan timeout)
     {
         var progress = Progress;
-        if (_queue.TryAdmit(proposal.Id, EntryCost, requestBytes: 0, progress))
+        if (_queue.TryAdmit(proposal.Id, EntryCost, progress))
         {
             Send(proposal);
             return;
@@ -53,14 +52,12 @@ internal sealed class QueuedWrites(NodeRun run, NodeMember member, int waitingMa
                 run.World.Fail($"the inbox of member {member.Id} is full");
         });
 
-    public void OnEntryApplied() => _appliedBytes += EntryCost;
-
     public void OnReply(RequestId request, in Reply reply)
     {
         if (!_queue.IsAdmitted(request))
             return;
         if (reply.Error is null)
-            _queue.OnApplied(request, Progress, run.Active.Count);
+            _queue.OnApplied(request, Progress.Now);
         else
             _queue.OnRefused(request);
         run.World.After(TimeSpan.Zero, Release);

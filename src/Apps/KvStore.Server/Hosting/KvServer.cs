@@ -79,15 +79,17 @@ internal sealed class KvServer : IAsyncDisposable
         ];
 
     /// <summary>
-    /// Stops the member in this order: transfer the leadership, end streams and long calls, close the listeners, stop
-    /// the node's threads, close the files.
+    /// Stops the member in this order: accept no more calls, finish the open calls, transfer the leadership, end
+    /// streams, close the connections, stop the node's threads, close the files.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
         var started = Stopwatch.GetTimestamp();
+        _parts.Calls.EndProlonged();
+        if (_clientListeners is not null)
+            await _clientListeners.DrainAsync();
         if (_node is { IsHalted: false } node && _services is not null)
             await TransferLeadershipAsync(node);
-        _parts.Calls.EndProlonged();
         await _stopping.CancelAsync();
         await _clientStartup;
         await _parts.Probes.DisposeAsync();
@@ -219,8 +221,7 @@ internal sealed class KvServer : IAsyncDisposable
     private async Task ConvertEtcdDirectoryAsync(Takeover takeover, CancellationToken stop)
     {
         await _parts.Probes.StartAsync("converting the data directory of etcd");
-        // No log is written yet, so the store may take the whole disk.
-        var stores = new RocksOrderedStoreProvider(_parts.Store with { DiskPieceBytes = null });
+        var stores = new RocksOrderedStoreProvider(_parts.Store);
         await _parts.Probes.DuringAsync(takeover.ConvertAsync(stores, stop));
         _ = takeover.ReleaseRemovedFilesAsync(_stopping.Token);
     }

@@ -67,6 +67,7 @@ internal sealed class ServerParts
             RequestBytesMax = options.RequestBytesMax,
             TxnOpsMax = options.TxnOperationsMax,
             QuotaBytes = options.QuotaBytes,
+            WindowFloorBytes = options.WriteWindowFloorBytes,
             Top = options.Top,
             Placement = options is { LeaderPriority: LeaderPriority.Default, Zone: "" }
                 ? null

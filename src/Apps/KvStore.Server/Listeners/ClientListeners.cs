@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvStore.Api;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
@@ -19,12 +20,16 @@ internal sealed class ClientListeners : IAsyncDisposable
     public const string HttpUrls = "listen-client-http-urls";
     public const string MetricsUrls = "listen-metrics-urls";
 
-    private static readonly TimeSpan _snapshotPoll = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _stopPoll = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>This leaves three of a stop's nine seconds for the leadership's transfer and the files.</summary>
+    private static readonly TimeSpan _drainMax = TimeSpan.FromSeconds(6);
 
     private static readonly GrpcStatus _noLeader = new(StatusCode.Unavailable, EtcdErrors.NoLeader.Text);
 
     private readonly ServerOptions _options;
     private readonly ILogger _logger;
+    private readonly KvNode _node;
     private readonly ListenSockets _sockets;
     private readonly DescriptorBudget _descriptors;
     private readonly ClientMemory _memory;
@@ -33,6 +38,8 @@ internal sealed class ClientListeners : IAsyncDisposable
     private readonly AccessControl _access;
     private readonly List<WebApplication> _open = [];
     private readonly TaskCompletionSource _clientPortsOpen = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly CancellationTokenSource _abort = new();
+    private Task? _stopped;
 
     public ClientListeners(ServerParts parts, RunningMember member, AuditTrail? audit, CancellationToken stopping)
     {
@@ -43,6 +50,7 @@ internal sealed class ClientListeners : IAsyncDisposable
         var metrics = parts.Metrics;
         _options = options;
         _logger = logger;
+        _node = node;
         _sockets = parts.Sockets;
         _descriptors = parts.Descriptors;
         _memory = memory.Clients;
@@ -52,7 +60,7 @@ internal sealed class ClientListeners : IAsyncDisposable
         {
             ReceiveBytesMax = options.RequestBytesMax + NodeSetup.ReceiveSlackBytes,
             Answers = memory.Answers,
-            Requests = memory.Requests,
+            Requests = memory.OpenRequestBudget(services),
             OnConnectionFull = () => services.Refusals.Count(Overload.Connections),
             Stopping = stopping,
             Admit = call =>
@@ -123,24 +131,47 @@ internal sealed class ClientListeners : IAsyncDisposable
         _clientPortsOpen.SetResult();
     }
 
-    public async ValueTask DisposeAsync()
+    /// <summary>
+    /// Tells the clients to make their next calls elsewhere, and waits for their open calls. A member without a leader
+    /// does not wait, because it cannot finish them.
+    /// </summary>
+    public async Task DrainAsync()
     {
-        using var timeout = new CancellationTokenSource();
-        var stopped = Task.WhenAll(_open.Select(listener => listener.StopAsync(timeout.Token)));
-        // The listeners accept no new connections from here on.
-        await Task.WhenAny(stopped, UntilSnapshotsAreSentAsync());
-        timeout.CancelAfter(Listeners.StopTime);
-        await stopped;
-        foreach (var listener in _open)
-            await listener.DisposeAsync();
+        if (!_clientPortsOpen.Task.IsCompleted)
+            return;
+        var began = Stopwatch.GetTimestamp();
+        var methods = _middleware.Table.Counters.Where(static counters => EndsByItself(counters.Method)).ToList();
+        bool MayFinish() =>
+            _node is { IsHalted: false, Status.HasLeader: true } && Stopwatch.GetElapsedTime(began) < _drainMax;
+        await StopAndWaitAsync(() => MayFinish() && methods.Exists(static method => method.HasOpenCalls));
     }
 
-    private async Task UntilSnapshotsAreSentAsync()
+    public async ValueTask DisposeAsync()
     {
-        using var poll = new PeriodicTimer(_snapshotPoll);
-        while (_middleware.HasFiniteStreams)
+        await StopAndWaitAsync(() => _middleware.HasFiniteStreams);
+        _abort.CancelAfter(Listeners.StopTime);
+        await _stopped!;
+        foreach (var listener in _open)
+            await listener.DisposeAsync();
+        _abort.Dispose();
+    }
+
+    /// <summary>Closes the ports, and waits while a connection is open and there is a reason to wait.</summary>
+    private async Task StopAndWaitAsync(Func<bool> mustWait)
+    {
+        _stopped ??= Task.WhenAll(_open.Select(listener => listener.StopAsync(_abort.Token)));
+        using var poll = new PeriodicTimer(_stopPoll);
+        while (!_stopped.IsCompleted && mustWait())
             await poll.WaitForNextTickAsync();
     }
+
+    private static bool EndsByItself(RpcMethod method) =>
+        method.Path switch
+        {
+            "/v3lockpb.Lock/Lock" or "/v3electionpb.Election/Campaign" => false,
+            "/etcdserverpb.KV/RangeStream" => true,
+            _ => method.Shape == RpcShape.Unary,
+        };
 
     /// <summary>
     /// Starts a listener. Even the metrics listener uses the client TLS rules and revocation list

@@ -15,6 +15,7 @@ internal sealed class MemberMemory
     private readonly HeapGuard? _guard;
     private readonly OwnMemoryGuard _own;
     private readonly ILogger _logger;
+    private RequestBudget? _requests;
     private Instant _spareCallsDue;
 
     public MemberMemory(MemoryBudget budget, LoadRefusals refusals, ILogger logger)
@@ -23,7 +24,6 @@ internal sealed class MemberMemory
         _logger = logger;
         Cache = new BlockCache(budget.BlockCacheBytes);
         Answers = budget.Answers(refusals);
-        Requests = budget.Requests(refusals);
         Clients = new ClientMemory(budget.ClientBytes(keyBytes: 0), TimeProvider.System, closed =>
             logger.Warn(
                 "not enough memory for all clients; closed a connection: raise the memory limit",
@@ -32,7 +32,7 @@ internal sealed class MemberMemory
             )
         )
         {
-            LargeBytes = () => Answers.HeldBytes + Requests.HeldBytes,
+            LargeBytes = () => Answers.HeldBytes + (_requests?.HeldBytes ?? 0),
             OnGrown = () => _guard?.BeforeAllocation(0),
         };
         budget.Limit(Entries, peerBytes: []);
@@ -62,8 +62,6 @@ internal sealed class MemberMemory
 
     public SharedBudget Answers { get; }
 
-    public RequestBudget Requests { get; }
-
     public EntryLimits Entries { get; } = new();
 
     /// <summary>
@@ -78,6 +76,13 @@ internal sealed class MemberMemory
             return;
         AppContext.SetData("GCHeapHardLimit", (ulong)budget.HeapBytesMax);
         GC.RefreshMemoryLimit();
+    }
+
+    /// <summary>Call this once, before the first client connects.</summary>
+    public RequestBudget OpenRequestBudget(EtcdServices services)
+    {
+        _requests = _budget.Requests(services.RequestTurnstile, services.Refusals);
+        return _requests;
     }
 
     public void OnTick(Instant now, EtcdServices services, PeerNetwork peers, NodeStatus status)

@@ -24,12 +24,6 @@ internal static class MemoryShares
     /// </summary>
     private const long FirstTableBytes = 4 * Mebi;
 
-    /// <summary>
-    /// A piece of a table delays a sync of the log by 1.5 ms on a volume with 125 MB/s. Smaller pieces would starve the
-    /// merges on a disk that takes 10 ms for each (ADR 0079).
-    /// </summary>
-    private const int DiskPieceBytes = 192 << 10;
-
     /// <summary>An estimate for a watcher in the gRPC proxy, with its own stream to a member.</summary>
     private const int ProxyWatcherBytes = 32 << 10;
 
@@ -42,7 +36,6 @@ internal static class MemoryShares
             WriteBuffersMax = budget.WriteBuffers,
             FlushesMax = budget.WriteBuffers - 1,
             MergesMax = budget.MergeThreads(Environment.ProcessorCount),
-            DiskPieceBytes = DiskPieceBytes,
             FirstTableBytes = FirstTableBytes,
             // Limit RocksDB's level-0 tables, which await a merge: a merge and some scans may hold a 1.5 MiB value in
             // memory for each such table.
@@ -57,7 +50,7 @@ internal static class MemoryShares
 
     /// <summary>
     /// RocksDB's threads that merge. Together with a flush, they leave half of the cores to the calls. Each
-    /// merge holds blocks in memory, and a piece in the disk's queue.
+    /// merge holds blocks in memory.
     /// </summary>
     public static int MergeThreads(this MemoryBudget budget, int cores) =>
         Math.Clamp(Part(cores / 2, budget.Bytes / (512 * Mebi)) - 1, 1, 3);
@@ -211,11 +204,18 @@ internal static class MemoryShares
     public static SharedBudget ProxyAnswers(this MemoryBudget budget, LoadRefusals refusals) =>
         AnswersOf(budget.Bytes / 5, refusals);
 
-    public static RequestBudget Requests(this MemoryBudget budget, LoadRefusals refusals) =>
+    public static long RequestBytesMax(this MemoryBudget budget) => budget.HeapBytes / 10;
+
+    public static RequestBudget Requests(
+        this MemoryBudget budget,
+        IRequestTurnstile turnstile,
+        LoadRefusals refusals
+    ) =>
         new(
             budget.WorkBytes / 4,
-            budget.HeapBytes / 10,
+            budget.RequestBytesMax(),
             budget.Limit(new GrpcKestrelOptions()),
+            turnstile,
             TimeProvider.System,
             onRefused: () => refusals.Count(Overload.Requests),
             onEnded: () => refusals.Count(Overload.SlowClient)

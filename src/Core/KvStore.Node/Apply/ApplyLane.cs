@@ -214,7 +214,6 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         );
         _last = new AppliedState(entry.Index, entry.Term);
         _pendingEntries++;
-        _store.CountEntry(command.Length);
         _bytesSinceTick += entry.CostBytes;
         if (!reply.Request.IsNone)
             _answers.Add(reply);

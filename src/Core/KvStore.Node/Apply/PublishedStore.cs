@@ -30,8 +30,6 @@ internal sealed class PublishedStore(OpenStore store)
 
     private ApplyCounts _countsOfReplacedStores;
 
-    private long _costBytes;
-
     public AppliedStatus Applied => _applied;
 
     public AuthTable Auth => _auth;
@@ -47,9 +45,6 @@ internal sealed class PublishedStore(OpenStore store)
     }
 
     public bool IsCurrent(LimitTable table) => ReferenceEquals(_announcedLimits, table);
-
-    /// <summary>Apply lane: counts an entry for <see cref="AppliedStatus.CostBytes"/>.</summary>
-    public void CountEntry(int commandBytes) => _costBytes += WriteCost.OfEntry(commandBytes);
 
     /// <summary>Apply lane, once a tick: publishes the rate of writes that the store asks for.</summary>
     public void PublishRate()
@@ -91,7 +86,6 @@ internal sealed class PublishedStore(OpenStore store)
         _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes, applier.Leases.Count)
         {
             Counts = _countsOfReplacedStores.Plus(applier.Counts),
-            CostBytes = _costBytes,
             BytesPerSecondMax = _applied.BytesPerSecondMax,
             Index = writer.Memory,
             LeaseBytes = applier.Leases.MemoryBytes,

@@ -11,60 +11,74 @@ namespace KvStore.Node;
 /// many these have queued. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// With equal shares alone, a flow with many calls could time out under a load that etcd carries in the order of
-/// arrival. So a call is overdue when that order would have served it, and half of its time is gone. Overdue calls come
-/// first, but leave a quarter of the cost to the fair order. In a hopeless flood, no call becomes overdue.
+/// With finish times alone, a costly call or a flow with many calls could time out under a load that etcd carries in
+/// the order of arrival. So a call is due when that order would have started it. The call of an idle flow is due
+/// sooner: after the cost of one call of each busy flow. Due calls come first, but leave a quarter of the cost to the
+/// calls that pass them. In a hopeless flood, the flooder's calls are late before they are due.
 /// </remarks>
 /// <param name="memoryBytesMax">Above this memory of all waiting calls, <see cref="TryEvict"/> removes some.</param>
 public sealed class FairQueue<T>(long memoryBytesMax)
     where T : QueuedCall
 {
-    private const int OverduePerFairCost = 3;
+    private const int DuePerPassingCost = 3;
 
     private readonly Dictionary<Flow, Backlog> _backlogs = [];
-    private readonly Dictionary<ClientName, int> _flowCounts = [];
+    private readonly Dictionary<ClientName, Client> _clients = [];
     private readonly Dictionary<T, Place> _places = [];
-    private readonly SortedSet<Backlog> _byFinish = OrderedBy(static backlog => backlog.Finish);
-    private readonly SortedSet<Backlog> _byHalfTime = OrderedBy(static backlog => backlog.HalfTime.Ticks);
-    private readonly SortedSet<Backlog> _byMemory = OrderedBy(static backlog => backlog.MemoryBytes);
+    private readonly LinkedList<Instant> _arrivals = [];
+    private readonly SortedSet<Backlog> _byFinish = OrderedBy<Backlog>(static flow => (flow.Finish, flow.Number));
+    private readonly SortedSet<Backlog> _byDue = OrderedBy<Backlog>(static flow => (flow.Due, flow.Number));
+    private readonly SortedSet<Client> _byMemory = OrderedBy<Client>(static client =>
+        (client.MemoryBytes, client.Number)
+    );
     private long _virtualTime;
     private long _backlogsOpened;
     private long _memoryBytes;
     private long _waitingCost;
     private long _servedCost;
 
-    // Overdue calls may come first while this is positive.
-    private long _overdueCredit;
+    // The sum of the costs of each flow's first call.
+    private long _roundCost;
+
+    // Due calls may come first while this is positive.
+    private long _dueCredit;
 
     public int Count => _places.Count;
+
+    public TimeSpan LongestWaitAt(Instant now) => now - (_arrivals.First?.Value ?? now);
+
+    public bool HasCallsOf(Flow flow) => _backlogs.ContainsKey(flow);
 
     public void Add(Flow flow, T call)
     {
         Check.That(call.Cost > 0, "every call advances the virtual time");
         if (!_backlogs.TryGetValue(flow, out var backlog))
             backlog = Open(flow);
+        var due = _servedCost + (backlog.Calls.Count == 0 ? _roundCost : _waitingCost);
+        _places.Add(call, new Place(backlog, backlog.Calls.AddLast(call), _arrivals.AddLast(call.Since), due));
         _waitingCost += call.Cost;
-        _places.Add(call, new Place(backlog, backlog.Calls.AddLast(call), _servedCost + _waitingCost));
         CountMemory(backlog, call.MemoryBytes);
         if (backlog.Calls.Count == 1)
             Schedule(backlog);
     }
 
-    /// <summary>While the calls have too much memory, removes the newest call of the flow that has most.</summary>
+    /// <summary>
+    /// While the calls have too much memory, removes a call of the client that has most: the newest of its largest flow.
+    /// </summary>
     public bool TryEvict([NotNullWhen(true)] out T? call)
     {
-        call = _memoryBytes > memoryBytesMax ? _byMemory.Max!.Calls.Last!.Value : null;
+        call = _memoryBytes > memoryBytesMax ? _byMemory.Max!.Flows.Max!.Calls.Last!.Value : null;
         return call is not null && Remove(call);
     }
 
     /// <summary>Removes the call whose turn it is. A late call must be refused, and costs its flow nothing.</summary>
     public T Take(Instant now, out bool isLate)
     {
-        var backlog = Next(now);
+        var backlog = Next();
         var call = backlog.Calls.First!.Value;
         isLate = now > call.LatestTurn;
         if (!isLate)
-            Charge(backlog, call.Cost, IsOverdue(backlog, now));
+            Charge(backlog, call.Cost);
         Remove(call);
         return call;
     }
@@ -77,6 +91,7 @@ public sealed class FairQueue<T>(long memoryBytesMax)
         var backlog = place.Backlog;
         var wasFirst = place.Node.Previous is null;
         backlog.Calls.Remove(place.Node);
+        _arrivals.Remove(place.Arrival);
         _waitingCost -= call.Cost;
         CountMemory(backlog, -call.MemoryBytes);
         if (backlog.Calls.Count == 0)
@@ -94,23 +109,20 @@ public sealed class FairQueue<T>(long memoryBytesMax)
             select new WaitingClient(client.Key, client.Sum(static calls => calls.Count), now - oldest),
         ];
 
-    private Backlog Next(Instant now)
+    private Backlog Next()
     {
         Check.That(Count > 0, "a call waits");
-        var mostUrgent = _byHalfTime.Min!;
-        return _overdueCredit > 0 && IsOverdue(mostUrgent, now) ? mostUrgent : _byFinish.Min!;
+        var mostUrgent = _byDue.Min!;
+        return _dueCredit > 0 && _servedCost >= mostUrgent.Due ? mostUrgent : _byFinish.Min!;
     }
 
-    private bool IsOverdue(Backlog backlog, Instant now) =>
-        now >= backlog.HalfTime && _servedCost >= _places[backlog.Calls.First!.Value].ServedInOrder;
-
-    private void Charge(Backlog backlog, long cost, bool isOverdue)
+    private void Charge(Backlog backlog, long cost)
     {
+        if (backlog != _byDue.Min)
+            _dueCredit = Math.Min(_dueCredit, 0) + (DuePerPassingCost * cost);
+        else if (_dueCredit > 0)
+            _dueCredit -= cost;
         _servedCost += cost;
-        if (!isOverdue)
-            _overdueCredit = Math.Min(_overdueCredit, 0) + (OverduePerFairCost * cost);
-        else if (_overdueCredit > 0)
-            _overdueCredit -= cost;
         if (backlog == _byFinish.Min)
             _virtualTime = Math.Max(_virtualTime, backlog.Finish);
         backlog.Start = _virtualTime;
@@ -118,9 +130,15 @@ public sealed class FairQueue<T>(long memoryBytesMax)
 
     private Backlog Open(Flow flow)
     {
-        var backlog = new Backlog(flow, ++_backlogsOpened) { Start = _virtualTime };
+        var number = ++_backlogsOpened;
+        if (!_clients.TryGetValue(flow.Client, out var client))
+        {
+            client = new Client(number);
+            _clients.Add(flow.Client, client);
+        }
+
+        var backlog = new Backlog(flow, client, number) { Start = _virtualTime };
         _backlogs.Add(flow, backlog);
-        _flowCounts[flow.Client] = _flowCounts.GetValueOrDefault(flow.Client) + 1;
         return backlog;
     }
 
@@ -128,18 +146,24 @@ public sealed class FairQueue<T>(long memoryBytesMax)
     {
         var first = backlog.Calls.First!.Value;
         _byFinish.Remove(backlog);
-        backlog.Finish = backlog.Start + (first.Cost * _flowCounts[backlog.Flow.Client]);
+        backlog.Finish = backlog.Start + (first.Cost * backlog.Client.Flows.Count);
         _byFinish.Add(backlog);
-        _byHalfTime.Remove(backlog);
-        backlog.HalfTime = first.HalfTime;
-        _byHalfTime.Add(backlog);
+        _byDue.Remove(backlog);
+        backlog.Due = _places[first].Due;
+        _byDue.Add(backlog);
+        _roundCost += first.Cost - backlog.FirstCost;
+        backlog.FirstCost = first.Cost;
     }
 
     private void CountMemory(Backlog backlog, long bytes)
     {
-        _byMemory.Remove(backlog);
+        var client = backlog.Client;
+        client.Flows.Remove(backlog);
         backlog.MemoryBytes += bytes;
-        _byMemory.Add(backlog);
+        client.Flows.Add(backlog);
+        _byMemory.Remove(client);
+        client.MemoryBytes += bytes;
+        _byMemory.Add(client);
         _memoryBytes += bytes;
     }
 
@@ -147,27 +171,50 @@ public sealed class FairQueue<T>(long memoryBytesMax)
     {
         Check.That(backlog.MemoryBytes == 0, "a flow without calls has no memory");
         _byFinish.Remove(backlog);
-        _byHalfTime.Remove(backlog);
-        _byMemory.Remove(backlog);
+        _byDue.Remove(backlog);
         _backlogs.Remove(backlog.Flow);
-        if (--_flowCounts[backlog.Flow.Client] == 0)
-            _flowCounts.Remove(backlog.Flow.Client);
-        if (_backlogs.Count == 0)
-            _virtualTime = 0;
+        _roundCost -= backlog.FirstCost;
+        backlog.Client.Flows.Remove(backlog);
+        if (backlog.Client.Flows.Count == 0)
+        {
+            _byMemory.Remove(backlog.Client);
+            _clients.Remove(backlog.Flow.Client);
+        }
+
+        if (_backlogs.Count > 0)
+            return;
+        _virtualTime = 0;
+        _dueCredit = 0;
     }
 
-    private static SortedSet<Backlog> OrderedBy(Func<Backlog, long> key) =>
-        new(Comparer<Backlog>.Create((left, right) => (key(left), left.Number).CompareTo((key(right), right.Number))));
+    /// <summary>The number breaks ties: the older item comes first. Remove an item before changing its key.</summary>
+    private static SortedSet<TItem> OrderedBy<TItem>(Func<TItem, (long Key, long Number)> rank) =>
+        new(Comparer<TItem>.Create((left, right) => rank(left).CompareTo(rank(right))));
 
-    /// <summary>In the order of arrival, the call is done when the served cost reaches `ServedInOrder`.</summary>
-    private readonly record struct Place(Backlog Backlog, LinkedListNode<T> Node, long ServedInOrder);
+    /// <summary>The call is due when the served cost reaches `Due`.</summary>
+    private readonly record struct Place(
+        Backlog Backlog,
+        LinkedListNode<T> Node,
+        LinkedListNode<Instant> Arrival,
+        long Due
+    );
 
-    /// <summary>The waiting calls of one flow. Remove a backlog from a sorted set before changing its key.</summary>
-    private sealed class Backlog(Flow flow, long number)
+    private sealed class Client(long number)
+    {
+        public long Number => number;
+
+        public SortedSet<Backlog> Flows { get; } = OrderedBy<Backlog>(static flow => (flow.MemoryBytes, flow.Number));
+
+        public long MemoryBytes { get; set; }
+    }
+
+    /// <summary>The waiting calls of one flow.</summary>
+    private sealed class Backlog(Flow flow, Client client, long number)
     {
         public Flow Flow => flow;
 
-        /// <summary>Breaks ties in the sorted sets: the older backlog comes first.</summary>
+        public Client Client => client;
+
         public long Number => number;
 
         public LinkedList<T> Calls { get; } = [];
@@ -177,7 +224,9 @@ public sealed class FairQueue<T>(long memoryBytesMax)
 
         public long Finish { get; set; }
 
-        public Instant HalfTime { get; set; }
+        public long Due { get; set; }
+
+        public long FirstCost { get; set; }
 
         public long MemoryBytes { get; set; }
     }

@@ -21,7 +21,5 @@ public abstract class QueuedCall
 
     public required int RequestBytes { get; init; }
 
-    internal Instant HalfTime => LatestTurn is { } latest ? Since + ((latest - Since) / 2) : new Instant(long.MaxValue);
-
     internal long MemoryBytes => OverheadBytes + RequestBytes;
 }

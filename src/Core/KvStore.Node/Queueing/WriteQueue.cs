@@ -14,46 +14,59 @@ namespace KvStore.Node;
 public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
 {
     /// <summary>
-    /// Writes that a link or a former leader has lost get no reply. So a full window that has been silent this long,
-    /// or for its target latency, admits one more write, whose reply frees the room of the lost writes.
+    /// Writes that a link or a former leader has lost get no reply. So a full window that has been silent this long
+    /// admits one more write, whose reply frees the room of the lost writes. The silence must also last for half of the
+    /// longest wait, or large probes alone would swamp a narrow link.
     /// </summary>
     public static TimeSpan ProbeIntervalMin { get; } = TimeSpan.FromMilliseconds(500);
 
     private readonly FairQueue<QueuedWrite> _queue = new(memoryBytesMax);
     private readonly Dictionary<RequestId, (QueuedWrite Write, Flow Flow)> _waiting = [];
-    private readonly Dictionary<(Flow Flow, uint KeyHash), int> _waitingKeys = [];
+    private readonly Dictionary<(Flow Flow, uint KeyHash), WaitingKey> _waitingKeys = [];
     private readonly LinkedList<Admitted> _inOrder = [];
     private readonly Dictionary<RequestId, LinkedListNode<Admitted>> _admitted = [];
     private readonly WritePace _pace = new();
+
+    // These writes have room in the window's reserve, and are handed out next.
+    private readonly Queue<QueuedWrite> _passing = new();
     private long _admittedBytes;
+    private long _reserveBytes;
     private Instant _silentSince;
     private Instant? _lastAppliedAt;
 
-    // When the oldest admitted write became the oldest.
-    private Instant _oldestSince;
-
     public WriteWindow Window => window;
 
+    public long WindowBytesAt(Instant now) => window.BytesAt(now, _queue.LongestWaitAt(now));
+
     /// <summary>Admits a write without a wait. False if the caller must <see cref="Add"/> it.</summary>
-    public bool TryAdmit(RequestId id, long cost, int requestBytes, LogProgress log)
+    public bool TryAdmit(RequestId id, long cost, LogProgress log)
     {
-        if (_queue.Count > 0 || !HasRoom(log.Now))
+        if (_queue.Count > 0 || _passing.Count > 0 || !HasRoom(log.Now))
             return false;
-        Admit(id, cost, requestBytes, log, hasWaited: false);
+        Admit(new Admitted(id, cost, IsInReserve: false), log);
         return true;
     }
 
     /// <summary>
-    /// Queues a write. A removal passes the other writes of its connection, unless one with its key waits: a lock's
-    /// key that was written after its removal would block the lock.
+    /// Queues a write. A removal passes the other writes of its connection in a second flow. But the waiting writes of
+    /// one key share a flow, which keeps their order: a lock's key that was written after its removal would block the
+    /// lock.
     /// </summary>
     public void Add(Flow flow, QueuedWrite write)
     {
+        var isIdle = !_queue.HasCallsOf(flow) && !_queue.HasCallsOf(flow with { IsForRemovals = true });
+        if (isIdle && _pace.DelayAt(write.Since) is null && window.FitsReserve(write.Cost, _reserveBytes))
+        {
+            _reserveBytes += write.Cost;
+            _passing.Enqueue(write);
+            return;
+        }
+
         var key = (flow, write.KeyHash);
-        var sameKey = _waitingKeys.GetValueOrDefault(key);
-        _queue.Add(flow with { IsForRemovals = write.IsRemoval && sameKey == 0 }, write);
+        var sameKey = _waitingKeys.GetValueOrDefault(key, new WaitingKey(Writes: 0, write.IsRemoval));
+        _queue.Add(flow with { IsForRemovals = sameKey.IsWithRemovals }, write);
         _waiting.Add(write.Proposal.Id, (write, flow));
-        _waitingKeys[key] = sameKey + 1;
+        _waitingKeys[key] = sameKey with { Writes = sameKey.Writes + 1 };
     }
 
     /// <inheritdoc cref="FairQueue{T}.TryEvict"/>
@@ -66,7 +79,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     }
 
     /// <summary>True if it is the turn of a waiting write. Time alone can make this true.</summary>
-    public bool HasNext(Instant now) => _queue.Count > 0 && HasRoom(now);
+    public bool HasNext(Instant now) => _passing.Count > 0 || (_queue.Count > 0 && HasRoom(now));
 
     /// <summary>How long the <see cref="WritePace"/> still holds back the waiting writes, or null.</summary>
     public TimeSpan? PaceDelayAt(Instant now) => _queue.Count > 0 ? _pace.DelayAt(now) : null;
@@ -75,11 +88,18 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     public QueuedWrite TakeNext(LogProgress log, out bool isLate)
     {
         Check.That(HasNext(log.Now), "a write waits, and the window has room");
+        if (_passing.TryDequeue(out var small))
+        {
+            isLate = false;
+            Admit(new Admitted(small.Proposal.Id, small.Cost, IsInReserve: true), log);
+            return small;
+        }
+
         var write = _queue.Take(log.Now, out isLate);
         Withdraw(write.Proposal.Id);
         isLate &= HasMovedSince(write.Since);
         if (!isLate)
-            Admit(write.Proposal.Id, write.Cost, write.RequestBytes, log, hasWaited: true);
+            Admit(new Admitted(write.Proposal.Id, write.Cost, IsInReserve: false), log);
         return write;
     }
 
@@ -90,8 +110,9 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
             return;
         _queue.Remove(waiting.Write);
         var key = (waiting.Flow, waiting.Write.KeyHash);
-        if (--_waitingKeys[key] == 0)
-            _waitingKeys.Remove(key);
+        _waitingKeys.Remove(key, out var sameKey);
+        if (sameKey.Writes > 1)
+            _waitingKeys.Add(key, sameKey with { Writes = sameKey.Writes - 1 });
     }
 
     /// <summary>
@@ -104,39 +125,14 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
 
     public void OnRefused(RequestId id) => Free(_admitted[id]);
 
-    public void OnApplied(RequestId id, LogProgress log, int members)
+    public void OnApplied(RequestId id, Instant now)
     {
-        var node = _admitted[id];
-        var write = node.Value;
-        var unfinishedBytes = _admittedBytes;
-        while (node.List is not null)
+        var write = _admitted[id];
+        window.OnApplied(write.Value.Cost, now);
+        while (write.List is not null)
             Free(_inOrder.First!);
-        var took = log.Now - write.At.Now;
-        // The oldest write may be one that a former leader has lost.
-        var silence = TimeSpans.Min(log.Now - _oldestSince, took);
-        _lastAppliedAt = log.Now;
-        _silentSince = log.Now;
-        _oldestSince = log.Now;
-        // The applied bytes lack the cost of the keys in ranges, which the member knows only for its own writes.
-        var clusterBytes = Math.Max(log.AppliedBytes - write.At.AppliedBytes, write.OwnBytes);
-        // Later writes may have shared this write's batch, and made it slower.
-        var ownBatchBytes = Math.Min(Math.Max(write.OwnBytes, unfinishedBytes), clusterBytes);
-        // After a stall, replies come all at once, which would look like a rate above that of the admissions.
-        var ownTime = TimeSpan.FromTicks(Math.Max((log.Now - write.OwnSince).Ticks, write.OldestAge.Ticks));
-        var sample = new WriteSample(
-            write.Cost,
-            took,
-            silence,
-            write.OwnBytes,
-            ownTime,
-            ownBatchBytes,
-            clusterBytes,
-            members
-        )
-        {
-            HasWaited = write.HasWaited,
-        };
-        window.Update(sample, log.Now);
+        _lastAppliedAt = now;
+        _silentSince = now;
     }
 
     public List<WaitingClient> Clients(Instant now) => _queue.Clients(now);
@@ -145,21 +141,17 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     {
         if (_pace.DelayAt(now) is not null)
             return false;
+        if (_admittedBytes <= WindowBytesAt(now))
+            return true;
         var silence = now - _silentSince;
-        return _admittedBytes < window.BytesAt(now) || (silence >= ProbeIntervalMin && silence >= window.Target);
+        return silence >= ProbeIntervalMin && silence >= _queue.LongestWaitAt(now) / 2;
     }
 
-    private void Admit(RequestId id, long cost, int requestBytes, LogProgress log, bool hasWaited)
+    private void Admit(Admitted write, LogProgress log)
     {
-        if (_admitted.Count == 0)
-            _oldestSince = log.Now;
-        var oldestAge = log.Now - (_inOrder.First?.Value.At ?? log).Now;
-        _admittedBytes += cost;
-        var write = new Admitted(id, cost, log, _admittedBytes, _oldestSince, oldestAge, hasWaited);
-        _admitted.Add(id, _inOrder.AddLast(write));
-        // The keys in a write's ranges are not paced. Reading them stores nothing, and deleting them stores less than
-        // their puts did.
-        _pace.OnAdmitted(WriteCost.OfEntry(requestBytes), log);
+        _admittedBytes += write.Cost;
+        _admitted.Add(write.Id, _inOrder.AddLast(write));
+        _pace.OnAdmitted(write.Cost, log);
         _silentSince = log.Now;
     }
 
@@ -168,25 +160,18 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         _inOrder.Remove(write);
         _admitted.Remove(write.Value.Id);
         _admittedBytes -= write.Value.Cost;
+        _reserveBytes -= write.Value.IsInReserve ? write.Value.Cost : 0;
         Check.That(_admitted.Count > 0 || _admittedBytes == 0, "a window without writes is empty");
     }
 
-    /// <summary>An unfinished write, with the state of the window at its admission.</summary>
-    private readonly record struct Admitted(
-        RequestId Id,
-        long Cost,
-        LogProgress At,
-        long OwnBytes,
-        Instant OwnSince,
-        TimeSpan OldestAge,
-        bool HasWaited
-    );
+    private readonly record struct Admitted(RequestId Id, long Cost, bool IsInReserve);
+
+    /// <summary>How many writes of a connection wait with one key, and in which of its two flows.</summary>
+    private readonly record struct WaitingKey(int Writes, bool IsWithRemovals);
 }
 
-/// <summary>
-/// A moment, with the member's <see cref="AppliedStatus.CostBytes"/> and <see cref="AppliedStatus.BytesPerSecondMax"/>.
-/// </summary>
-public readonly record struct LogProgress(Instant Now, long AppliedBytes, long? BytesPerSecondMax = null);
+/// <summary>A moment, with the member's <see cref="AppliedStatus.BytesPerSecondMax"/>.</summary>
+public readonly record struct LogProgress(Instant Now, long? BytesPerSecondMax = null);
 
 public sealed class QueuedWrite : QueuedCall
 {

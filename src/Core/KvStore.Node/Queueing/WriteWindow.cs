@@ -3,94 +3,59 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides how much of its clients' writes a member may have in the log, in the bytes of <see cref="WriteCost"/>. The
-/// log cannot be reordered, so it should hold only enough to keep disks and links busy (ADR 0076). Like a congestion
-/// window, the size is the measured rate times a target latency. The target is a multiple of the
-/// <see cref="CommitTime"/>, so that a slow disk or a far site widens the window, and a backlog does not.
-/// Not thread-safe.
+/// Decides how many bytes of its clients' writes a member may have in the log. The log cannot be reordered, so the
+/// excess of a flood must wait in front of it (ADR 0076). Not thread-safe.
 /// </summary>
-public sealed class WriteWindow(long bytesMax, TimeSpan requestTimeout)
+/// <remarks>
+/// <code>window = floor ÷ voters + rate × wait ÷ 6, and at most the largest size</code>
+/// The rate is that of this member's applied writes: each adds its cost, and the sum decays with a time constant of one
+/// second. The wait is that of the oldest queued write.
+/// A load that fits the floor never waits. If the window is too small for a slow disk or a far site, the wait grows and
+/// opens it; the wait settles below six commits. In a flood, the log holds the floor and about a sixth of the
+/// flooder's wait, which its timeout limits. The voters divide the floor, because their writes share one log.
+/// A full window may have no room for seconds. So a connection without a waiting write may put small writes into a
+/// reserve, an eighth of the member's floor. Such a write waits only in the log, and not also in front of it.
+/// </remarks>
+public sealed class WriteWindow(long floorBytes, long bytesMax)
 {
-    /// <summary>The smallest window: a batch of about a hundred small writes.</summary>
-    public const long BytesMin = 64 << 10;
-
-    /// <summary>Each member adds this to its window, so that the shares of flooded members converge.</summary>
-    private const long IncreaseBytes = BytesMin / 4;
-
-    /// <summary>A write waits for the sync in progress and for its own; the third commit lets the rate grow.</summary>
-    internal const int TargetCommits = 3;
-
-    /// <summary>The rate that is assumed until one is measured: twice that of a busy cluster.</summary>
-    internal const double FirstBytesPerSecond = 8 << 20;
-
-    /// <summary>A lower target costs throughput, because the batches get small (measured with 10 kB puts).</summary>
-    public static TimeSpan TargetMin { get; } = TimeSpan.FromMilliseconds(30);
-
-    // By default 4 s, which is within the 5 s that etcdctl and Kubernetes' leader elections allow.
-    private readonly TimeSpan _targetMax = requestTimeout * 4 / 7;
-
-    private readonly CommitTime _commitTime = new();
-    private double _bytesPerSecond = FirstBytesPerSecond;
-    private long _fairShareBytes;
-    private (Instant Time, long Bytes) _lastUpdate = (default, bytesMax);
-
-    /// <summary>How long an admitted write should take at most.</summary>
-    public TimeSpan Target =>
-        TimeSpan.FromTicks(Math.Clamp(TargetCommits * _commitTime.Value.Ticks, TargetMin.Ticks, _targetMax.Ticks));
+    /// <summary>A link of 2 MB a second carries this floor in a third of etcdctl's timeout.</summary>
+    public const long FloorBytesDefault = 3 << 20;
 
     /// <summary>
-    /// The size of the window. It opens gradually, so that after a passing stall, a quick write corrects the
-    /// commit time before the whole queue has entered the log.
+    /// With a larger divisor, the writes of a busy cluster time out on slow disks. With a smaller divisor, those of a
+    /// quiet client time out behind a flood on a narrow link.
     /// </summary>
-    public long BytesAt(Instant now)
+    private const int WaitDivisor = 6;
+
+    private const int FloorPerReserve = 8;
+
+    /// <summary>A write is small if it fits this often into the free reserve, so smaller writes still fit.</summary>
+    private const int SmallWritesMin = 16;
+
+    /// <summary>With this, small and large puts reach about the same cost a second on the same processors.</summary>
+    private const int EntryBytes = 512;
+
+    private double _bytesPerSecond;
+    private Instant _measuredAt;
+
+    public int Voters { get; set; } = 1;
+
+    private long Floor => Math.Min(floorBytes / Math.Max(Voters, 1), bytesMax);
+
+    /// <summary>The bytes that a command takes of the window.</summary>
+    public static long CostOf(int commandBytes) => EntryBytes + commandBytes;
+
+    public long BytesAt(Instant now, TimeSpan wait) =>
+        (long)Math.Min(Floor + (RateAt(now) * wait.TotalSeconds / WaitDivisor), bytesMax);
+
+    public bool FitsReserve(long cost, long usedBytes) =>
+        usedBytes + (SmallWritesMin * cost) <= Floor / FloorPerReserve;
+
+    public void OnApplied(long cost, Instant now)
     {
-        var wanted = IncreaseBytes + (_bytesPerSecond * Target.TotalSeconds);
-        var openingRate = Math.Max(_bytesPerSecond, FirstBytesPerSecond);
-        var opened = _lastUpdate.Bytes + (openingRate * (now - _lastUpdate.Time).TotalSeconds);
-        var floor = Math.Max(BytesMin, _fairShareBytes);
-        return (long)Math.Min(Math.Max(Math.Min(wanted, opened), floor), bytesMax);
+        _bytesPerSecond = RateAt(now) + cost;
+        _measuredAt = now;
     }
 
-    public void Update(in WriteSample write, Instant now)
-    {
-        Check.That(write.OwnBytes >= write.Cost && write.Cost > 0, "the member's work in the log includes the write");
-        _lastUpdate = (now, BytesAt(now));
-        // A member that joins a flood cannot measure a commit, so it takes a part of what all have in the log. The
-        // parts add up to less than the whole, so that the log can still shrink.
-        _fairShareBytes = write.ClusterBytes / (write.Members + 1);
-        if (write.Took <= TimeSpan.Zero)
-            return;
-        _commitTime.OnApplied(write, now);
-        if (_commitTime.TryGuess(write))
-            LimitRateAfterGuess(write);
-        var isLate = write.Took > Target;
-        UpdateRate(write, isLate);
-        // The largest window can be too small to make the writes of a flood late.
-        var isFlooded = isLate || (write.HasWaited && _lastUpdate.Bytes == bytesMax);
-        _commitTime.Correct(write, isLate, isFlooded, _lastUpdate.Bytes);
-    }
-
-    /// <summary>
-    /// A guess may stem from another member's backlog on a narrow link, which the assumed rate would swamp. All other
-    /// members may guess at once, so together they start with at most twice the log's rate.
-    /// </summary>
-    private void LimitRateAfterGuess(in WriteSample write)
-    {
-        var share = 2.0 / Math.Max(write.Members - 1, 2);
-        _bytesPerSecond = Math.Min(_bytesPerSecond, share * write.ClusterBytesPerSecond);
-    }
-
-    /// <summary>
-    /// Only a late write behind real work lowers the rate; any other shows just what was offered. A large write that
-    /// was alone in the log at most halves the rate, because it cannot tell a narrow link from a slow sync.
-    /// </summary>
-    private void UpdateRate(in WriteSample write, bool isLate)
-    {
-        var bytesPerSecond = write.OwnBytes / write.OwnTime.TotalSeconds;
-        if (write.ClusterBytes <= write.ShortBytes)
-            bytesPerSecond = Math.Max(bytesPerSecond, _bytesPerSecond / 2);
-        var wasBehindWork = write.OwnBytes >= BytesMin || !write.FollowsPause;
-        if (bytesPerSecond > _bytesPerSecond || (isLate && wasBehindWork))
-            _bytesPerSecond = bytesPerSecond;
-    }
+    private double RateAt(Instant now) => _bytesPerSecond * Math.Exp(-(now - _measuredAt).TotalSeconds);
 }

@@ -1,6 +1,7 @@
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Protocol;
+using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Api;
 
@@ -32,21 +33,8 @@ internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
     /// <summary>Null unless the call still needs its line in the audit trail.</summary>
     public AuditedCall? Audited { get; set; }
 
-    /// <summary>Null unless the call sends a large list. The end of the call disposes the permit.</summary>
-    public ListPermit? ListPermit { get; set; }
-
     /// <summary>The flow in which the call waits for its turn. Identify the caller first.</summary>
-    public Flow Flow
-    {
-        get
-        {
-            var connection = Origin.Connection;
-            var address = connection.RemoteIpAddress;
-            if (address is { IsIPv4MappedToIPv6: true })
-                address = address.MapToIPv4();
-            return new Flow(new ClientName(User ?? "", address?.ToString() ?? ""), connection.Id);
-        }
-    }
+    public Flow Flow => FlowOf(Origin.Connection, User ?? "");
 
     /// <summary>The error of a call whose <see cref="GrpcCall.CancellationToken"/> was cancelled.</summary>
     public EtcdError CancellationError =>
@@ -54,5 +42,11 @@ internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
 
     public static EtcdCall Of(GrpcCall call) => (EtcdCall)call;
 
-    protected override void OnEnded() => ListPermit?.Dispose();
+    public static Flow FlowOf(ConnectionInfo connection, string user)
+    {
+        var address = connection.RemoteIpAddress;
+        if (address is { IsIPv4MappedToIPv6: true })
+            address = address.MapToIPv4();
+        return new Flow(new ClientName(user, address?.ToString() ?? ""), connection.Id);
+    }
 }

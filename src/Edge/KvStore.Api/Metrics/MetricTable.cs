@@ -160,7 +160,7 @@ public static class MetricTable
         new("kvstore_memory_budget_bytes", Gauge, "The memory that this member keeps to: from its container, --memory-bytes, or the machine."),
         new("kvstore_memory_keys_ratio", Gauge, "Memory of keys, versions and leases, as a part of their limit. Above 1, the NOSPACE alarm is raised."),
         new("kvstore_memory_clients_ratio", Gauge, "Memory of connections and their calls, as a part of their limit. From 1 on, calls are refused."),
-        new("kvstore_queue_calls", Gauge, "Calls that wait for their turn. Label: `queue`, which is `writes`, `reads`, `lists`, `logins` or `lease queries`."),
+        new("kvstore_queue_calls", Gauge, "Calls that wait for their turn. Label: `queue`, which is `writes`, `reads`, `lists`, `logins`, `lease queries` or `large requests`."),
         new("kvstore_queue_longest_wait_seconds", Gauge, "How long the oldest call in a queue has waited. Label: `queue`."),
         new("kvstore_queue_busiest_client_calls", Gauge, "Waiting calls of the client that has most in a queue. Labels: `client`, which is its address, and `queue`."),
         new("kvstore_write_window_bytes", Gauge, "How much of its clients' writes this member lets into the log at once. Further writes wait for their turn."),

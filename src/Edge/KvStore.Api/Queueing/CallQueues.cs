@@ -1,3 +1,4 @@
+using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Protocol.Tops;
 
@@ -16,7 +17,11 @@ internal sealed class CallQueues(WriteAdmission writes, ApiOptions options, Call
     public FairPermits Reads { get; } =
         new(options.DiskReadsMax, Overload.Reads, options) { WaitMax = options.RequestTimeout };
 
-    /// <summary>See <see cref="ListPermit"/>. As in etcd, only the caller's deadline limits a list's time.</summary>
+    /// <summary>
+    /// Keeps a large list from beginning while begun lists wait for <see cref="Reads"/>; in a flood, all would
+    /// otherwise share the member, and all time out. A list holds a permit only during such a wait, and never while the
+    /// member waits for its client. As in etcd, only the caller's deadline limits a list's time.
+    /// </summary>
     public FairPermits Lists { get; } = new(options.ListsMax, Overload.Reads, options) { TimeoutShare = 7.0 / 8 };
 
     /// <summary>Limits the passwords that are checked at once. Only the caller's deadline limits the wait.</summary>
@@ -26,6 +31,10 @@ internal sealed class CallQueues(WriteAdmission writes, ApiOptions options, Call
     /// <summary>Limits the queries of a lease's remaining time that go to the leader at once.</summary>
     public FairPermits LeaseQueries { get; } =
         new(LeaseQueriesMax, Overload.Reads, options) { WaitMax = options.RequestTimeout };
+
+    /// <summary>See <see cref="RequestTurnstile"/>. The <see cref="RequestBudget"/> counts the refusals.</summary>
+    public FairPermits LargeRequests { get; } =
+        new(count: 1, Overload.Requests, options) { CountsRefusals = false, WaitMax = RequestBudget.WaitMax };
 
     /// <summary>The rows for `kvctl top`, with most calls first.</summary>
     public IEnumerable<WaitingRow> Rows() =>
@@ -76,5 +85,6 @@ internal sealed class CallQueues(WriteAdmission writes, ApiOptions options, Call
             ("lists", Lists.Clients()),
             ("logins", Logins.Clients()),
             ("lease queries", LeaseQueries.Clients()),
+            ("large requests", LargeRequests.Clients()),
         ];
 }

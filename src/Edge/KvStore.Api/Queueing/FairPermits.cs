@@ -27,6 +27,8 @@ internal sealed class FairPermits(int count, Overload cause, ApiOptions options)
     /// <summary>The part of its own timeout that a call may wait (<see cref="QueuedCall.LatestTurn"/>).</summary>
     public double? TimeoutShare { get; init; }
 
+    public bool CountsRefusals { get; init; } = true;
+
     public bool AreAllTaken => Volatile.Read(ref _taken) >= count;
 
     /// <summary>Takes a permit that no waiting call needs. Use this for work that is too short to take turns.</summary>
@@ -43,6 +45,17 @@ internal sealed class FairPermits(int count, Overload cause, ApiOptions options)
     /// <summary>Waits for the call's turn and a permit. Returns null if the call has got the permit.</summary>
     public ValueTask<EtcdError?> TakeAsync(EtcdCall call, long cost) =>
         ThreadPool.PendingWorkItemCount == 0 && TryTake() ? default : WaitAsync(call, cost);
+
+    /// <summary>As the overload for a call, but for a request that has not been read.</summary>
+    public ValueTask<EtcdError?> TakeAsync(Flow flow, long cost, CancellationToken cancellationToken) =>
+        TryTake() ? default : WaitAsync(Enqueue(flow, cost, timeout: null, requestBytes: 0), cancellationToken);
+
+    /// <summary>Takes a permit even if none is free, for work that must end before the waiting calls begin.</summary>
+    public void TakeOutOfTurn()
+    {
+        lock (_lock)
+            _taken++;
+    }
 
     public void Release()
     {
@@ -77,33 +90,38 @@ internal sealed class FairPermits(int count, Overload cause, ApiOptions options)
 
     private async ValueTask<EtcdError?> WaitAsync(EtcdCall call, long cost)
     {
-        var waiter = Enqueue(call, cost);
+        var waiter = Enqueue(call.Flow, cost, call.RemainingTime, call.Request.Length);
+        var error = await WaitAsync(waiter, call.CancellationToken).ConfigureAwait(false);
+        return error == EtcdErrors.CallerCanceled ? call.CancellationError : error;
+    }
+
+    private async ValueTask<EtcdError?> WaitAsync(Waiter waiter, CancellationToken cancellationToken)
+    {
         Task outcome = waiter.Outcome.Task;
         await outcome
-            .WaitAsync(WaitMax, options.Time, call.CancellationToken)
+            .WaitAsync(WaitMax, options.Time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         // The rest of the call must not run inside the callback of a timer or a cancellation.
-        if (!outcome.IsCompleted || call.CancellationToken.IsCancellationRequested)
+        if (!outcome.IsCompleted || cancellationToken.IsCancellationRequested)
             await Task.Yield();
         bool hasGivenUp;
         lock (_lock)
             hasGivenUp = _queue.Remove(waiter);
         if (!hasGivenUp)
             return await waiter.Outcome.Task.ConfigureAwait(false);
-        return call.CancellationToken.IsCancellationRequested ? call.CancellationError : EtcdErrors.Timeout;
+        return cancellationToken.IsCancellationRequested ? EtcdErrors.CallerCanceled : EtcdErrors.Timeout;
     }
 
-    private Waiter Enqueue(EtcdCall call, long cost)
+    private Waiter Enqueue(Flow flow, long cost, TimeSpan? timeout, int requestBytes)
     {
         var now = options.Now;
         var waiter = new Waiter
         {
             Cost = cost,
             Since = now,
-            LatestTurn = now + (call.RemainingTime * TimeoutShare),
-            RequestBytes = call.Request.Length,
+            LatestTurn = now + (timeout * TimeoutShare),
+            RequestBytes = requestBytes,
         };
-        var flow = call.Flow;
         lock (_lock)
         {
             _queue.Add(flow, waiter);
@@ -147,7 +165,8 @@ internal sealed class FairPermits(int count, Overload cause, ApiOptions options)
 
     private void Refuse(Waiter waiter)
     {
-        options.Refusals.Count(cause);
+        if (CountsRefusals)
+            options.Refusals.Count(cause);
         waiter.Outcome.SetResult(cause.Error);
     }
 

@@ -13,7 +13,7 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
     private readonly Lock _lock = new();
     private readonly ProposalGroups _proposals = new(node, calls);
     private readonly WriteQueue _queue = new(
-        new WriteWindow(options.Memory.WindowBytesMax, options.RequestTimeout),
+        new WriteWindow(options.WindowFloorBytes, options.Memory.WindowBytesMax),
         options.Memory.QueueBytesMax
     );
 
@@ -27,11 +27,11 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         get
         {
             lock (_lock)
-                return _queue.Window.BytesAt(options.Now);
+                return _queue.WindowBytesAt(options.Now);
         }
     }
 
-    private LogProgress Progress => new(options.Now, node.Applied.CostBytes, node.Applied.BytesPerSecondMax);
+    private LogProgress Progress => new(options.Now, node.Applied.BytesPerSecondMax);
 
     /// <summary>The proposal must already be in <see cref="PendingCalls"/>, which gets any refusal.</summary>
     /// <returns>True if the command waits for its turn.</returns>
@@ -43,10 +43,10 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
             return false;
         }
 
-        var cost = WriteCost.OfEntry(proposal.Command.Length) + WriteCost.OfRanges(node, kind, request);
+        var cost = WriteWindow.CostOf(proposal.Command.Length);
         bool isAdmitted;
         lock (_lock)
-            isAdmitted = !_isReleasing && _queue.TryAdmit(proposal.Id, cost, proposal.Command.Length, Progress);
+            isAdmitted = !_isReleasing && _queue.TryAdmit(proposal.Id, cost, Progress);
         if (isAdmitted)
             _proposals.Propose(proposal);
         else
@@ -61,12 +61,12 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
         {
             if (!_queue.IsAdmitted(request))
                 return;
-            var progress = Progress;
+            var now = options.Now;
             if (isApplied)
-                _queue.OnApplied(request, progress, node.Status.Members.Count);
+                _queue.OnApplied(request, now);
             else
                 _queue.OnRefused(request);
-            ScheduleRelease(progress.Now);
+            ScheduleRelease(now);
         }
     }
 
@@ -86,8 +86,12 @@ internal sealed class WriteAdmission(IKvNode node, PendingCalls calls, ApiOption
 
     public void OnTick()
     {
+        var voters = node.Status.Members.Count(static member => !member.IsLearner);
         lock (_lock)
+        {
+            _queue.Window.Voters = voters;
             ScheduleRelease(options.Now);
+        }
     }
 
     public List<WaitingClient> Clients()

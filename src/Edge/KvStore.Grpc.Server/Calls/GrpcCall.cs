@@ -439,12 +439,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             var exception => StatusOf(exception),
         };
 
-    /// <summary>Called once, when the answer has been written or the call has failed.</summary>
-    protected virtual void OnEnded() { }
-
     internal void Release()
     {
-        OnEnded();
         _clock?.Dispose();
         if (Answer is null)
             return;

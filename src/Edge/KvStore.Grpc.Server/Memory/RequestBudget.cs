@@ -12,6 +12,7 @@ namespace KvStore.Grpc.Server;
 /// A larger request is refused, because its copies would not fit even if it were alone.
 /// </param>
 /// <param name="windows">The flow-control windows of the connections.</param>
+/// <param name="turnstile">Chooses the waiting request that gets memory next.</param>
 /// <param name="time">The clock for waiting requests.</param>
 /// <param name="onRefused">Called for each request that gets <see cref="TooManyRequests"/>.</param>
 /// <param name="onEnded">See <see cref="SharedBudget.OnEnded"/>.</param>
@@ -19,6 +20,7 @@ public sealed class RequestBudget(
     long bytesMax,
     long requestBytesMax,
     GrpcKestrelOptions windows,
+    IRequestTurnstile turnstile,
     TimeProvider time,
     Action onRefused,
     Action onEnded
@@ -33,13 +35,13 @@ public sealed class RequestBudget(
     /// </summary>
     private const int Copies = 4;
 
+    private readonly SharedBudget _budget = new(bytesMax, time) { OnEnded = onEnded };
+    private int _waiting;
+
     /// <summary>
     /// How long a request waits for memory: etcd's request timeout, which is enough to evict stalled clients.
     /// </summary>
-    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(7);
-
-    // Only a few requests of a connection can wait, so a quota for connections would refuse requests that fit.
-    private readonly SharedBudget _budget = new(bytesMax, time) { OnEnded = onEnded, LimitsConnections = false };
+    public static TimeSpan WaitMax { get; } = TimeSpan.FromSeconds(7);
 
     /// <summary>etcd's error, with the code that its server sends.</summary>
     public static GrpcStatus TooManyRequests { get; } = new(StatusCode.Unknown, "etcdserver: too many requests");
@@ -48,12 +50,14 @@ public sealed class RequestBudget(
 
     public long HeldBytes => _budget.HeldBytes;
 
-    /// <summary>Reserves memory for a request; null if it does not fit now.</summary>
+    /// <summary>Reserves memory for a request; null if it must wait.</summary>
     /// <exception cref="GrpcException">The request never fits.</exception>
     public HeldRequest? TryTake(HttpContext http, long bytes)
     {
         if (bytes > requestBytesMax)
             throw new GrpcException(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory);
+        if (Volatile.Read(ref _waiting) > 0)
+            return null;
         return _budget.TryTake(Copies * bytes, HolderOf(http)) is { } held ? new HeldRequest(_budget, held) : null;
     }
 
@@ -65,29 +69,53 @@ public sealed class RequestBudget(
             return atOnce;
         var connection = ConnectionMemory.Of(http)!;
         var unread = Math.Min(bytes, windows.StreamWindowBytes);
+        Interlocked.Increment(ref _waiting);
         try
         {
             // Waiting requests must not fill their connection's window, or admitted requests could not arrive.
             var mayWait =
                 connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
-            if (mayWait)
-            {
-                var holder = HolderOf(http);
-                var held = await _budget
-                    .TakeAsync(Copies * bytes, holder, _waitMax, cancellationToken)
-                    .ConfigureAwait(false);
-                if (held is not null)
-                    return new HeldRequest(_budget, held);
-            }
+            if (mayWait && await WaitAsync(http, bytes, cancellationToken).ConfigureAwait(false) is { } held)
+                return new HeldRequest(_budget, held);
+            cancellationToken.ThrowIfCancellationRequested();
             connection.OnRefused();
             onRefused();
             throw new GrpcException(TooManyRequests);
         }
         finally
         {
+            Interlocked.Decrement(ref _waiting);
             connection.AddWaiting(-unread);
         }
     }
 
-    private static Holder HolderOf(HttpContext http) => new(http.Abort, http.Connection.Id);
+    private async ValueTask<BudgetHold?> WaitAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
+    {
+        var began = time.GetTimestamp();
+        if (!await turnstile.TryEnterAsync(http, bytes, cancellationToken).ConfigureAwait(false))
+            return null;
+        try
+        {
+            var left = WaitMax - time.GetElapsedTime(began);
+            return left > TimeSpan.Zero
+                ? await _budget.TakeAsync(Copies * bytes, HolderOf(http), left, cancellationToken).ConfigureAwait(false)
+                : null;
+        }
+        finally
+        {
+            turnstile.Leave();
+        }
+    }
+
+    // Only a few requests of a connection can wait, so a quota for connections would refuse requests that fit.
+    private static Holder HolderOf(HttpContext http) => new(http.Abort, Connection: null);
+}
+
+/// <summary>Lets one request at a time wait for the memory of a <see cref="RequestBudget"/>. Any thread.</summary>
+public interface IRequestTurnstile
+{
+    /// <summary>Waits for the request's turn. False if it was cancelled, or got no turn in time.</summary>
+    ValueTask<bool> TryEnterAsync(HttpContext http, long bytes, CancellationToken cancellationToken);
+
+    void Leave();
 }

@@ -63,9 +63,6 @@ public sealed class SharedBudget
     /// <summary>Called once for each call that is ended because its client is stalled or slow. Must be quick.</summary>
     public Action? OnEnded { get; init; }
 
-    /// <summary>False switches off rules 1 and 3: a connection may use all, and loses only stalled calls.</summary>
-    internal bool LimitsConnections { get; init; } = true;
-
     public long HeldBytes => Volatile.Read(ref _heldBytes);
 
     /// <summary>Whether the budget is used up. Answers that cannot be refused may even exceed it.</summary>
@@ -205,8 +202,7 @@ public sealed class SharedBudget
     private long Counted(long bytes) => Math.Min(bytes, _bytesMax - (_bytesMax / 4));
 
     private bool HasItsShare(Holder holder) =>
-        LimitsConnections
-        && holder.Connection is { } connection
+        holder.Connection is { } connection
         && _connectionBytes.TryGetValue(connection, out var bytes)
         && bytes >= _bytesMax - _heldBytes;
 
@@ -331,7 +327,7 @@ public sealed class SharedBudget
     }
 
     private IEnumerable<BudgetHold> SlowAnswers() =>
-        _held.Where(answer => LimitsConnections && answer.Holder.Connection is not null && answer.Lag >= SlowAfter);
+        _held.Where(answer => answer.Holder.Connection is not null && answer.Lag >= SlowAfter);
 
     private sealed class Waiter
     {

@@ -14,13 +14,8 @@ public static class MountFacts
     /// </summary>
     public static bool Discards(string directory) => Discards(MountOf(directory));
 
-    /// <summary>False where sync_file_range(2) does nothing: on ZFS, and on other systems.</summary>
-    public static bool WritesBackRanges(string directory) => OperatingSystem.IsLinux() && !IsZfs(MountOf(directory));
-
     internal static bool Discards(string[] mount) =>
         mount is [.., var options] && options.Split(',').Contains("discard");
-
-    internal static bool IsZfs(string[] mount) => mount is [.., "zfs", _, _];
 
     /// <summary>
     /// The fields of the device's line, or none. A line reads "36 35 98:0 /root /mount options… - type source options".

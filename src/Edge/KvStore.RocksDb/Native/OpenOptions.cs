@@ -28,9 +28,8 @@ internal static class OpenOptions
 
     public static OptionsHandle Create(RocksStoreOptions from, RocksCompression compression)
     {
-        var writing = from.DiskPieceBytes is { } pieceBytes ? Pacing(pieceBytes) : EarlyWriteback;
         var threads = $"max_background_flushes={from.FlushesMax};max_background_compactions={from.MergesMax}";
-        var options = CreateFrom($"{InsertHints};{Uncaching};{writing};{threads}");
+        var options = CreateFrom($"{InsertHints};{Uncaching};{EarlyWriteback};{threads}");
         RocksDbNative.rocksdb_options_set_create_if_missing(options, 1);
         RocksDbNative.rocksdb_options_set_compression(options, (int)compression);
         SetMemory(options, from);
@@ -46,14 +45,6 @@ internal static class OpenOptions
     /// </summary>
     public static void SetOpeningThreads(OptionsHandle options, int tables) =>
         RocksDbNative.rocksdb_options_set_max_file_opening_threads(options, Math.Clamp(tables, 1, OpeningThreadsMax));
-
-    /// <summary>
-    /// The strict mode awaits each piece; without it, RocksDB only starts the writeback, and a whole table fills the
-    /// disk's queue. RocksDB looks for a due piece only when it empties a file's buffer (writable_file_writer.cc).
-    /// </summary>
-    private static string Pacing(int pieceBytes) =>
-        $"strict_bytes_per_sync=true;bytes_per_sync={pieceBytes};"
-        + $"writable_file_max_buffer_size={pieceBytes};compaction_readahead_size={pieceBytes}";
 
     /// <summary>For settings that have no function in the C API.</summary>
     private static unsafe OptionsHandle CreateFrom(string settings)
