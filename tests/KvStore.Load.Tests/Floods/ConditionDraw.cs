@@ -20,7 +20,7 @@ internal sealed class ConditionDraw
 
     private static readonly int[] _roundTripsMillis = [2, 20, 50, 100, 200];
     private static readonly int[] _linksBytesPerSecond = [1_000_000, 2_000_000, 10_000_000, 50_000_000, 125_000_000];
-    private static readonly int[] _syncsMillis = [0, 0, 0, 20, 100, 250];
+    private static readonly int[] _syncsMillis = [2, 2, 10, 20, 100, 250];
     private static readonly double[] _processors = [0.5, 1, 2];
     private static readonly int[] _valuesBytes = [200, 6_000, 30_000, 30_000, 100_000, 500_000];
     private static readonly int[] _timeoutsSeconds = [1, 2, 3, 5, 30];

@@ -14,26 +14,24 @@ internal sealed record DrawnCondition(int Members, long BudgetMebibytes, Setting
     {
         await using var links = new PeerLinks(Before.Impair);
         using var quotas = new ProcessorQuotas(Before.Processors);
+        using var syncs = await SyncDelays.CreateAsync();
         using var cluster = await MeasuredCluster.StartAsync(
             program,
             Members,
             BudgetMebibytes << 20,
             links: links,
-            confine: quotas.Confine
+            confine: member => syncs.Wrap(quotas.Confine(member))
         );
 
-        var runs = new List<Task<GroupResult>>();
-        using (await Before.SlowSyncsAsync(cluster))
-        {
-            runs.Add(CallerGroup.Quiet.RunAsync(cluster, 2 * _half));
-            foreach (var writers in Before.Writers)
-                runs.Add(writers.RunAsync(cluster, After.Writers.Contains(writers) ? 2 * _half : _half));
-            await Task.Delay(_half);
-        }
+        syncs.Change(Before.SyncMillis);
+        List<Task<GroupResult>> runs = [CallerGroup.Quiet.RunAsync(cluster, 2 * _half)];
+        foreach (var writers in Before.Writers)
+            runs.Add(writers.RunAsync(cluster, After.Writers.Contains(writers) ? 2 * _half : _half));
+        await Task.Delay(_half);
 
         links.Change(After.Impair);
         quotas.Change(After.Processors);
-        using var slowSyncs = await After.SlowSyncsAsync(cluster);
+        syncs.Change(After.SyncMillis);
         foreach (var writers in After.Writers.Except(Before.Writers))
             runs.Add(writers.RunAsync(cluster, _half));
         return await Task.WhenAll(runs);
@@ -54,11 +52,6 @@ internal sealed record Setting(int RoundTripMillis, int LinkBytesPerSecond, int 
         link.Set(LinkFault.Delays);
         link.Limit(LinkBytesPerSecond);
     }
-
-    public async Task<IDisposable?> SlowSyncsAsync(MeasuredCluster cluster) =>
-        SyncMillis == 0
-            ? null
-            : await SlowSyncs.StartAsync(cluster.Processes, TimeSpan.FromMilliseconds(SyncMillis), everyNth: 1);
 
     public override string ToString() =>
         $"round trips of {RoundTripMillis} ms, links of {LinkBytesPerSecond / 1_000_000} MB/s, "
