@@ -58,9 +58,7 @@ public sealed record ApiOptions
     /// </summary>
     public int DiskReadsMax { get; init; } = Environment.ProcessorCount + 48;
 
-    /// <summary>
-    /// A large list begins only while fewer lists than this have work for the member (<see cref="CallQueues.Lists"/>).
-    /// </summary>
+    /// <summary>How many large lists a busy member runs at once (<see cref="ListPermit"/>).</summary>
     public int ListsMax { get; init; } = 8 * Environment.ProcessorCount;
 
     /// <summary>--write-window-floor-bytes: see <see cref="WriteWindow"/>.</summary>

@@ -23,7 +23,6 @@ public sealed class GrpcMiddleware
     private long _bytesReceived;
     private long _bytesSent;
     private long _callsInFlight;
-    private long _finiteStreams;
 
     public GrpcMiddleware(GrpcServiceTable table, GrpcMiddlewareOptions options)
     {
@@ -40,12 +39,6 @@ public sealed class GrpcMiddleware
 
     /// <summary>Bytes of all response messages, with their prefixes.</summary>
     public long BytesSent => Interlocked.Read(ref _bytesSent);
-
-    /// <summary>
-    /// Whether streams are open that end by themselves, which a stopping server waits for
-    /// (<see cref="GrpcServiceTable"/>).
-    /// </summary>
-    public bool HasFiniteStreams => Interlocked.Read(ref _finiteStreams) != 0;
 
     public long CallsInFlight => Interlocked.Read(ref _callsInFlight);
 
@@ -149,8 +142,6 @@ public sealed class GrpcMiddleware
     private void Begin(GrpcCall call)
     {
         Interlocked.Increment(ref _callsInFlight);
-        if (call.Entry.OutlivesServer)
-            Interlocked.Increment(ref _finiteStreams);
         call.Entry.Counters.OnStarted();
         call.Span = CallSpans.Begin(call);
         call.Memory?.BeginCall(call.HeaderBytes);
@@ -182,8 +173,6 @@ public sealed class GrpcMiddleware
         call.Release();
         call.Entry.Counters.OnHandled(status.Code);
         Interlocked.Decrement(ref _callsInFlight);
-        if (call.Entry.OutlivesServer)
-            Interlocked.Decrement(ref _finiteStreams);
         var statusHeaders = call.StatusHeaders();
         WriteStatus(statusHeaders, call.StatusForClient(status));
         if (call.Trailers is { } trailers)

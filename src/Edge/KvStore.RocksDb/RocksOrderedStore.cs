@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Diagnostics;
 using System.Runtime.ExceptionServices;
 using KvStore.Platform;
-using KvStore.Platform.Linux;
 
 namespace KvStore.RocksDb;
 

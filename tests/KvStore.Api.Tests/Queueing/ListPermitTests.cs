@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// The member has one permit for large lists, and its clock stands still. Each test begins with a client that has
-/// stopped reading in the middle of such a list.
+/// The member is limited to one large range response at a time. Each test begins with a client that has stopped reading
+/// in the middle of such a response.
 /// </summary>
 public sealed class ListPermitTests : IAsyncLifetime
 {
@@ -38,27 +38,39 @@ public sealed class ListPermitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task LargeList_DoesNotWaitForASlowClient()
+    public async Task LargeList_WaitsUntilTheBegunListHasEnded()
     {
-        var next = _host.CallAsync<RangeResponse>("KV/Range", _list);
+        var next = await QueueListAsync();
 
-        (await next.WaitAsync(Timeouts.Shortest)).Kvs.Should().HaveCount(Keys);
+        (await _begun.FinishAsync()).Should().NotBeNull();
+
+        (await next).Kvs.Should().HaveCount(Keys);
+    }
+
+    [Fact]
+    public async Task LargeList_WaitsForTwoSecondsAtMost_HoweverBusyTheMemberIs()
+    {
+        var next = await QueueListAsync();
+
+        _time.Advance(TimeSpan.FromSeconds(2));
+
+        (await next).Kvs.Should().HaveCount(Keys);
         (await _begun.FinishAsync()).Should().NotBeNull();
     }
 
     [Fact]
-    public async Task WaitingCall_GetsItsPermit_AfterAllWorkThatWasOutOfTurn()
+    public async Task SmallPage_DoesNotWait()
     {
-        var permits = new FairPermits(count: 1, Node.Overload.Reads, new ApiOptions { Time = _time });
-        permits.TakeOutOfTurn();
-        permits.TakeOutOfTurn();
-        var waiting = permits.TakeAsync(flow: default, cost: 1, CancellationToken.None).AsTask();
+        var page = await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest(_list) { Limit = 20 });
 
-        permits.Release();
-        permits.AreAllTaken.Should().BeTrue();
-        waiting.IsCompleted.Should().BeFalse();
+        page.Kvs.Should().HaveCount(20);
+    }
 
-        permits.Release();
-        (await waiting).Should().BeNull();
+    private async Task<Task<RangeResponse>> QueueListAsync()
+    {
+        var call = _host.CallAsync<RangeResponse>("KV/Range", _list);
+        await Until.TrueAsync(() => call.IsCompleted || _host.Metric("kvstore_queue_calls{queue=\"lists\"}") == 1);
+        call.IsCompleted.Should().BeFalse();
+        return call;
     }
 }

@@ -94,7 +94,7 @@ internal static class LimitsPage
                 Time(_api.RequestTimeout * QueuedWrite.TimeoutShare)
             ),
             (
-                $"Lists that wait for the store, for each processor, at which no list above {Bytes(Constant("Api.KvReads.LargeListBytes"))} begins",
+                $"Lists above {Bytes(Constant("Api.ListPermit.BytesMin"))} that a busy member runs at once, for each processor; further ones wait",
                 Count(_api.ListsMax / Environment.ProcessorCount)
             ),
             ("Snapshots that clients read from one member at once", Count(_node.StoreCopiesMax)),

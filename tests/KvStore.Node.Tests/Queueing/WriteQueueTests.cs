@@ -51,7 +51,7 @@ public sealed class WriteQueueTests
     [Fact]
     public void LostWrite_LosesItsRoom_WhenAProbeIsApplied()
     {
-        var later = new LogProgress(default(Instant) + WriteQueue.ProbeIntervalMin);
+        var later = new LogProgress(default(Instant) + TimeSpan.FromMilliseconds(500));
 
         var probe = _queue.TakeNext(later, out var isLate).Proposal;
         isLate.Should().BeFalse("a log that stands still is no overload");

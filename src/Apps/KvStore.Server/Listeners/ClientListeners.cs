@@ -19,6 +19,7 @@ internal sealed class ClientListeners : IAsyncDisposable
     public const string ClientUrls = "listen-client-urls";
     public const string HttpUrls = "listen-client-http-urls";
     public const string MetricsUrls = "listen-metrics-urls";
+    private const string SnapshotPath = "/etcdserverpb.Maintenance/Snapshot";
 
     private static readonly TimeSpan _stopPoll = TimeSpan.FromMilliseconds(20);
 
@@ -140,15 +141,14 @@ internal sealed class ClientListeners : IAsyncDisposable
         if (!_clientPortsOpen.Task.IsCompleted)
             return;
         var began = Stopwatch.GetTimestamp();
-        var methods = _middleware.Table.Counters.Where(static counters => EndsByItself(counters.Method)).ToList();
         bool MayFinish() =>
             _node is { IsHalted: false, Status.HasLeader: true } && Stopwatch.GetElapsedTime(began) < _drainMax;
-        await StopAndWaitAsync(() => MayFinish() && methods.Exists(static method => method.HasOpenCalls));
+        await StopAndWaitAsync(() => MayFinish() && HasOpenCalls(EndsByItself));
     }
 
     public async ValueTask DisposeAsync()
     {
-        await StopAndWaitAsync(() => _middleware.HasFiniteStreams);
+        await StopAndWaitAsync(() => HasOpenCalls(static method => method.Path == SnapshotPath));
         _abort.CancelAfter(Listeners.StopTime);
         await _stopped!;
         foreach (var listener in _open)
@@ -164,6 +164,9 @@ internal sealed class ClientListeners : IAsyncDisposable
         while (!_stopped.IsCompleted && mustWait())
             await poll.WaitForNextTickAsync();
     }
+
+    private bool HasOpenCalls(Func<RpcMethod, bool> isAwaited) =>
+        _middleware.Table.Counters.Any(counters => isAwaited(counters.Method) && counters.HasOpenCalls);
 
     private static bool EndsByItself(RpcMethod method) =>
         method.Path switch

@@ -13,13 +13,6 @@ namespace KvStore.Node;
 /// </remarks>
 public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
 {
-    /// <summary>
-    /// Writes that a link or a former leader has lost get no reply. So a full window that has been silent this long
-    /// admits one more write, whose reply frees the room of the lost writes. The silence must also last for half of the
-    /// longest wait, or large probes alone would swamp a narrow link.
-    /// </summary>
-    public static TimeSpan ProbeIntervalMin { get; } = TimeSpan.FromMilliseconds(500);
-
     private readonly FairQueue<QueuedWrite> _queue = new(memoryBytesMax);
     private readonly Dictionary<RequestId, (QueuedWrite Write, Flow Flow)> _waiting = [];
     private readonly Dictionary<(Flow Flow, uint KeyHash), WaitingKey> _waitingKeys = [];
@@ -32,6 +25,7 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     private long _admittedBytes;
     private long _reserveBytes;
     private Instant _silentSince;
+    private long _lastCost;
     private Instant? _lastAppliedAt;
 
     public WriteWindow Window => window;
@@ -141,10 +135,8 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
     {
         if (_pace.DelayAt(now) is not null)
             return false;
-        if (_admittedBytes <= WindowBytesAt(now))
-            return true;
-        var silence = now - _silentSince;
-        return silence >= ProbeIntervalMin && silence >= _queue.LongestWaitAt(now) / 2;
+        var probeDelay = WriteWindow.ProbeDelay(_lastCost, _queue.LongestWaitAt(now));
+        return _admittedBytes <= WindowBytesAt(now) || now - _silentSince >= probeDelay;
     }
 
     private void Admit(Admitted write, LogProgress log)
@@ -153,6 +145,8 @@ public sealed class WriteQueue(WriteWindow window, long memoryBytesMax)
         _admitted.Add(write.Id, _inOrder.AddLast(write));
         _pace.OnAdmitted(write.Cost, log);
         _silentSince = log.Now;
+        if (!write.IsInReserve)
+            _lastCost = write.Cost;
     }
 
     private void Free(LinkedListNode<Admitted> write)

@@ -15,6 +15,8 @@ namespace KvStore.Node;
 /// flooder's wait, which its timeout limits. The voters divide the floor, because their writes share one log.
 /// A full window may have no room for seconds. So a connection without a waiting write may put small writes into a
 /// reserve, an eighth of the member's floor. Such a write waits only in the log, and not also in front of it.
+/// Writes that a link or a former leader has lost get no reply. So after a silence, a full window admits one more write
+/// as a probe, whose reply frees their room.
 /// </remarks>
 public sealed class WriteWindow(long floorBytes, long bytesMax)
 {
@@ -28,6 +30,7 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
     private const int WaitDivisor = 6;
 
     private const int FloorPerReserve = 8;
+    private const double ProbeBytesPerSecond = 512 << 10;
 
     /// <summary>A write is small if it fits this often into the free reserve, so smaller writes still fit.</summary>
     private const int SmallWritesMin = 16;
@@ -44,6 +47,10 @@ public sealed class WriteWindow(long floorBytes, long bytesMax)
 
     /// <summary>The bytes that a command takes of the window.</summary>
     public static long CostOf(int commandBytes) => EntryBytes + commandBytes;
+
+    /// <summary>The silence before a probe. Large probes back off, or they alone would swamp a narrow link.</summary>
+    public static TimeSpan ProbeDelay(long lastCost, TimeSpan wait) =>
+        TimeSpan.FromSeconds(Math.Clamp(wait.TotalSeconds / 2, 0.5, 0.5 + (lastCost / ProbeBytesPerSecond)));
 
     public long BytesAt(Instant now, TimeSpan wait) =>
         (long)Math.Min(Floor + (RateAt(now) * wait.TotalSeconds / WaitDivisor), bytesMax);

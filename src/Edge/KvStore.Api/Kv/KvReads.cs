@@ -28,9 +28,6 @@ internal sealed class KvReads(
     /// <summary>The work of a read is unknown before it runs, so each turn in the store counts the same.</summary>
     private const int TurnCost = 1;
 
-    /// <summary>A smaller list begins at once, because it ends after a few turns.</summary>
-    private const int LargeListBytes = 1 << 20;
-
     public ReadAuthorizer Authorizer { get; } = new(node, calls.Identity);
 
     public ByteWriterPool Bodies { get; } = new();
@@ -86,16 +83,16 @@ internal sealed class KvReads(
             _ => calls.AskAsync(call, NodeRequest.ReadIndex),
         };
 
-    /// <summary>Waits for a turn in <see cref="CallQueues.Lists"/> if the list is large. Null on success.</summary>
+    /// <summary>Waits for a <see cref="ListPermit"/> if the response is large. Null on success.</summary>
     public async ValueTask<EtcdError?> BeginListAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
     {
         var bytes =
             kind == ReadKind.Range ? ReadCost.BytesOfRange(node, request.Span) : BytesToBuild(kind, request.Span);
-        if (bytes < LargeListBytes)
+        if (bytes < ListPermit.BytesMin)
             return null;
         var refused = await queues.Lists.TakeAsync(EtcdCall.Of(call), bytes).ConfigureAwait(false);
         if (refused is null)
-            queues.Lists.Release();
+            call.Origin.Response.RegisterForDispose(new ListPermit(queues.Lists, options.Time));
         return refused;
     }
 
@@ -106,10 +103,9 @@ internal sealed class KvReads(
             ? null
             : EtcdErrors.TooManyRequests;
 
-    /// <summary>Reads the next piece of a list.</summary>
     public async ValueTask<EtcdError?> ReadWithPermitAsync(GrpcCall call, Func<EtcdError?> read)
     {
-        if (await WaitForPieceTurnAsync(call).ConfigureAwait(false) is { } refused)
+        if (await queues.Reads.TakeAsync(EtcdCall.Of(call), TurnCost).ConfigureAwait(false) is { } refused)
             return refused;
         try
         {
@@ -118,19 +114,6 @@ internal sealed class KvReads(
         finally
         {
             queues.Reads.Release();
-        }
-    }
-
-    private async ValueTask<EtcdError?> WaitForPieceTurnAsync(GrpcCall call)
-    {
-        queues.Lists.TakeOutOfTurn();
-        try
-        {
-            return await queues.Reads.TakeAsync(EtcdCall.Of(call), TurnCost).ConfigureAwait(false);
-        }
-        finally
-        {
-            queues.Lists.Release();
         }
     }
 

@@ -17,11 +17,7 @@ internal sealed class CallQueues(WriteAdmission writes, ApiOptions options, Call
     public FairPermits Reads { get; } =
         new(options.DiskReadsMax, Overload.Reads, options) { WaitMax = options.RequestTimeout };
 
-    /// <summary>
-    /// Keeps a large list from beginning while begun lists wait for <see cref="Reads"/>; in a flood, all would
-    /// otherwise share the member, and all time out. A list holds a permit only during such a wait, and never while the
-    /// member waits for its client. As in etcd, only the caller's deadline limits a list's time.
-    /// </summary>
+    /// <summary>See <see cref="ListPermit"/>. As in etcd, only the caller's deadline limits a list's time.</summary>
     public FairPermits Lists { get; } = new(options.ListsMax, Overload.Reads, options) { TimeoutShare = 7.0 / 8 };
 
     /// <summary>Limits the passwords that are checked at once. Only the caller's deadline limits the wait.</summary>

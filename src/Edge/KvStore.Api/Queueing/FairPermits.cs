@@ -50,13 +50,6 @@ internal sealed class FairPermits(int count, Overload cause, ApiOptions options)
     public ValueTask<EtcdError?> TakeAsync(Flow flow, long cost, CancellationToken cancellationToken) =>
         TryTake() ? default : WaitAsync(Enqueue(flow, cost, timeout: null, requestBytes: 0), cancellationToken);
 
-    /// <summary>Takes a permit even if none is free, for work that must end before the waiting calls begin.</summary>
-    public void TakeOutOfTurn()
-    {
-        lock (_lock)
-            _taken++;
-    }
-
     public void Release()
     {
         lock (_lock)

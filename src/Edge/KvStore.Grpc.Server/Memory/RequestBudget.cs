@@ -36,6 +36,9 @@ public sealed class RequestBudget(
     private const int Copies = 4;
 
     private readonly SharedBudget _budget = new(bytesMax, time) { OnEnded = onEnded };
+
+    // Takes smaller requests while others wait, because the first in line may wait for a client that sends slowly.
+    private readonly SharedBudget _reserve = new(bytesMax / 8, time);
     private int _waiting;
 
     /// <summary>
@@ -48,7 +51,7 @@ public sealed class RequestBudget(
 
     public long RequestBytesMax => requestBytesMax;
 
-    public long HeldBytes => _budget.HeldBytes;
+    public long HeldBytes => _budget.HeldBytes + _reserve.HeldBytes;
 
     /// <summary>Reserves memory for a request; null if it must wait.</summary>
     /// <exception cref="GrpcException">The request never fits.</exception>
@@ -56,9 +59,10 @@ public sealed class RequestBudget(
     {
         if (bytes > requestBytesMax)
             throw new GrpcException(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory);
-        if (Volatile.Read(ref _waiting) > 0)
+        var budget = Volatile.Read(ref _waiting) == 0 ? _budget : _reserve;
+        if (budget == _reserve && Copies * bytes > bytesMax / 16)
             return null;
-        return _budget.TryTake(Copies * bytes, HolderOf(http)) is { } held ? new HeldRequest(_budget, held) : null;
+        return budget.TryTake(Copies * bytes, HolderOf(http)) is { } held ? new HeldRequest(budget, held) : null;
     }
 
     /// <summary>Waits until the request fits. Its connection must have a <see cref="ConnectionMemory"/>.</summary>

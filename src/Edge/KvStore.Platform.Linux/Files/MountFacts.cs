@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Platform.Linux;
 
 /// <summary>Reads Linux's table of mounted file systems, which proc(5) describes.</summary>
-public static class MountFacts
+internal static class MountFacts
 {
     private const string Table = "/proc/self/mountinfo";
 
