@@ -107,10 +107,10 @@ networkPolicy:
   metrics: []
 
 spread:
-  # false: a member waits for a node that has no other member. Set that if an autoscaler adds nodes. true: members only prefer such a node.
-  # If it is not set, members share nodes if Helm finds too few at the installation, and until an upgrade finds each on its own node.
-  # Nodes are not counted for a rendered chart, or in a namespace that has a RoleBinding to a ClusterRole, as a tenant's has.
-  # Nor are they in an existing namespace other than default. If you repeat an installation whose pods wait for nodes, members share nodes.
+  # false: a member waits for a node that has no other member. Set that for production, and if an autoscaler adds nodes.
+  # true: members only prefer such a node. Set that if some nodes are tainted, and the others are fewer than the members.
+  # If it is not set, a new release spreads evenly over the nodes that exist, and a rendered chart acts as with false.
+  # An upgrade keeps the release's rule, but one that acts as with true changes to false once each member has its own node.
   # shareNodes: false
   # Members prefer different zones. true: a member waits, rather than going to a zone with more than its share.
   requireZones: false

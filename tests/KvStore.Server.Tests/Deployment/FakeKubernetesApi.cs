@@ -13,12 +13,11 @@ internal sealed class FakeKubernetesApi : IAsyncDisposable
 {
     private static readonly Dictionary<string, string[]> _kinds = new()
     {
-        ["v1"] = ["ConfigMap", "Node", "PersistentVolumeClaim", "Pod", "Secret", "Service"],
+        ["v1"] = ["ConfigMap", "PersistentVolumeClaim", "Pod", "Secret", "Service"],
         ["apps/v1"] = ["StatefulSet"],
         ["batch/v1"] = ["CronJob", "Job"],
         ["policy/v1"] = ["PodDisruptionBudget"],
         ["networking.k8s.io/v1"] = ["NetworkPolicy"],
-        ["rbac.authorization.k8s.io/v1"] = ["RoleBinding"],
         ["cert-manager.io/v1"] = ["Certificate"],
         ["monitoring.coreos.com/v1"] = ["PrometheusRule", "ServiceMonitor"],
     };
@@ -72,7 +71,6 @@ internal sealed class FakeKubernetesApi : IAsyncDisposable
             ["api", "v1"] => Resources("v1"),
             ["apis", var group, "v1"] => Resources(group + "/v1"),
             [.., "namespaces", _, var resource] => ListOf(resource),
-            ["api", "v1", "nodes"] => ListOf("nodes"),
             [.., "namespaces", _, var resource, var name] => Array.Find(_objects, found =>
                 ResourceOf((string)found["kind"]!) == resource && (string?)found["metadata"]!["name"] == name
             ),
@@ -91,7 +89,7 @@ internal sealed class FakeKubernetesApi : IAsyncDisposable
                 {
                     name = ResourceOf(kind),
                     kind,
-                    namespaced = kind != "Node",
+                    namespaced = true,
                 }),
         };
 

@@ -1,3 +1,4 @@
+using KvStore.Testing;
 using YamlDotNet.RepresentationModel;
 using static KvStore.Server.Tests.HelmChart;
 
@@ -98,7 +99,9 @@ public sealed class HelmReleaseTests
     /// of three members share a node.
     /// </summary>
     [Theory]
-    [InlineData("", "", "", false)]
+    [InlineData(",spread.shareNodes=false", "", "", false)]
+    [InlineData(",spread.shareNodes=false", "abc", "spread", false)]
+    [InlineData(",spread.shareNodes=true", "ab", "spread", true)]
     [InlineData(",spread.shareNodes=true", "", "", true)]
     [InlineData("", "abc", "", false)]
     [InlineData("", "aaa", "", true)]
@@ -132,85 +135,60 @@ public sealed class HelmReleaseTests
         notes.Contains("may share a node", StringComparison.Ordinal).Should().Be(shares);
     }
 
-    /// <summary>
-    /// <paramref name="taints"/> has one word for each Kubernetes node: the key of the node's taint, or "none".
-    /// </summary>
+    [Fact]
+    public async Task NewRelease_SpreadsAsThePlainManifests_AndRecommendsOwnNodes()
+    {
+        var plain = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "deploy/kubernetes/statefulset.yaml"));
+        var plainSpread = PodOf(Documents(plain).Single())["topologySpreadConstraints"].ToString();
+
+        var (objects, notes) = await InstallAsync($"--set={NoKeys}");
+
+        var pod = Fields(PodOf(objects["StatefulSet/kvstore"]));
+        pod.Should().Contain("topologySpreadConstraints", plainSpread).And.NotContainKey("affinity");
+        RecordedRule(objects).Should().Be("spread");
+        PodLabels(objects).Should().Contain("kvstore/nodes", "spread");
+        notes.Should().ContainAll("For production", "spread.shareNodes=false");
+    }
+
+    [Fact]
+    public async Task RenderedChart_GivesEachMemberItsOwnNode()
+    {
+        var objects = await RenderAsync("kvstore", $"--set={NoKeys}");
+        Fields(PodOf(objects["StatefulSet/kvstore"])["affinity"]["podAntiAffinity"]).Keys.Should().Equal(Required);
+    }
+
     [Theory]
-    [InlineData("", "none", true)]
-    [InlineData("", "none none none", false)]
-    [InlineData("", "none none control", true)]
-    [InlineData("", "none none node.kubernetes.io/unschedulable", false)]
-    [InlineData("", "control", false)]
-    [InlineData(",tolerations[0].key=control", "none none control", false)]
-    [InlineData(",tolerations[0].operator=Exists", "none none control", false)]
-    [InlineData(",tolerations[0].key=other", "none none control", true)]
-    [InlineData(",nodeSelector.name=node0", "none none none", true)]
-    [InlineData(",spread.shareNodes=false", "none", false)]
-    public async Task NewRelease_SharesNodes_OnlyIfTooFewAreUsable(string values, string taints, bool shares)
+    [InlineData("aaa")]
+    [InlineData("abc")]
+    public async Task Upgrade_OfAReleaseThatSpreads_KeepsThatRule(string nodes)
     {
-        var (objects, notes) = await InstallAsync($"--set={NoKeys}{values}", [.. taints.Split(' ').Select(NodeWith)]);
-        SharesNodes(objects).Should().Be(shares);
-        notes.Contains("do not have a node each", StringComparison.Ordinal).Should().Be(shares);
+        var pods = nodes.Select(static (node, number) => Pod(number, $"{node}"));
+        var (objects, _) = await InstallAsync($"--set={NoKeys}", [Record, Set(nodes: "spread"), .. pods]);
+        RecordedRule(objects).Should().Be("spread");
     }
 
-    [Fact]
-    public async Task Upgrade_AfterTheLossOfANode_KeepsTheReplacementWaiting()
-    {
-        string[] left = [NodeWith("none", 0), NodeWith("none", 1), Pod(0, "node0"), Pod(1, "node1")];
-        var (objects, _) = await InstallAsync($"--set={NoKeys}", [Record, Set(nodes: "own"), .. left]);
-        SharesNodes(objects).Should().BeFalse();
-    }
-
-    /// <summary>The account may have no right to list nodes, so the single node here must not count.</summary>
+    /// <summary>Pods outlive their StatefulSet while it is made again, and briefly after an uninstallation.</summary>
     [Theory]
-    [InlineData("1 node(s) didn't match pod anti-affinity rules", false, true)]
-    [InlineData("1 node(s) didn't match pod topology spread constraints", false, true)]
-    [InlineData("1 Insufficient memory", false, false)]
-    [InlineData("1 node(s) didn't match pod anti-affinity rules, 2 Insufficient memory", false, false)]
-    [InlineData("1 node(s) didn't match pod anti-affinity rules", true, false)]
-    public async Task RepeatedInstallation_SharesNodes_OnlyIfAPodWaitsForOne(string cause, bool hasServed, bool shares)
+    [InlineData("abc", "", "own")]
+    [InlineData("aaa", "", null)]
+    [InlineData("abc", """, "labels": {"kvstore/nodes": "spread"}""", "spread")]
+    [InlineData("aaa", """, "labels": {"kvstore/nodes": "spread"}""", "spread")]
+    [InlineData("a", """, "deletionTimestamp": "2026-01-01T00:00:00Z" """, "spread")]
+    public async Task PodsWithoutAStatefulSet_KeepTheirRule_UnlessTheyAreEnding(
+        string nodes,
+        string metadata,
+        string? rule
+    )
     {
-        var pending = $$"""
-            {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "kvstore-1"},
-             "status": {"conditions": [{"type": "PodScheduled", "message": "0/1 nodes are available: {{cause}}."}]} }
-            """;
-        // The chart recognizes its present rule for keeping members apart by the name of this label.
-        var set = Set(nodes: "own")
-            .Replace(
-                "\"containers\"",
-                "\"affinity\": \"kvstore/shares-node\", \"containers\"",
-                StringComparison.Ordinal
-            );
-        string[] existing = [set, NodeWith("none", 0), Pod(0, "node0"), pending];
-        var (objects, _) = await InstallAsync($"--set={NoKeys}", hasServed ? [Record, .. existing] : existing);
-        SharesNodes(objects).Should().Be(shares);
-    }
-
-    [Fact]
-    public async Task NewRelease_OfATenant_DoesNotCountTheNodes()
-    {
-        const string Binding = """
-            {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": "tenant"},
-             "roleRef": {"kind": "ClusterRole", "name": "admin"}}
-            """;
-        var (objects, _) = await InstallAsync($"--set={NoKeys}", Binding, NodeWith("none", 0));
-        SharesNodes(objects).Should().BeFalse();
-    }
-
-    [Fact]
-    public async Task NewRelease_InAnExistingNamespace_DoesNotCountTheNodes()
-    {
-        const string Authority = """
-            {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "kube-root-ca.crt"}}
-            """;
-        var (objects, _) = await InstallAsync($"--set={NoKeys}", Authority, NodeWith("none", 0));
-        SharesNodes(objects).Should().BeFalse();
+        var pods = nodes.Select((node, number) => Pod(number, $"{node}", metadata));
+        var (objects, _) = await InstallAsync($"--set={NoKeys}", [Record, Claim, .. pods]);
+        RecordedRule(objects).Should().Be(rule);
     }
 
     [Fact]
     public async Task RuleThatKeepsMembersApart_AdmitsThePodsOfAnUpgradeToSharedNodes()
     {
-        var (apart, _) = await InstallAsync($"--set={NoKeys}");
+        var (apart, _) = await InstallAsync($"--set={NoKeys},spread.shareNodes=false");
         var (sharing, _) = await InstallAsync($"--set={NoKeys},spread.shareNodes=true");
         var rules = PodOf(apart["StatefulSet/kvstore"])["affinity"]["podAntiAffinity"][Required];
         var exemption = Fields(rules[0]["labelSelector"]["matchExpressions"][0]);
@@ -223,7 +201,7 @@ public sealed class HelmReleaseTests
     public async Task OwnAffinity_IsKept_BesideTheRuleThatKeepsMembersApart()
     {
         var (objects, _) = await InstallAsync(
-            $"--set={NoKeys},affinity.podAntiAffinity.{Required}[0].topologyKey=rack"
+            $"--set={NoKeys},spread.shareNodes=false,affinity.podAntiAffinity.{Required}[0].topologyKey=rack"
         );
         ((YamlSequenceNode)PodOf(objects["StatefulSet/kvstore"])["affinity"]["podAntiAffinity"][Required])
             .Select(static rule => rule["topologyKey"].ToString())
@@ -243,20 +221,11 @@ public sealed class HelmReleaseTests
         notes.Should().ContainAll("global.storageClass is ignored", "global.imageRegistry is ignored");
     }
 
-    private static bool SharesNodes(Dictionary<string, YamlMappingNode> objects) =>
-        !Fields(PodOf(objects["StatefulSet/kvstore"])["affinity"]["podAntiAffinity"]).ContainsKey(Required);
+    private static string? RecordedRule(Dictionary<string, YamlMappingNode> objects) =>
+        Fields(objects["StatefulSet/kvstore"]["metadata"]["annotations"]).GetValueOrDefault("kvstore/nodes");
 
     private static Dictionary<string, string> PodLabels(Dictionary<string, YamlMappingNode> objects) =>
         Fields(objects["StatefulSet/kvstore"]["spec"]["template"]["metadata"]["labels"]);
-
-    private static string NodeWith(string taint, int number)
-    {
-        var spec = taint is "none" ? "{}" : $$"""{"taints": [{"key": "{{taint}}", "effect": "NoSchedule"}]}""";
-        return $$"""
-            {"apiVersion": "v1", "kind": "Node", "spec": {{spec}},
-             "metadata": {"name": "node{{number}}", "labels": {"name": "node{{number}}"} } }
-            """;
-    }
 
     private static string? ClassOf(Dictionary<string, YamlMappingNode> objects) =>
         Fields(objects["StatefulSet/kvstore"]["spec"]["volumeClaimTemplates"][0]["spec"])
@@ -278,9 +247,9 @@ public sealed class HelmReleaseTests
             )}} } }]} }
             """;
 
-    private static string Pod(int number, string node) =>
+    private static string Pod(int number, string node, string furtherMetadata = "") =>
         $$"""
-            {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "kvstore-{{number}}"},
+            {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "kvstore-{{number}}"{{furtherMetadata}} },
              "spec": {"nodeName": "{{node}}", "containers": [{"image": "localhost/kvstore:1"}]} }
             """;
 }

@@ -117,7 +117,9 @@
 
 {{- /* The rule of an earlier chart's running pod keeps all new pods off its node, and Kubernetes replaces that pod only once they are ready. */ -}}
 {{- $isApart := eq (dig "metadata" "annotations" "kvstore/nodes" "" $set) "own" -}}
-{{- if and $isApart (not (contains "kvstore/shares-node" (toJson $set.spec))) (include "kvstore.hasNeverServed" .) (include "kvstore.sharesNodes" .) -}}
+{{- $hasServed := or $record (dig "status" "readyReplicas" 0 $set) -}}
+{{- $sharesNodes := eq (include "kvstore.nodeRule" .) "shared" -}}
+{{- if and $isApart (not (contains "kvstore/shares-node" (toJson $set.spec))) (not $hasServed) $sharesNodes -}}
 {{- fail (printf "the pods of the first installation wait for a node each, and an upgrade cannot replace them. Run this, which keeps the volumes, and install again: helm -n %s uninstall %s --wait" $namespace .Release.Name) -}}
 {{- end -}}
 

@@ -1,7 +1,10 @@
 {{- $name := include "kvstore.name" . -}}
 {{- $archive := ternary .Values.archive dict (ne .Values.archive.url "") -}}
 {{- $hasClient := ne (toString .Values.tls.clientInMembers) "false" -}}
-{{- $sharesNodes := not (empty (include "kvstore.sharesNodes" .)) -}}
+{{- $nodeRule := include "kvstore.nodeRule" . -}}
+{{- $sharesNodes := eq $nodeRule "shared" -}}
+{{- $labelsByRule := dict "shared" (dict "kvstore/shares-node" "true") "spread" (dict "kvstore/nodes" "spread") -}}
+{{- $ruleLabels := get $labelsByRule $nodeRule | default dict -}}
 {{- range include "kvstore.ignoredValues" . | fromJsonArray -}}
 # {{ . }}
 {{ end -}}
@@ -16,7 +19,7 @@ metadata:
   labels: {{ include "kvstore.labels" . }}
   {{- if not .Values.plainManifests }}
   annotations: {kvstore/storage: {{ include "kvstore.storage" . | toJson }}, kvstore/chart: {{ toJson .Chart.Name }}
-    {{- if not (or $sharesNodes .Values.topologySpreadConstraints) }}, kvstore/nodes: own{{ end }}
+    {{- if has $nodeRule (list "own" "spread") }}, kvstore/nodes: {{ $nodeRule }}{{ end }}
     {{- if not $hasClient }}, kvstore/client-secret: {{ include "kvstore.clientSecret" . | toJson }}{{ end }}}
   {{- end }}
 spec:
@@ -29,8 +32,8 @@ spec:
     matchLabels: {{ include "kvstore.selector" . }}
   template:
     metadata:
-      {{- if or .Values.podLabels $sharesNodes }}
-      labels: {{ include "kvstore.merged" (list (include "kvstore.labels" . | fromYaml) .Values.podLabels (ternary (dict "kvstore/shares-node" "true") dict $sharesNodes)) }}
+      {{- if or .Values.podLabels $ruleLabels }}
+      labels: {{ include "kvstore.merged" (list (include "kvstore.labels" . | fromYaml) .Values.podLabels $ruleLabels) }}
       {{- else }}
       labels: {{ include "kvstore.labels" . }}
       {{- end }}

@@ -104,7 +104,7 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
         var archive = folder.Combine("earlier.tar");
         await Host.RunAsync("git", ["-C", Checkout.Root, "archive", "--output", archive, commit, "deploy"]);
         await Podman.CommandAsync("cp", archive, $"{First.Container}:/root/");
-        await ShellAsync("tar -xf earlier.tar");
+        await ShellAsync("rm -rf deploy; tar -xf earlier.tar");
     }
 
     /// <summary>

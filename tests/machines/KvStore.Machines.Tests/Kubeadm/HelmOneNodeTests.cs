@@ -24,7 +24,7 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
     {
         await StartAsync();
         await ShellAsync("kubectl delete namespace kvstore");
-        (await _cluster.BlockAsync("install")).Should().Contain("do not have a node each");
+        (await _cluster.BlockAsync("install")).Should().Contain("Members share a node if");
         await ShellAsync("kubectl label namespace kvstore pod-security.kubernetes.io/enforce=restricted");
         await _cluster.RefusedAsync(Blocks["recover"], "the cluster serves");
         await LoseTwoVolumesAsync();
@@ -55,7 +55,6 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
 
         await ShellAsync("helm uninstall kvstore --wait");
         await UntilStoppedAsync();
-        await InstallAsTenantsAsync();
         await ShellAsync($"{InstallEarlier},spread.shareNodes=true --wait; echo 'size: 3' > values.yaml");
         await _cluster.BlockAsync("upgrade");
         await _cluster.BlockAsync("rollback", "REVISION=1");
@@ -101,20 +100,6 @@ public sealed class HelmOneNodeTests : IAsyncDisposable
         var output = await FollowAdviceAsync("kvstore-0", "is an older copy", "recover");
         output.Should().ContainAll("continuing with the data of kvstore-1", "kvstore-0 keeps its old data");
         await AllShouldHaveAsync("newest");
-    }
-
-    /// <summary>
-    /// Dry-runs the installation with Kubernetes' roles "admin" and "edit" in one namespace. Neither role may list
-    /// nodes, and "edit" may not list RoleBindings either.
-    /// </summary>
-    private async Task InstallAsTenantsAsync()
-    {
-        const string Install = "upgrade --install --dry-run=server --kube-as-user";
-        await ShellAsync(
-            "for role in admin edit; do kubectl create rolebinding $role --clusterrole $role --user $role; done"
-        );
-        await ShellAsync($"{Install} admin");
-        await ShellAsync($"{Install} edit");
     }
 
     /// <summary>

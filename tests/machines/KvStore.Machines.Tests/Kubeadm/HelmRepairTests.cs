@@ -33,7 +33,7 @@ public sealed class HelmRepairTests : IAsyncDisposable
             YAML
             """
         );
-        (await _cluster.BlockAsync("install")).Should().NotContain("share a node");
+        (await _cluster.BlockAsync("install")).Should().Contain("spread.shareNodes=false");
         await RecoverAsync();
         await LoseVolumesAsync();
 
