@@ -75,13 +75,20 @@ public static class KvStoreErrors
         "kvstore: this member has too little memory to write so much in one transaction: use smaller transactions"
     );
 
+    /// <summary>An export only reads, so it works while the member cannot create files.</summary>
+    private const string WithoutCopy =
+        "take the snapshot from another member, or save the keys at once with \"kvctl export --output keys.jsonl\"";
+
     public static readonly EtcdError NoSpaceForCopy = new(
         GrpcCode.ResourceExhausted,
-        "kvstore: not enough disk space on this member to take a snapshot"
+        "kvstore: not enough disk space on this member to take a snapshot; " + WithoutCopy
     );
 
     public static EtcdError CopyFailed(string cause) =>
-        new(GrpcCode.Internal, $"kvstore: this member cannot copy its store to take a snapshot: {cause}");
+        new(
+            GrpcCode.Internal,
+            $"kvstore: this member cannot copy its store to take a snapshot: {cause}; {WithoutCopy}"
+        );
 
     public static readonly EtcdError NoSpaceForMerge = new(
         GrpcCode.ResourceExhausted,

@@ -312,7 +312,7 @@ internal sealed record MemberRestore
                 StorageFailure.Corrupt,
                 $"{options.WalDirectory}: the log ends at entry {log.LastIndex}, but the store in {options.StoreDirectory} has data up to entry {applied}: "
                     + "entries of the log are lost; "
-                    + Remedies.Rejoin
+                    + (applier.Cluster.Members.Members.Count == 1 ? Remedies.RecoverAlone : Remedies.Rejoin)
             );
         }
 

@@ -11,6 +11,11 @@ public static class Remedies
         "remove the member from the cluster and add it again with an empty data directory, but keep the old one. If the other members have no majority, "
         + "stop all, and run \"kvctl member recover\" for the one with the newest data (--dry-run shows what each has), or restore a backup";
 
+    /// <summary>The advice for a cluster's only member, whose store is sound but ahead of its log.</summary>
+    public const string RecoverAlone =
+        "a loss of power does that under --unsafe-no-fsync. The store lists no other member. To continue with its keys, "
+        + "run \"kvctl member recover\" with this member's --data-dir and any --wal-dir, and start again; or restore a backup";
+
     /// <summary>A removed member's data may be the only copy of writes that its cluster has lost.</summary>
     public const string AfterRemoval = "to use it again, add it with an empty data directory, but keep the old one";
 
